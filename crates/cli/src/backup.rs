@@ -76,7 +76,7 @@ async fn begin(context: &Context) -> Result<BackupStream> {
             }
             Err(error) => {
                 let why = error.message().to_owned();
-                show::remark(&format!("{endpoint} makes no backup now: {why}"));
+                show::remark(&format!("{endpoint} cannot create a backup now: {why}"));
                 failed = Some(error);
             }
         }
@@ -159,7 +159,7 @@ async fn on_disk<T: Send + 'static>(
 fn incomplete(failure: Failure, to: &Path) -> Failure {
     let what = match BackupWriter::check_folder(to) {
         Err(BackupError::Leftover | BackupError::NotEmpty { .. }) => format!(
-            "no backup was made, and `{}` is not empty: look at its contents before you run the same command again",
+            "no backup was made, and `{}` is not empty: check its contents before you run the same command again",
             to.display()
         ),
         _ => "no backup was made, and nothing of it is left: run the same command again".to_owned(),
@@ -265,7 +265,7 @@ fn warn_of_offsets(contents: &BackupContents) {
         return;
     }
     show::remark(
-        "warning: streams continue where the backup ends, so offsets that were given out since are used again",
+        "warning: streams continue where the backup ends, so offsets that were assigned since are used again",
     );
     for ((namespace, stream), end) in &contents.stream_ends {
         let (namespace, stream) = (show::name(namespace), show::name(stream));

@@ -63,7 +63,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         let is_meant = |key: &String| rest.starts_with(OF_TLS) || !key.starts_with("tls.");
         if let Some(key) = ticketrail_server::setting_called(rest).filter(is_meant) {
             return Err(Failure::Usage(format!(
-                "`{name}` is no variable: `{key}` can only be set in the file of --config"
+                "`{name}` is not a supported variable: `{key}` can only be set in the file of --config"
             )));
         }
         let as_flag = known.iter().find(|one| one.flag == rest);
@@ -79,7 +79,7 @@ fn look(names: impl Iterator<Item = String>, known: &[Known]) -> Result<Vec<Stri
         match meant.or_else(|| nearest_name(rest, variables)) {
             Some(meant) => {
                 return Err(Failure::Usage(format!(
-                    "`{name}` is no variable of this program: did you mean `{PREFIX}{meant}`?"
+                    "`{name}` is not a Ticketrail variable: did you mean `{PREFIX}{meant}`?"
                 )));
             }
             None => unread.push(name),

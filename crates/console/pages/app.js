@@ -72,7 +72,7 @@ function close() {
 function open(byClick) {
   close();
   const address = new URL(location.href);
-  const none = { title: "No such page", element: h("section", {}, h("h1", {}, "No such page"), h("p", {}, h("a", { href: "/" }, "To the overview"))), close: () => {} };
+  const none = { title: "No such page", element: h("section", {}, h("h1", {}, "No such page"), h("p", {}, h("a", { href: "/" }, "Go to the overview"))), close: () => {} };
   search.value = address.pathname === "/search" ? (address.searchParams.get("q") ?? "") : "";
   page = pageOf(address) ?? none;
   document.title = `${isolated(page.title)} · Ticketrail`;

@@ -39,8 +39,8 @@ export function isWithin({ from, until, zone }, at) {
 export function asideWords({ note, until, daily, lost }, holds) {
   const zone = daily && daily.zone !== ZONE ? ` (${daily.zone})` : "";
   const end = daily ? `${holds ? "every day" : "only"} from ${daily.from} to ${daily.until}${zone}`
-    : until ? `until ${clock(until)}` : lost === undefined ? "until somebody takes it back" : "until it loses another";
-  return [`Put aside ${end}`, note ? [": “", named(note), "”"] : "."];
+    : until ? `until ${clock(until)}` : lost === undefined ? "until it is unsnoozed" : "until it loses another message";
+  return [`Snoozed ${end}`, note ? [": “", named(note), "”"] : "."];
 }
 
 /** @param {Need} need */
@@ -51,7 +51,7 @@ export async function takeBack(need) {
 /** Asks why and until when, in a dialog that does the rest. @param {Need} need @param {any[]} sentence */
 export function putAside(need, sentence) {
   const known = need.aside;
-  const note = h("input", { maxlength: NOTE_CHARS_MAX, placeholder: "fills until 6:00", value: known?.note ?? "", autofocus: true });
+  const note = h("input", { maxlength: NOTE_CHARS_MAX, placeholder: "backlog expected until 6:00", value: known?.note ?? "", autofocus: true });
   const once = h("input", { type: "datetime-local", "aria-label": "Until when", value: nextMorning() });
   const from = h("input", { type: "time", "aria-label": "Every day from", value: known?.daily?.from ?? "22:00" });
   const until = h("input", { type: "time", "aria-label": "Every day until", value: known?.daily?.until ?? "06:00" });
@@ -60,7 +60,7 @@ export function putAside(need, sentence) {
     (need.kind === "unroutable" || need.kind === "cut") && end("Until it loses another message", [], () => ({ lost: need.messages })),
     end("Until", [once], () => ({ until: moment(once.value) })),
     end("Every day from", [from, " to ", until, h("small", {}, zone)], () => ({ daily: { from: from.value, until: until.value, zone } })),
-    end("Until somebody takes it back", [], () => ({})),
+    end("Until it is unsnoozed", [], () => ({})),
   ].filter((one) => one !== false);
   ends[0].radio.checked = true;
 
@@ -69,13 +69,13 @@ export function putAside(need, sentence) {
     await post("needs/aside", { ...lineOf(need), aside: { note: note.value.trim(), ...chosen.read() } });
     dialog.close();
   };
-  const dialog = h("dialog", { class: "put-aside", "aria-label": "Put a line aside", onclose: () => dialog.remove() }, form(send,
+  const dialog = h("dialog", { class: "put-aside", "aria-label": "Snooze a problem", onclose: () => dialog.remove() }, form(send,
     h("p", {}, sentence),
-    field("Why it may wait", note),
-    h("fieldset", {}, h("legend", {}, "For how long"), ends.map((one) => one.element)),
-    h("p", { class: "note" }, "The line turns quiet for everybody who looks. Other troubles of ", named(need.group ?? need.queue ?? need.exchange ?? ""), " still show."),
+    field("Reason", note),
+    h("fieldset", {}, h("legend", {}, "Duration"), ends.map((one) => one.element)),
+    h("p", { class: "note" }, "The problem is snoozed for all users. Other problems of ", named(need.group ?? need.queue ?? need.exchange ?? ""), " are still shown."),
     h("p", { class: "buttons" },
-      h("button", { type: "submit", class: "primary" }, "Put it aside"),
+      h("button", { type: "submit", class: "primary" }, "Snooze it"),
       h("button", { type: "button", onclick: () => dialog.close() }, "Cancel"))));
   document.body.append(dialog);
   dialog.showModal();

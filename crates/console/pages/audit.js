@@ -38,7 +38,7 @@ export function auditPage(params) {
       const page = await get("audit", { ...filter, page_token: token });
       if (filter !== shown) return;
       const [entries, next] = [[...before, ...page.entries], page.next_page_token];
-      fill(list, entries.length === 0 ? h("p", {}, next ? "None so far." : "No entry fits.") : plainTable("entries", ["Time", "User", "Action", "On", "Detail"], entries.map(entryCells)),
+      fill(list, entries.length === 0 ? h("p", {}, next ? "None so far." : "No entry matches.") : plainTable("entries", ["Time", "User", "Action", "On", "Detail"], entries.map(entryCells)),
         next ? h("p", {}, action("Older entries", () => add(filter, next, entries)))
           : page.kept_since && h("p", { class: "note" }, `Entries before ${clock(page.kept_since)} are no longer kept.`));
     }
@@ -57,7 +57,7 @@ export function auditPage(params) {
 
     add(shown, "", []).catch((error) => fill(list, trouble(error)));
     const element = h("div", {},
-      h("p", {}, "What users changed, the newest first. ", h("a", { href: "#refused" }, "See who was refused")),
+      h("p", {}, "Changes made by users, newest first. ", h("a", { href: "#refused" }, "See who was refused")),
       form(null, h("div", { class: "bar" }, controls.map(({ label, input }) => field(label, input)), action("Show the entries", look, { class: "primary" }))),
       h("div", { class: "entries" }, list),
       h("h2", { id: "refused", tabindex: -1 }, "Who was refused"), refused);
@@ -83,7 +83,7 @@ function entryCells({ time, user, address, node_id: node, action: call, namespac
 function refusalsOf(found) {
   const rows = found.refusals.map((/** @type {import("./users.js").Counted} */ one) => [
     clock(one.last_at), one.user === null ? "no known user" : named(one.user), origin(one),
-    one.wanted ? permissionWords(one.wanted) : `a login: ${one.login_failure}`, count(one.count),
+    one.wanted ? permissionWords(one.wanted) : `authentication: ${one.login_failure}`, count(one.count),
   ]);
-  return [rows.length === 0 ? h("p", {}, "Nobody was refused.") : plainTable("refusals", ["Last", "User", "From", "Wanted", "Times"], rows), remembered(found)];
+  return [rows.length === 0 ? h("p", {}, "Nobody was refused.") : plainTable("refusals", ["Last", "User", "From", "Attempted", "Times"], rows), remembered(found)];
 }

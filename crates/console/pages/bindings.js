@@ -81,7 +81,7 @@ function bindingsTable(of, bindings, look) {
   const { namespace } = of;
   if (bindings.length === 0) return h("p", {}, of.queue ? "No binding leads here." : "There is no binding.");
   const remove = async (/** @type {Binding} */ binding) => {
-    const question = ["Remove the binding ", wholeBinding(binding), "? New messages no longer go this way. Those in queues stay."];
+    const question = ["Remove the binding ", wholeBinding(binding), "? New messages will no longer be routed through it. Messages already in queues are kept."];
     if (!await confirmed(question, "Remove it")) return;
     await post("binding/delete", { namespace, binding });
     await look();
@@ -124,7 +124,7 @@ export function bindingForm(of, begin, done) {
   from.input.value = of.exchange ?? "";
   to.input.value = of.queue ?? begin.queue ?? begin.to_exchange ?? "";
   const controls = h("div", { class: "form" }, !of.exchange && field("From the exchange", from.element),
-    !of.queue && [field("It leads to", kind), field("With the name", to.element)], keyField, headerFields);
+    !of.queue && [field("Destination type", kind), field("Destination name", to.element)], keyField, headerFields);
 
   /** @returns {Promise<[string, Binding]>} the type of the exchange, and the binding */
   async function read() {
@@ -143,7 +143,7 @@ export function bindingForm(of, begin, done) {
     const [, binding] = await read();
     const created = await post("binding/create", { namespace, binding });
     await done();
-    return created.already_existed ? "This binding was there already." : "The binding is there.";
+    return created.already_existed ? "This binding already exists." : "The binding was created.";
   };
   const end = { namespace, queue: of.queue };
   const refused = lacks("configure", end) ?? lacks("publish", end) ?? lacks("consume", { namespace, exchange: of.exchange });
@@ -159,7 +159,7 @@ function effectOf(type, binding) {
   /** @type {Record<string, any>} */
   const which = {
     direct: binding.routing_key === "" ? " without a key" : [" with exactly the key ", taken],
-    topic: [" whose key fits ", taken],
+    topic: [" whose key matches ", taken],
     headers: [" with ", taken],
   };
   const name = binding.queue ?? binding.to_exchange;

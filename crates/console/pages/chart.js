@@ -24,9 +24,9 @@ const [SHORTEST, USUAL] = ["5m", "1h"];
 const KINDS = {
   messages: ["Messages", "messages", [
     { name: "waiting", of: (sample) => sample.ready, color: "blue" },
-    { name: "being worked on", of: (sample) => sample.in_flight, color: "violet" },
+    { name: "in flight", of: (sample) => sample.in_flight, color: "violet" },
   ]],
-  speed: ["Speed", "rate", [
+  speed: ["Throughput", "rate", [
     { name: "coming", of: (sample) => sample.came, color: "blue" },
     { name: "done", of: (sample) => sample.done, color: "green" },
   ]],
@@ -85,9 +85,9 @@ export function charts(kinds = Object.keys(KINDS), onevents = undefined) {
     const samples = [...past.samples.filter((sample) => sample.at < (seen[0]?.at ?? Infinity)), ...seen];
     const since = samples[0]?.at ?? live.at;
     const span = chosen || (live.at - since < msOf(SHORTEST) ? SHORTEST : USUAL);
-    if (pressed !== span) fill(buttons, choices("Time in the charts", [...SPANS].map(([name, { words }]) => [name, words]), span, choose));
+    if (pressed !== span) fill(buttons, choices("Time range of the charts", [...SPANS].map(([name, { words }]) => [name, words]), span, choose));
     pressed = span;
-    fill(note, samples.length > 0 && since > live.at - msOf(span) ? `Known since ${clock(since)}.` : "");
+    fill(note, samples.length > 0 && since > live.at - msOf(span) ? `Recorded since ${clock(since)}.` : "");
     const known = new Map([...past.events, ...live.events].map((event) => [`${event.at} ${event.text}`, event]));
     const events = [...known.values()].filter((event) => event.at >= live.at - msOf(span)).sort((one, other) => one.at - other.at);
     for (const one of all) one.show(samples, events, msOf(span));

@@ -18,7 +18,7 @@ export function clusterPage() {
   const [state, body, events] = [h("p"), h("tbody"), h("ol", { class: "time" })];
   const speed = charts(["speed"], (all) => {
     const last = all.slice(-EVENTS_SHOWN).reverse();
-    refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "No event of the nodes was recorded in this time."));
+    refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "No node events were recorded in this period."));
   });
   speed.follow(null);
   const tls = tlsTable();
@@ -39,10 +39,10 @@ export function clusterPage() {
     const element = h("span", { class: "bar" },
       mayLead ? action("Make leader", async () => post("leader", { node: node.id }).then(() => ""), { "aria-label": `Make leader: node ${node.id}`, refused: lacks("admin") }) : null,
       startsNodes ? action(node.up ? "Kill" : "Start", async () => {
-        const question = `Kill node ${node.id}${leads ? ", which leads" : ""}, as a power cut would?`;
+        const question = `Kill node ${node.id}${leads ? ", the leader" : ""}, as a power cut would?`;
         if (node.up && !await confirmed(question, "Kill it")) return "";
         await post("node", { node: node.id, start: !node.up });
-        return node.up ? "It was killed." : "It starts.";
+        return node.up ? "It was killed." : "It is starting.";
       }, { class: node.up ? "danger" : "primary", "aria-label": `${node.up ? "Kill" : "Start"} node ${node.id}`, refused: lacks("admin") }) : null);
     buttons.set(node.id, { key, element });
     return element;
@@ -54,27 +54,27 @@ export function clusterPage() {
     const answering = nodes.filter((node) => node.up).length;
     const isShort = up < needed && outage() !== null;
     if (nodes.length === 0) refill(state, "No node is known yet.");
-    else refill(state, `${count(answering)} of ${many(nodes.length, "node")} ${answering === 1 ? "answers" : "answer"}; ${leader && !isShort ? `node ${leader} leads, in term ${term}` : "nobody leads"}. `,
-      isShort ? h("b", { class: "bad" }, `${count(needed)} must answer: nothing is confirmed until then. Start a node that is down; what was confirmed is on their disks.`)
+    else refill(state, `${count(answering)} of ${many(nodes.length, "node")} ${answering === 1 ? "answers" : "answer"}; ${leader && !isShort ? `node ${leader} is the leader in term ${term}` : "there is no leader"}. `,
+      isShort ? h("b", { class: "bad" }, `${count(needed)} must answer: nothing is confirmed until then. Start a node that is down; confirmed messages are safe on disk.`)
         : `Messages are confirmed while ${count(needed)} ${needed === 1 ? "answers" : "answer"}.`,
       h("small", {}, ` cluster ${id.slice(0, 8)}`));
     refill(body, nodes.map((node) => h("tr", {},
       h("th", { scope: "row" }, `node ${node.id}`), h("td", {}, h("span", { class: `standing ${standing(node).kind}`, title: node.up ? null : node.remark }, standing(node).word)),
       h("td", { class: "wide" }, node.address), h("td", { class: "number" }, node.lag_entries === null ? "–" : count(node.lag_entries)),
       h("td", { class: "number wide" }, bytes(node.disk_taken_bytes)), h("td", { class: "number wide" }, bytes(node.disk_free_bytes)),
-      h("td", {}, node.up ? h("small", { class: node.why_not_well ? "bad" : "" }, node.remark || (node.why_not_well ? `not well: ${node.why_not_well} ` : "")) : null, buttonsOf(node)))));
+      h("td", {}, node.up ? h("small", { class: node.why_not_well ? "bad" : "" }, node.remark || (node.why_not_well ? `unhealthy: ${node.why_not_well} ` : "")) : null, buttonsOf(node)))));
     tls.show(nodes);
   }
 
   const proof = witness();
   const element = h("section", {}, h("h1", {}, "Cluster"), state,
     scroll("nodes", h("table", {}, h("thead", {}, h("tr", {},
-      ["Node", "State", "Address", "Entries behind", "Disk taken", "Disk free", "Change"].map((title, place) =>
+      ["Node", "State", "Address", "Entries behind", "Disk used", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
     tls.element,
     // The demonstration is a playground, and creates a namespace.
     !lacks("admin") && [h("h2", {}, "Is anything lost when a node dies?"), proof.element],
-    h("h2", {}, "What happened"), speed.element, events);
+    h("h2", {}, "Events"), speed.element, events);
   const close = watch(show);
   return { title: "Cluster", element, close: () => {
     close();
@@ -94,11 +94,11 @@ function witness() {
   const said = h("p", { role: "status" }, lastCount);
   const show = (/** @type {any} */ state) => {
     if (!state.counts) return;
-    const pairs = [["confirmed", state.counts.copies], ["received", state.counts.received], ["on their way", state.not_received]];
+    const pairs = [["confirmed", state.counts.copies], ["received", state.counts.received], ["in transit", state.not_received]];
     refill(told, pairs.map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, count(value)))));
     lastCount = `Last time ${count(state.counts.copies)} messages were confirmed, and ${count(state.counts.received)} of them had arrived when it was stopped.`;
-    fill(said, state.trouble ? "Waiting for the cluster. What is not confirmed is sent again."
-      : state.not_received > 0 ? "Confirmed messages are on their way." : "No confirmed message is missing.");
+    fill(said, state.trouble ? "Waiting for the cluster. Unconfirmed messages are sent again."
+      : state.not_received > 0 ? "Confirmed messages are in transit." : "No confirmed message is missing.");
   };
   const close = () => {
     end?.();
@@ -113,6 +113,6 @@ function witness() {
     });
     fill(button, "Stop");
   };
-  const element = h("div", {}, h("p", {}, "Fifty messages a second go through a queue of their own. Kill a node meanwhile, the leader, say, and see whether all that was confirmed arrives."), h("p", { class: "bar" }, button), told, said);
+  const element = h("div", {}, h("p", {}, "Fifty messages a second go through a dedicated queue. Kill a node, such as the leader, and check that every confirmed message arrives."), h("p", { class: "bar" }, button), told, said);
   return { element, close };
 }

@@ -36,7 +36,7 @@ const HOLDERS_MAX = 10;
  * @returns {string} empty if it has none
  */
 export function workerNames({ workers, consumers, done, in_flight }) {
-  if (consumers === 0) return workers === null && (done > 0 || in_flight > 0) ? "somebody, by Receive" : "";
+  if (consumers === 0) return workers === null && (done > 0 || in_flight > 0) ? "a polling consumer" : "";
   if (!workers?.length) return many(consumers, "worker");
   const others = consumers - workers.length;
   const times = (/** @type {string} */ name) => workers.filter((one) => one === name).length;
@@ -64,10 +64,10 @@ export function workersSection(of) {
   async function look() {
     try {
       const { workers, holders, holder_count } = await get("consumers", of);
-      refill(who, workers ? workersOf(workers) : h("p", {}, "The cluster tells this once all its nodes run release 0.3.0."));
+      refill(who, workers ? workersOf(workers) : h("p", {}, "This is available once all nodes run release 0.3.0 or later."));
       showLeases(holders, holder_count, workers?.consumers ?? []);
     } catch (error) {
-      refill(who, h("p", { class: "note" }, `That is not known now: ${error.message}`));
+      refill(who, h("p", { class: "note" }, `Currently unavailable: ${error.message}`));
       showLeases([], 0, []);
     }
   }
@@ -89,11 +89,11 @@ export function workersSection(of) {
 
   /** A button goes with its holder, so the outcome is told below the list. @param {object} whose @param {string} what */
   async function end(whose, what) {
-    const effect = "They are ready again at once, and this delivery does not count. Work that is still under way may then be done twice.";
+    const effect = "They are ready again at once, and this delivery does not count. Work that is still in progress may then be done twice.";
     if (!await confirmed(`Take ${what}? ${effect}`, "Take them back")) return;
     try {
       const { ended } = await post("leases/end", { ...of, ...whose });
-      fill(said, ended === 0 ? "Those leases had ended already." : `${many(ended, "message")} ${ended === 1 ? "is" : "are"} ready again.`);
+      fill(said, ended === 0 ? "Those leases had already ended." : `${many(ended, "message")} ${ended === 1 ? "is" : "are"} ready again.`);
     } catch (error) {
       fill(said, h("span", { class: "bad" }, error.message));
     }
@@ -113,7 +113,7 @@ function holderItem(of, id, end) {
     show({ messages, held_for_seconds: held, lease_remaining_seconds: left }, name) {
       what = `${many(messages, "message")} back from ${name}`;
       refill(words, h("b", {}, name), ` holds ${many(messages, "message")}`, held !== null && `, the oldest for ${about(held)}`,
-        left !== null && `; unless renewed, the leases end in ${about(left)}`, ".");
+        left !== null && `; unless renewed, the leases expire in ${about(left)}`, ".");
     },
   };
 }
@@ -121,16 +121,16 @@ function holderItem(of, id, end) {
 /** @param {Workers} workers */
 function workersOf({ consumers, stream_count, receiver_count, last, unanswered_node_ids: silent, known_since }) {
   const more = stream_count + receiver_count - consumers.length;
-  const lastOne = last && ["The last one to leave was ", h("b", {}, named(last.name ?? last.program ?? "without a name")),
+  const lastOne = last && ["The last consumer to disconnect was ", h("b", {}, named(last.name ?? last.program ?? "without a name")),
     last.name && last.program ? [" (", named(last.program), ")"] : null, last.client ? ` at ${last.client}` : null,
-    `, until ${clock(last.until)}. It got ${many(last.delivered, "message")}.`];
-  const nobody = ["Nobody. ", lastOne ?? (known_since && `The nodes remember no worker of this queue; they know the time since ${clock(known_since)}.`)];
+    `, until ${clock(last.until)}. It received ${many(last.delivered, "message")}.`];
+  const nobody = ["None. ", lastOne ?? (known_since && `The nodes have seen no worker on this queue since ${clock(known_since)}.`)];
   return [
     consumers.length > 0 ? workersTable(consumers) : more <= 0 && h("p", {}, nobody),
     more > 0 && h("p", { class: "note" }, `${count(more)} more are not listed.`),
     consumers.length > 0 && lastOne && h("p", { class: "note" }, lastOne),
     silent.length > 0 && h("p", { class: "note" },
-      `Node ${silent.join(" and node ")} did not tell: streams there have no names, and callers of Receive there are missing.`),
+      `Node ${silent.join(" and node ")} did not answer: subscriptions there are shown without names, and polling consumers there are missing.`),
   ];
 }
 
@@ -139,15 +139,15 @@ function workersTable(consumers) {
   /** @type {[string, string | null, (one: Consumer) => any][]} */
   const columns = [
     ["Name", null, (one) => (one.name ? h("b", {}, named(one.name)) : "–")],
-    ["Gets", "number", (one) => rate(one.delivered_per_second)],
-    ["Holds", "number", (one) => (one.prefetch ? `${count(one.in_flight)} of ${count(one.prefetch)}` : count(one.in_flight))],
-    ["Program", null, (one) => h("span", { title: one.user_agent }, one.program ?? "–")],
+    ["Rate", "number", (one) => rate(one.delivered_per_second)],
+    ["In flight", "number", (one) => (one.prefetch ? `${count(one.in_flight)} of ${count(one.prefetch)}` : count(one.in_flight))],
+    ["Client", null, (one) => h("span", { title: one.user_agent }, one.program ?? "–")],
     ["Address", "whole", (one) => one.client ?? "–"],
-    ["How", "whole", (one) => `${one.kind === "stream" ? "stream" : "Receive"}, node ${one.node_id}`],
+    ["Mode", "whole", (one) => `${one.kind === "stream" ? "subscription" : "Receive"}, node ${one.node_id}`],
     ["Since", "whole", (one) => clock(one.since)],
-    ["Got in all", "number", (one) => count(one.delivered)],
+    ["Delivered", "number", (one) => count(one.delivered)],
   ];
-  return scroll("who works on it", h("table", { class: "workers" },
+  return scroll("consumers", h("table", { class: "workers" },
     h("thead", {}, h("tr", {}, columns.map(([title, kind]) => h("th", { scope: "col", class: kind }, title)))),
     h("tbody", {}, consumers.map((one) => h("tr", {}, columns.map(([, kind, cell]) => h("td", { class: kind }, cell(one))))))));
 }
@@ -157,5 +157,5 @@ function holderName({ holder, who, client }, consumers) {
   const isIt = (/** @type {Consumer} */ one) => (who === "consumer" ? one.session_id === holder : one.kind === "receive" && one.client === client);
   const found = consumers.filter(isIt);
   const name = found.length === 1 ? (found[0].name ?? found[0].program) : null;
-  return `${name ?? (who === "consumer" ? "a consumer" : "a caller of Receive")}${client ? ` at ${client}` : ""}`;
+  return `${name ?? (who === "consumer" ? "a consumer" : "a polling consumer")}${client ? ` at ${client}` : ""}`;
 }

@@ -44,7 +44,7 @@ export function deadLettersPage() {
         queue.namespace !== "default" && h("small", {}, " ", named(queue.namespace)),
         main && h("div", {}, main.count === all ? (all === 1 ? "" : "All of them: ") : `${count(main.count)} of them: `, why(main)));
     });
-    refill(list, items.length > 0 ? items : h("li", { class: knowsQueues() ? "well" : null }, noneOrUnknown("There are none: nothing was given up.")));
+    refill(list, items.length > 0 ? items : h("li", { class: knowsQueues() ? "well" : null }, noneOrUnknown("There are no dead letters.")));
   }
 
   async function askWhy() {
@@ -61,7 +61,7 @@ export function deadLettersPage() {
 
   const ends = [watch(show), poll(REASONS_EVERY_MS, askWhy)];
   const element = h("section", {}, h("h1", {}, "Dead letters"),
-    h("p", {}, "Messages that a queue gave up: they failed too often, were rejected, expired, or were over its limit. They wait here until somebody sends them back or deletes them."), list);
+    h("p", {}, "Dead letters are messages that exhausted their retries, were rejected, expired, or exceeded a queue's limit. They stay here until you redrive or delete them."), list);
   return { title: "Dead letters", element, close: () => {
     closed = true;
     for (const end of ends) end();
@@ -88,7 +88,7 @@ export function lettersPage(namespace, name, params) {
   const [list, more] = [h("ul", { class: "messages" }), h("div")];
   const effect = h("p");
   const showEffect = () => summary && refill(effect, whatSendingDoes(namespace, summary.sources));
-  const speed = h("input", { type: "number", min: 0.001, step: "any", placeholder: "as fast as it goes" });
+  const speed = h("input", { type: "number", min: 0.001, step: "any", placeholder: "no limit" });
   const text = h("input", { type: "search", placeholder: "text in the body", value: which.text ?? "" });
 
   async function look() {
@@ -102,7 +102,7 @@ export function lettersPage(namespace, name, params) {
       if (mine !== asked) return;
       summary = counted;
       const held = summary.in_flight > 0 ? `, of which consumers hold ${count(summary.in_flight)}` : "";
-      fill(total, summary.count === 0 ? "No dead letter fits." : `${many(summary.count, "dead letter")}${held}.`);
+      fill(total, summary.count === 0 ? "No dead letter matches." : `${many(summary.count, "dead letter")}${held}.`);
       showWork();
       const [headers] = await Promise.all([get("letters/headers", mine), page(mine, "")]);
       if (mine === asked) fill(common, headerList(of, which, headers));
@@ -115,7 +115,7 @@ export function lettersPage(namespace, name, params) {
     const found = await nextPage("letters", mine, token);
     if (mine !== asked) return;
     for (const letter of found.letters) {
-      const box = h("input", { type: "checkbox", "aria-label": `choose message ${letter.message_id} at offset ${letter.offset}`, onchange: () => {
+      const box = h("input", { type: "checkbox", "aria-label": `select message ${letter.message_id} at offset ${letter.offset}`, onchange: () => {
         if (box.checked) chosen.set(letter.offset, letter);
         else chosen.delete(letter.offset);
         showWork();
@@ -132,22 +132,22 @@ export function lettersPage(namespace, name, params) {
       await jobs.look();
     };
     const remove = async () => {
-      if (!await confirmed([`Delete ${many(number, "dead letter")} for good?`, of.group && [" Only ", readerName(name, of.group), " loses them."]], "Delete them")) return;
+      if (!await confirmed([`Permanently delete ${many(number, "dead letter")}?`, of.group && [" Only ", readerName(name, of.group), " loses them."]], "Delete them")) return;
       await post("letters/delete", { ...of, which: wanted });
       await jobs.look();
     };
-    return [action(`Send back ${what}`, send, { class: kind, refused: lacks("redrive", of) }), action(`Delete ${what}`, remove, { refused: lacks("operate", of) })];
+    return [action(`Redrive ${what}`, send, { class: kind, refused: lacks("redrive", of) }), action(`Delete ${what}`, remove, { refused: lacks("operate", of) })];
   }
 
   function showWork() {
     if (!summary) return;
     const ofGroup = (/** @type {Group} */ group) => (running ? [] : buttons({ ...which, ...group.which, before: justAfter([group.last_time]) }, group.count, count(group.count)));
     fill(groups, summary.count > 0 && groupList(of, which, summary, ofGroup));
-    if (running || summary.count === 0) return fill(work, running && h("p", { class: "note" }, "A job works on them."));
-    const [send, remove] = chosen.size > 0 ? buttons(exactly([...chosen.values()]), chosen.size, many(chosen.size, "chosen letter"), "primary")
-      : buttons({ ...which, before: justAfter([summary.last_time]) }, summary.count, summary.count === 1 ? "the letter" : `all ${count(summary.count)}`, "primary");
+    if (running || summary.count === 0) return fill(work, running && h("p", { class: "note" }, "An operation on them is in progress."));
+    const [send, remove] = chosen.size > 0 ? buttons(exactly([...chosen.values()]), chosen.size, many(chosen.size, "selected message"), "primary")
+      : buttons({ ...which, before: justAfter([summary.last_time]) }, summary.count, summary.count === 1 ? "the message" : `all ${count(summary.count)}`, "primary");
     showEffect();
-    fill(work, effect, h("p", { class: "bar" }, send, field("Messages a second", speed), remove));
+    fill(work, effect, h("p", { class: "bar" }, send, field("Messages per second", speed), remove));
   }
 
   const jobs = jobList(of, async (isRunning, hasEnded) => {
@@ -171,7 +171,7 @@ export function lettersPage(namespace, name, params) {
   look();
   const unwatch = watch(showEffect);
   const element = h("section", {}, h("h1", {}, "Dead letters in ", readerLink(namespace, name, of.group)), total, filter, groups, work, jobs.element, common,
-    h("h2", {}, "The letters"), form(null, h("div", { class: "bar" }, field("With", text), action("Filter", searchText))), list, more);
+    h("h2", {}, "Messages"), form(null, h("div", { class: "bar" }, field("Containing", text), action("Filter", searchText))), list, more);
   return { title: `Dead letters in ${name}`, element, close: () => {
     jobs.close();
     unwatch();
@@ -182,10 +182,10 @@ export function lettersPage(namespace, name, params) {
 function whatSendingDoes(namespace, sources) {
   const streams = sources.filter((source) => queueOf(namespace, source)?.stream);
   const alone = sources.filter((source) => queueOf(namespace, source)?.consumers === 0 && !streams.includes(source));
-  return ["Letters are sent back to ", sources.length === 1 ? queueLink(namespace, sources[0]) : "the queues that gave them up", ". ",
-    streams.length > 0 && "In a stream, only the group that gave a letter up gets it again, and only while the stream still keeps it. ",
-    alone.length > 0 && ["Nobody works on ", named(alone.join(", ")), " now: there they will wait. "],
-    "A letter that failed because of its content fails again: open it to correct it first."];
+  return ["Dead letters are redriven to ", sources.length === 1 ? queueLink(namespace, sources[0]) : "their source queues", ". ",
+    streams.length > 0 && "In a stream, a message is redelivered only to the group in which it failed, and only while the stream retains it. ",
+    alone.length > 0 && ["No consumer is reading ", named(alone.join(", ")), " now, so they will wait there. "],
+    "A message that failed because of its content will fail again: open it to correct it first."];
 }
 
 /** The headers that the letters have, and how many have which value. @param {QueueName} of @param {Which} which @param {any} told */
@@ -195,7 +195,7 @@ function headerList(of, which, told) {
     h("a", { class: "chip", href: lettersLink(of, { ...which, headers: { ...which.headers, [key]: value } }) }, named(value), ` (${count(number)})`);
   const rows = told.keys.map((/** @type {any} */ { key, values, value_count: all }) => h("li", {}, h("b", {}, named(key)), " ",
     values.slice(0, VALUES_SHOWN).map((/** @type {[string, number]} */ value) => chip(key, value)), all > VALUES_SHOWN ? ` and ${many(all - VALUES_SHOWN, "more value")}` : ""));
-  return [h("h2", {}, "Their headers"), h("ul", { class: "common chips" }, rows), told.is_all ? null : h("p", { class: "note" }, `By the first ${count(told.looked_at)} of them.`)];
+  return [h("h2", {}, "Their headers"), h("ul", { class: "common chips" }, rows), told.is_all ? null : h("p", { class: "note" }, `Based on the first ${count(told.looked_at)} of them.`)];
 }
 
 /** These letters and no others, also in a queue that was created again meanwhile. @param {any[]} all @returns {Which} */

@@ -26,10 +26,10 @@ const LOOK_EVERY_MS = 2_000;
 
 /** What each type looks at. @type {Record<string, string>} */
 const TYPES = {
-  direct: "a message goes where a binding has its key",
+  direct: "a message follows each binding whose key equals its routing key",
   fanout: "each binding gets a copy",
-  topic: "a message goes where the pattern of a binding fits its key: * is a word, # any number of them",
-  headers: "a message goes where a binding wants headers that it has",
+  topic: "a message follows each binding whose pattern matches its routing key: * is a word, # any number of them",
+  headers: "a message follows each binding that matches its headers",
 };
 
 /** @param {string} namespace @param {string} name @param {URLSearchParams} params */
@@ -50,7 +50,7 @@ export function exchangePage(namespace, name, params) {
     await look();
   });
   const content = h("div", { hidden: true },
-    h("h2", {}, "What it lost"), lost, kept, remedy,
+    h("h2", {}, "Unroutable messages"), lost, kept, remedy,
     h("h2", {}, "Bindings"), bindings.element,
     h("h2", {}, "Where would a message go?"), route.element,
     h("h2", {}, "Messages"), publishForm(of),
@@ -106,13 +106,13 @@ function loss(namespace, exchange, first, neighbours) {
   const behind = neighbours.may_lose_at;
   return [
     exchange.unroutable === 0 ? h("p", {}, `No message${since}.`) : h("p", {}, h("b", { class: "bad" }, `It lost ${many(exchange.unroutable, "message")}`), since,
-      lately > 0 && `, ${count(lately)} of them while this page is open`, ". They reached no queue, so they were confirmed and dropped. Nothing of them is stored."),
+      lately > 0 && `, ${count(lately)} of them since this page was opened`, ". They reached no queue, so they were confirmed and dropped. They cannot be recovered."),
     h("p", {}, "A message that matches no binding ", exchange.alternate_exchange
       ? ["goes to the alternate exchange ", exchangeLink(namespace, exchange.alternate_exchange), ", and is lost only if that has no queue for it."]
       : "is dropped and counted here. If its producer sets “mandatory”, it is refused instead."),
-    behind.length > 0 && h("p", {}, "A message that goes on to ", listed(behind, (name) => exchangeLink(namespace, name)),
+    behind.length > 0 && h("p", {}, "A message that is routed on to ", listed(behind, (name) => exchangeLink(namespace, name)),
       " can be lost there, and is counted here. Only an alternate exchange there keeps it."),
-    h("p", { class: "note" }, "Releases before 0.3.0 did not count. After an upgrade, the count begins when the last node has it."),
+    h("p", { class: "note" }, "Releases before 0.3.0 did not count these messages. The count begins when the last node is upgraded."),
   ];
 }
 
@@ -127,7 +127,7 @@ function keepForm(of, done) {
     const controls = h("div", { class: "form" }, field("Keep them in the queue", name));
     const plan = foreseen(controls, async () => [
       changeList((await post("exchange/keep", { ...of, name: name.value, preview: true })).changes),
-      h("p", { class: "note" }, "They wait there until somebody takes them. Producers that set “mandatory” are no longer refused."),
+      h("p", { class: "note" }, "They wait there until they are consumed. Producers that set “mandatory” are no longer refused."),
     ]);
     const keep = async () => {
       const queue = name.value;
@@ -176,7 +176,7 @@ async function remove(of, done) {
   const before = [...new Set([...neighbours.bound_from, ...neighbours.alternate_of])];
   if (before.length > 0) throw new Error(`other exchanges lead here: change ${listed(before, (name) => name).flat().join("")} first`);
   const sources = [...live.queues.values()].filter((queue) => queue.namespace === of.namespace && queue.dead_letter_exchange === of.exchange);
-  const question = ["Delete the exchange ", named(of.exchange), ` with ${many(exchange.bindings, "binding")}? Whoever publishes to it is refused from then on.`,
+  const question = ["Delete the exchange ", named(of.exchange), ` with ${many(exchange.bindings, "binding")}? Publishing to it will fail from then on.`,
     " Messages in queues stay.", sources.length > 0 && [" New dead letters of ", listed(sources.map((queue) => queue.name), named), " are parked where they are."]];
   if (!await confirmed(question, "Delete it")) return;
   await post("exchange/delete", { ...of, with_bindings: exchange.bindings > 0 });
@@ -196,7 +196,7 @@ export function newExchangeForm(namespace, done) {
     fill(made);
     const exchange = name.value;
     const created = await post("exchange/create", { namespace, exchange, type: type.value, alternate_exchange: alternate.input.value || null });
-    fill(made, "The exchange ", exchangeLink(namespace, exchange), created.already_existed ? " was there already." : " is created. Add a binding, so that its messages reach a queue.");
+    fill(made, "The exchange ", exchangeLink(namespace, exchange), created.already_existed ? " already exists." : " was created. Add a binding, so that its messages reach a queue.");
     await done();
   };
   effect.again();

@@ -10,7 +10,7 @@ const KINDS = {
   nacked: "the consumer sent a nack",
   rejected: "the consumer rejected it",
   lease_expired: "the lease expired before the consumer answered",
-  consumer_lost: "the consumer was lost while it worked",
+  consumer_lost: "the consumer was lost during processing",
 };
 
 /** How a delivery failed. @param {string | null | undefined} kind */
@@ -36,5 +36,5 @@ export function failureWords({ count, kind, reason }) {
 /** How consumers say why. */
 export function howToSayWhy() {
   return h("p", { class: "note" }, "A consumer can say why it failed: it sends ", h("code", {}, "failure_reason"), " with its nack or reject. ",
-    h("code", {}, "ticketrail consume --exec"), " and the workers of the Rust library do that by themselves.");
+    h("code", {}, "ticketrail consume --exec"), " and the workers of the Rust library do that automatically.");
 }

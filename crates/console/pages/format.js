@@ -28,7 +28,7 @@ export function pairs(text) {
 
 /** `3 messages wait`. @param {number} number */
 export function waits(number) {
-  return `${many(number, "message")} ${number === 1 ? "waits" : "wait"}`;
+  return `${many(number, "message")} ${number === 1 ? "is" : "are"} waiting`;
 }
 
 /** Two parts at most: `2m 05s`. @param {number} seconds */
@@ -70,11 +70,11 @@ function pad(number) {
 const REASONS = {
   rejected: "rejected by a consumer",
   expired: "expired",
-  max_deliveries: "failed as often as its queue allows",
+  max_deliveries: "retries exhausted",
   max_length: "the queue was full",
 };
 
 /** Why a queue gave a message up. @param {string | null | undefined} reason */
 export function death(reason) {
-  return REASONS[reason ?? ""] ?? "given up";
+  return REASONS[reason ?? ""] ?? "failed permanently";
 }

@@ -32,12 +32,12 @@ export function groupTable(ofOneStream) {
   };
   const held = table("Consumer groups", [
     { title: "Group", cell: name, key: (one) => `${one.name} ${one.group.name}` },
-    { title: "Where it stands", cell: place },
+    { title: "Position", cell: place },
     { title: "Lag", number: true, cell: (one) => count(one.group.lag), key: (one) => one.group.lag },
     { title: "Behind by", number: true, wide: true, cell: (one) => (one.group.lag > 0 ? about(lagSeconds(one)) : "–"), key: lagSeconds },
-    { title: "Finishes", number: true, wide: true, cell: (one) => rate(one.done), key: (one) => one.done },
-    { title: "Its workers", wide: true, cell: workersCell, key: (one) => -one.consumers },
-    { title: "Its trouble", wide: true, cell: troubleCell, key: (one) => `${trouble(one)?.rank ?? "none"} ${one.name} ${one.group.name}` },
+    { title: "Done", number: true, wide: true, cell: (one) => rate(one.done), key: (one) => one.done },
+    { title: "Workers", wide: true, cell: workersCell, key: (one) => -one.consumers },
+    { title: "Problem", wide: true, cell: troubleCell, key: (one) => `${trouble(one)?.rank ?? "none"} ${one.name} ${one.group.name}` },
   ], { sort: ofOneStream ? 0 : 6, empty: "No group reads it yet.", height: "60vh" });
   held.element.classList.add("queues", "lanes");
   const ends = held.element.querySelector("th:nth-child(2)")?.appendChild(h("span"));

@@ -24,8 +24,8 @@ const LOOK_EVERY_MS = 2_000;
 
 /** The counts as `/api/group` names them, each with its words. */
 const COUNTS = {
-  ready: "waiting", in_flight: "worked on", delayed: "to be retried", parked: "parked",
-  acknowledged: "acknowledged", redelivered: "delivered again", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped",
+  ready: "waiting", in_flight: "in flight", delayed: "to be retried", parked: "parked",
+  acknowledged: "acknowledged", redelivered: "redelivered", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped",
   cut: "lost to retention", replayed: "replayed", skipped: "skipped",
 };
 
@@ -72,11 +72,11 @@ export function groupPage(namespace, stream, name, params) {
   });
   const whole = h("div", {},
     h("div", { class: "queue-head" }, state, h("p", { class: "bar" }, pause.element, action("Delete the group…", () => remove(of), { refused: lacks("operate", of) }))), needs.element,
-    h("h2", {}, "Where it stands"), picture, laneLegend(), seek,
-    h("h2", {}, "Who works for it"), workers.element, keys.element,
-    h("h2", {}, "How it goes"), lines.element, counts,
+    h("h2", {}, "Position"), picture, laneLegend(), seek,
+    h("h2", {}, "Consumers"), workers.element, keys.element,
+    h("h2", {}, "Activity"), lines.element, counts,
     h("h2", {}, "Dead letters"), fate,
-    h("h2", {}, "Messages that it is not done with"), messageList(of, params),
+    h("h2", {}, "Unfinished messages"), messageList(of, params),
     h("h2", {}, "Settings"), settings.element);
   const title = h("h1", {}, named(name), " ", h("small", {}, "a group of ", queueLink(namespace, stream), namespace !== "default" && [", in ", named(namespace)]));
   const closes = [watch(now), poll(LOOK_EVERY_MS, look), workers.close, lines.close];
@@ -87,7 +87,7 @@ export function groupPage(namespace, stream, name, params) {
 function stateOf(group) {
   const { lag, next_offset: next } = group.group;
   const behind = lag === 0 ? "It is up to date" : `It is ${many(lag, "message")} and ${about(lagSeconds(group))} behind`;
-  return `${behind}, and goes on at offset ${count(next)}; ${rate(group.came)} in, ${rate(group.done)} done.`;
+  return `${behind}, and continues at offset ${count(next)}; ${rate(group.came)} in, ${rate(group.done)} done.`;
 }
 
 /** The ways to its dead letters: those parked in it, and those in its dead-letter queue. @param {GroupName} of @param {any} group */
@@ -95,7 +95,7 @@ function deadLetters(of, { stats, settings }) {
   const target = settings.dead_letter?.exchange === "" && settings.dead_letter.routing_key;
   const sent = target && stats.dead_lettered_out > 0 && lettersLink({ namespace: of.namespace, queue: target }, { source: of.queue, source_group: of.group });
   return [
-    stats.parked > 0 && [h("a", { href: lettersLink(of, {}) }, `See ${many(stats.parked, "parked message")}`), ", which retention cuts like all others. "],
+    stats.parked > 0 && [h("a", { href: lettersLink(of, {}) }, `See ${many(stats.parked, "parked message")}`), ", to which retention also applies. "],
     sent && h("a", { href: sent }, "See its dead letters in ", named(target)),
   ];
 }
@@ -103,7 +103,7 @@ function deadLetters(of, { stats, settings }) {
 /** @param {GroupName} of */
 async function remove(of) {
   const { next_offset: next, lag, stats: { parked, consumers } } = await get("group", of);
-  const question = ["Delete the group ", named(of.group), ` with its position at offset ${count(next)}${parked > 0 ? ` and ${many(parked, "parked message")}` : ""}, for good?`,
+  const question = ["Delete the group ", named(of.group), ` with its position at offset ${count(next)}${parked > 0 ? ` and ${many(parked, "parked message")}` : ""}? This cannot be undone.`,
     lag > 0 && ` It has not finished ${many(lag, "message")}.`, consumers > 0 && ` This cancels ${many(consumers, "consumer")}.`, " The stream keeps its messages."];
   if (!await confirmed(question, "Delete it")) return;
   await post("group/delete", of);

@@ -74,7 +74,7 @@ export function importForm(namespace, done) {
     const title = (/** @type {string} */ words) => h("p", {}, h("b", {}, named(name)), words);
     fill(plan, title(" is being read."));
     const children = await post("topology/import", request).then(
-      (told) => [title(told.changes.length > 0 ? ": nothing is changed yet." : ": nothing to change. The namespace is as declared."), offer(request, told)],
+      (told) => [title(told.changes.length > 0 ? ": nothing is changed yet." : ": nothing to change. The namespace matches the file."), offer(request, told)],
       (error) => [title(" cannot be imported:"), trouble(error)],
     );
     if (mine === turn) fill(plan, refusal !== undefined && trouble(refusal), children);
@@ -87,7 +87,7 @@ export function importForm(namespace, done) {
     const full = changes.filter((one) => one.messages > 0).map((one) => one.queue ?? "");
     const deletes = deleted !== "" || losses.length > 0;
     const apply = async () => {
-      const question = deleted ? ["Delete ", deleted, " of the namespace ", named(namespace), ", for good?"] : "Import the file?";
+      const question = deleted ? ["Delete ", deleted, " of the namespace ", named(namespace), "? This cannot be undone."] : "Import the file?";
       if (deletes && !await confirmed([question, losses.map(lossWords)], "Delete and import")) return;
       try {
         await post("topology/import", { ...request, agreed });
@@ -102,7 +102,7 @@ export function importForm(namespace, done) {
     return [
       scroll("the plan", changeList(changes)), losses.map(lossWords),
       full.length > 0
-        ? h("p", { class: "bad" }, "An import deletes no queue that has messages. Declare ", listed(full, (name) => queueLink(namespace, name)), " in the file, or delete the messages first.")
+        ? h("p", { class: "bad" }, "An import does not delete a queue that has messages. Declare ", listed(full, (name) => queueLink(namespace, name)), " in the file, or delete the messages first.")
         : h("p", {}, action(`Make ${many(changes.length, "change")}`, apply, { class: deletes ? "danger" : "primary", refused: lacks("operate", { namespace, group: null }) && lacks("configure", { namespace }) }), deletes ? null : h("small", {}, " Nothing is deleted.")),
     ];
   }

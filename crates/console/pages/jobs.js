@@ -30,7 +30,7 @@ export function jobList({ namespace, queue, group }, onlook) {
     const undone = new Set(jobs.map((job) => job.undone_job));
     isRunning = jobs.some((job) => job.state === "running");
     resting = jobs.filter((job) => job.state !== "running").map((job) => job.job).join();
-    refill(element, jobs.length > 0 && [h("h2", {}, "Jobs"), h("ul", { class: "jobs" }, jobs.map((job) => jobItem(namespace, job, undone.has(job.job), look)))]);
+    refill(element, jobs.length > 0 && [h("h2", {}, "Operations"), h("ul", { class: "jobs" }, jobs.map((job) => jobItem(namespace, job, undone.has(job.job), look)))]);
     await onlook(isRunning, before !== null && resting !== before);
   }
 
@@ -45,11 +45,11 @@ function jobItem(namespace, job, undone, again) {
     await post("job", { namespace, job: job.job, change: verb });
     await again();
   }, { refused: lacks(job.kind === "delete" ? "operate" : "redrive", { namespace, queue: job.queue, group: job.group ?? undefined }) });
-  const done = { redrive: "sent back", delete: "deleted", undo: "taken back" }[/** @type {"redrive"} */ (job.kind)] ?? "done";
-  const state = job.waits_for_queue ? ["waits because ", named(job.waits_for_queue), " is full"] : job.state;
+  const done = { redrive: "redriven", delete: "deleted", undo: "moved back" }[/** @type {"redrive"} */ (job.kind)] ?? "done";
+  const state = job.waits_for_queue ? ["waiting because ", named(job.waits_for_queue), " is full"] : job.state;
   const buttons = job.state === "running" ? [change("pause", "Pause"), change("cancel", "Cancel")]
     : job.state === "paused" ? [change("resume", "Resume"), change("cancel", "Cancel")] : [];
   if (job.kind === "redrive" && job.moved > 0 && !undone) buttons.push(change("undo", "Undo"));
-  return h("li", {}, h("progress", { max: 1, value: job.state === "done" ? 1 : job.progress, "aria-label": `job ${job.job}` }),
-    ` job ${job.job}: ${many(job.moved, "letter")} ${done}${job.left > 0 ? `, ${count(job.left)} left alone` : ""}; `, state, undone ? ", then taken back " : " ", buttons);
+  return h("li", {}, h("progress", { max: 1, value: job.state === "done" ? 1 : job.progress, "aria-label": `operation ${job.job}` }),
+    ` operation ${job.job}: ${many(job.moved, "message")} ${done}${job.left > 0 ? `, ${count(job.left)} skipped` : ""}; `, state, undone ? ", then undone " : " ", buttons);
 }

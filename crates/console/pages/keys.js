@@ -12,9 +12,9 @@ import { get, post } from "./server.js";
 /** @typedef {{key: string, waiting: number, since: string | null, held: boolean, head: any}} Key */
 /** Starts a job on a parked message, and says `words` once it has begun. @typedef {(path: string, key: Key, words: string) => Promise<void>} Free */
 
-const SHOWN = { wait: "the longest wait first", count: "the most messages first", held: "only those that are held" };
+const SHOWN = { wait: "the longest wait first", count: "the most messages first", held: "only blocked keys" };
 /** What the message that a key waits for does. @type {Record<string, string>} */
-const STATES = { "ready": "waits for a worker", "in flight": "is worked on", "delayed": "waits for its next try", "parked": "was given up, and holds the key" };
+const STATES = { "ready": "is waiting for a worker", "in flight": "is in flight", "delayed": "is waiting for a retry", "parked": "failed permanently and blocks the key" };
 
 /**
  * The section is hidden until the queue has had a key.
@@ -24,11 +24,11 @@ const STATES = { "ready": "waits for a worker", "in flight": "is worked on", "de
 export function keysSection(of) {
   const [summary, rest, said, body] = [h("p"), h("p", { class: "note" }), h("p", { class: "said", role: "status" }), h("tbody")];
   const order = h("select", { onchange: look }, Object.entries(SHOWN).map(([value, words]) => h("option", { value }, words)));
-  const only = h("input", { type: "search", placeholder: "the whole key", spellcheck: "false", onchange: look });
-  const heads = [["Key"], ["Has waited", "whole"], ["Messages that wait", "number"], ["For which message"]];
-  const table = scroll("keys that wait", h("table", { class: "workers keys" },
+  const only = h("input", { type: "search", placeholder: "exact ordering key", spellcheck: "false", onchange: look });
+  const heads = [["Ordering key"], ["Has waited", "whole"], ["Waiting messages", "number"], ["Waiting for"]];
+  const table = scroll("waiting ordering keys", h("table", { class: "workers keys" },
     h("thead", {}, h("tr", {}, heads.map(([title, kind]) => h("th", { scope: "col", class: kind }, title)))), body));
-  const element = h("div", { hidden: true }, h("h2", { id: "keys", tabindex: -1 }, "Keys that wait"), summary,
+  const element = h("div", { hidden: true }, h("h2", { id: "keys", tabindex: -1 }, "Waiting ordering keys"), summary,
     h("p", { class: "bar" }, field("Which keys", order), field("Only the key", only)), table, rest, said);
   /** By key and message. @type {Map<string, ReturnType<typeof keyRow>>} */
   let rows = new Map();
@@ -47,7 +47,7 @@ export function keysSection(of) {
     }));
     refill(body, [...rows.values()].map((row) => row.element));
     table.hidden = keys.length === 0;
-    refill(rest, error ? `They are not known now: ${error}` : keys.length === 0 ? "No such key waits." : total > keys.length && `${count(total - keys.length)} more are not listed.`);
+    refill(rest, error ? `Currently unavailable: ${error}` : keys.length === 0 ? "No matching key is waiting." : total > keys.length && `${count(total - keys.length)} more are not listed.`);
   }
 
   /** A button goes with its row, so the outcome is told below the table. @type {Free} */
@@ -62,7 +62,7 @@ export function keysSection(of) {
       element.hidden &&= keys === 0 || lacks("peek", { namespace: of.namespace, queue: of.queue }) !== null;
       if (element.hidden) return;
       refill(summary, `${many(keys, "key")} here; ${many(waiting, "message")} behind an earlier one of the same key.`,
-        held > 0 && h("b", {}, ` ${many(held, "key")} ${held === 1 ? "is" : "are"} held until somebody acts.`));
+        held > 0 && h("b", {}, ` ${many(held, "key")} ${held === 1 ? "is" : "are"} blocked until an operator intervenes.`));
       await look();
     },
   };
@@ -74,11 +74,11 @@ function keyRow(of, key, free) {
   const [age, behind, state] = [h("td", { class: "whole" }), h("td", { class: "number" }), h("span")];
   const href = head && messageLink(of.namespace, of.queue, head.message_id, head.offset, of.group);
   const giveUp = async () => {
-    const question = [of.group ? `Skip message ${head.message_id} in this group?` : `Delete message ${head.message_id} for good?`, " The key ", named(key.key), " goes on without it."];
-    if (await confirmed(question, "Go on without it")) await free("letters/delete", key, of.group ? "is skipped" : "is deleted");
+    const question = [of.group ? `Skip message ${head.message_id} in this group?` : `Permanently delete message ${head.message_id}?`, " The key ", named(key.key), " continues without it."];
+    if (await confirmed(question, "Continue without it")) await free("letters/delete", key, of.group ? "is skipped" : "is deleted");
   };
   const refused = lacks("operate", of);
-  const ways = key.held && h("p", { class: "bar" }, action("Try it again", () => free("letters/redrive", key, "is sent back to its place"), { refused: lacks("redrive", of) }),
+  const ways = key.held && h("p", { class: "bar" }, action("Retry it", () => free("letters/redrive", key, "is redriven to its original position"), { refused: lacks("redrive", of) }),
     h("a", { href: `${href}#change` }, "Correct or move it"), action(of.group ? "Skip it…" : "Delete it…", giveUp, { class: "danger", refused }));
   return {
     element: h("tr", {}, h("td", {}, h("b", {}, named(key.key))), age, behind, h("td", {}, head && h("a", { href }, `message ${head.message_id}`), " ", state, ways)),

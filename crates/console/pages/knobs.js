@@ -83,7 +83,7 @@ export function knobs(settings, exchanges, turned) {
     slider("Messages", RATES, settings, "rate", rate),
     workers,
     choice("Messages expire", "ttl_ms", [[null, "never"], [1000, "after 1 s"], [2000, "after 2 s"], [5000, "after 5 s"], [30000, "after 30 s"]]),
-    choice("A queue holds", "limit", [[null, "any number"], [10, "10 messages"], [20, "20 messages"], [100, "100 messages"], [1000, "1,000 messages"]]),
-    choice("When it is full", "overflow", [["reject", "it refuses new ones"], ["drop", "it drops the oldest"], ["dead_letter", "the oldest are dead letters"]]),
-    choice("A worker takes ahead", "prefetch", [[1, "1 message"], [5, "5 messages"], [20, "20 messages"], [100, "100 messages"]]));
+    choice("Queue limit", "limit", [[null, "no limit"], [10, "10 messages"], [20, "20 messages"], [100, "100 messages"], [1000, "1,000 messages"]]),
+    choice("When it is full", "overflow", [["reject", "it refuses new ones"], ["drop", "it drops the oldest"], ["dead_letter", "it dead-letters the oldest"]]),
+    choice("Prefetch per worker", "prefetch", [[1, "1 message"], [5, "5 messages"], [20, "20 messages"], [100, "100 messages"]]));
 }

@@ -44,8 +44,8 @@ export function labelsEditor(of) {
 
   function labelForm() {
     const [key, text] = [h("input", { placeholder: "team", spellcheck: "false" }), h("input", { placeholder: "billing" })];
-    const controls = h("div", { class: "form" }, field("Label", key), field("Its text", text));
-    const replaces = () => known && Object.hasOwn(known, key.value) && h("p", {}, "This replaces its present text, ", named(known[key.value]), ".");
+    const controls = h("div", { class: "form" }, field("Label", key), field("Value", text));
+    const replaces = () => known && Object.hasOwn(known, key.value) && h("p", {}, "This replaces its current value, ", named(known[key.value]), ".");
     const set = async () => {
       await change({ set: { [key.value]: text.value } });
       [key.value, text.value] = ["", ""];

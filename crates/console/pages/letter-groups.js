@@ -77,7 +77,7 @@ export function groupList(of, which, { groups, group_count: groupCount, count: a
     groups.length > 1 && h("p", { class: "bar" }, h("a", { href: lettersLink(of, { ...which, ...group.which }) }, `List ${count(group.count)}`), buttons(group))));
   return [
     h("ul", { class: "groups", "aria-label": "why they failed" }, items),
-    others > 0 && h("p", { class: "note" }, `And ${many(others, "letter")} in ${many(groupCount - groups.length, "smaller group")}.`),
+    others > 0 && h("p", { class: "note" }, `And ${many(others, "message")} in ${many(groupCount - groups.length, "smaller group")}.`),
     groups.some((group) => !group.pattern && couldSayWhy(group.kind)) && howToSayWhy(),
   ];
 }
@@ -87,7 +87,7 @@ function reasons(of, which, group) {
   if (group.failures.length < 2) return null;
   const links = group.failures.slice(0, REASONS_SHOWN).map((one) =>
     h("a", { class: "chip", href: lettersLink(of, { ...which, ...group.which, failure: one.reason }) }, named(one.reason), one.count > 1 ? ` (${count(one.count)})` : ""));
-  return h("p", { class: "chips" }, h("span", { class: "note" }, "Such as "), links);
+  return h("p", { class: "chips" }, h("span", { class: "note" }, "For example "), links);
 }
 
 /** @param {Group} group */

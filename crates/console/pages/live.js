@@ -141,7 +141,7 @@ export function knowsQueues() {
 
 /** What a page says where it has nothing to list. @param {string} none */
 export function noneOrUnknown(none) {
-  return knowsQueues() ? none : outage() ? "Not known now." : "Loading…";
+  return knowsQueues() ? none : outage() ? "Currently unavailable." : "Loading…";
 }
 
 /** How many of the nodes that vote answer, and how many must. */
@@ -152,7 +152,7 @@ export function majority() {
 
 /** Why the figures are not those of now, in a sentence or two; null while they are. @returns {string | null} */
 export function outage() {
-  if (live.lost?.reason === "NOT_ALLOWED") return `The console no longer knows this browser: ${live.lost.message}.`;
+  if (live.lost?.reason === "NOT_ALLOWED") return `The console no longer recognizes this browser: ${live.lost.message}.`;
   if (["NOT_LOGGED_IN", "TOO_MANY_LOOKS"].includes(live.lost?.reason ?? "")) return `The console shows no figures: ${live.lost?.message}.`;
   if (live.lost) return "The console does not answer: trying again.";
   const { nodes, leader, error } = live.cluster;
@@ -165,17 +165,17 @@ export function outage() {
     const more = needed - up === 1 ? "one more is" : `${needed - up} more are`;
     return `Only ${up} of ${voters} nodes ${up === 1 ? "answers" : "answer"}. Nothing can be published or delivered until ${more} back.`;
   }
-  return leader === null ? "The nodes are electing a leader. Messages wait until they have one." : `The cluster does not tell its queues: ${error}`;
+  return leader === null ? "The nodes are electing a leader. Messages wait until they have one." : `The cluster cannot list its queues: ${error}`;
 }
 
 /** What a node does now, and whether that is as it should be. @param {ClusterNode} node @returns {{word: string, kind: "well" | "unwell" | "down"}} */
 export function standing(node) {
   if (!node.up) return { word: "does not answer", kind: "down" };
   const { up, needed } = majority();
-  if (up < needed && outage()) return { word: "waits for a majority", kind: "unwell" };
-  if (node.role === "candidate") return { word: "asks for votes", kind: "unwell" };
-  if (live.cluster.leader === null) return { word: "waits for a leader", kind: "unwell" };
-  const word = node.id === live.cluster.leader ? "leads" : node.role === "learner" ? "learns" : "follows";
+  if (up < needed && outage()) return { word: "waiting for a majority", kind: "unwell" };
+  if (node.role === "candidate") return { word: "requesting votes", kind: "unwell" };
+  if (live.cluster.leader === null) return { word: "waiting for a leader", kind: "unwell" };
+  const word = node.id === live.cluster.leader ? "leader" : node.role === "learner" ? "learner" : "follower";
   return { word, kind: node.why_not_well ? "unwell" : "well" };
 }
 

@@ -6,8 +6,8 @@ import { post } from "./server.js";
 
 /** @returns {import("./app.js").Page} */
 export function loginPage() {
-  const why = history.state?.isOver ? "Your session is over. Log in again."
-    : me.state === "needs_login" ? "This cluster shows nothing without a login." : "After the login, the pages show what your user may see.";
+  const why = history.state?.isOver ? "Your session has ended. Log in again."
+    : me.state === "needs_login" ? "This cluster requires authentication." : "After you log in, the console shows what your permissions allow.";
   const element = h("section", { class: "login" }, h("h1", {}, "Log in"), h("p", {}, why), me.takes_secrets ? forms() : notInPlain());
   return { title: "Log in", element, close: () => {} };
 }
@@ -19,7 +19,7 @@ function forms() {
   const submit = (/** @type {string} */ words, /** @type {string | null} */ kind) => h("p", {}, h("button", { type: "submit", class: kind }, words));
   return [
     // The console sees only the connection from the proxy.
-    !isSecureContext && h("p", { class: "bad" }, "The connection to the proxy is not encrypted, so others could read your password. Let the proxy serve HTTPS."),
+    !isSecureContext && h("p", { class: "bad" }, "The connection to the proxy is not encrypted, so others could read your password. Configure the proxy to serve HTTPS."),
     form(() => logIn({ user: user.value, password: password.value }), field("User", user), field("Password", password), submit("Log in with the password", "primary")),
     h("h2", {}, "Or with a token"),
     form(() => logIn({ token: token.value }), field("Token", token), submit("Log in with the token", null)),

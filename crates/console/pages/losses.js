@@ -14,12 +14,12 @@ const PRECISION = { exact: "", about: "about ", at_most: "up to " };
 export function lossWords(loss) {
   const [name, messages] = [readerName(loss.queue, loss.group), `${PRECISION[loss.messages[1]]}${many(loss.messages[0], "message")}`];
   if (loss.unused_seconds) return h("p", { class: "bad" }, "This deletes ", name, ` with its ${messages}, once it is unused for ${about(loss.unused_seconds)}.`);
-  return [h("p", { class: "bad" }, `This deletes ${messages} from `, name, " at once, for good."), unfinishedList(loss)];
+  return [h("p", { class: "bad" }, `This deletes ${messages} from `, name, " immediately and permanently."), unfinishedList(loss)];
 }
 
 /** @param {Unfinished} unfinished */
 export function unfinishedList({ groups, more_groups: more }) {
   const items = groups.map(([name, [number, precision]]) => h("li", {}, "Group ", h("b", {}, named(name)),
-    number > 0 ? ` has not finished ${PRECISION[precision]}${count(number)} of them.` : " has none of them left to do, but loses their replay."));
+    number > 0 ? ` has not finished ${PRECISION[precision]}${count(number)} of them.` : " has finished all of them, but can no longer replay them."));
   return items.length + more > 0 && h("ul", {}, items, more > 0 && h("li", {}, `Not listed: ${many(more, "group")}.`));
 }

@@ -47,12 +47,12 @@ export function mapSection(params) {
   /** @type {string[]} */
   let namespaces = [];
   const picture = h("div");
-  const choice = h("select", { hidden: true, "aria-label": "Namespace of the picture", onchange: () => {
+  const choice = h("select", { hidden: true, "aria-label": "Namespace of the diagram", onchange: () => {
     [namespace, topology] = [choice.value, NOTHING];
     remember({ namespace });
     look();
   } });
-  const filter = h("input", { type: "search", placeholder: "part of a name", "aria-label": "Filter the picture by name", value: params.get("map") ?? "", oninput: () => {
+  const filter = h("input", { type: "search", placeholder: "part of a name", "aria-label": "Filter the diagram by name", value: params.get("map") ?? "", oninput: () => {
     remember({ map: filter.value.trim() });
     draw();
   } });
@@ -112,15 +112,15 @@ function map(namespace, queues, topology, filter) {
   [...placed.exchanges.values()].map(({ exchange, row, column }) => exchangeBox(namespace, exchange, at.exchange(column), top(row))),
   [...placed.queues.values()].map((one) =>
     (one.queue.stream ? streamBoxes(one, at) : [queueBox(one.queue, targets, at.queue, top(one.row)), workersBox(one.queue, at, top(one.row))])));
-  const legend = Object.entries({ binding: "binding", alternate: "what no binding takes", death: "dead letters" })
+  const legend = Object.entries({ binding: "binding", alternate: "unroutable messages", death: "dead letters" })
     .filter(([kind]) => ways.some((way) => way.kind === kind)).map(([kind, words]) => h("li", { class: kind }, words));
   const isCut = topology.binding_count > topology.bindings.length || topology.exchange_count > topology.exchanges.length;
   return [
-    scroll("the way of the messages", picture),
+    scroll("message flow", picture),
     legend.length > 0 && h("ul", { class: "map-legend" }, legend),
     placed.leftOut > 0 && h("p", { class: "note" }, `${count(placed.leftOut)} quieter queues and exchanges are left out: type a part of a name to see one.`),
     isCut && h("p", { class: "note" },
-      `The picture knows ${count(topology.exchanges.length)} of ${many(topology.exchange_count, "exchange")}, and ${count(topology.bindings.length)} of ${many(topology.binding_count, "binding")}.`),
+      `The diagram shows ${count(topology.exchanges.length)} of ${many(topology.exchange_count, "exchange")}, and ${count(topology.bindings.length)} of ${many(topology.binding_count, "binding")}.`),
   ];
 }
 
@@ -158,7 +158,7 @@ function routes(placed, { bindings }, at) {
     const route = (kind, some, name, end, gap) => {
       const keys = exchange.type === "fanout" ? "" : [...new Set(some.map(bindingWords))].join(", ");
       const y = middle(row) + (kind === "alternate" ? OFFSET / 2 : 0);
-      const what = kind === "alternate" ? "what no binding takes" : keys || "messages";
+      const what = kind === "alternate" ? "unroutable messages" : keys || "messages";
       return way(kind, `M${x} ${y}H${end[0] - gap}${curve([end[0] - gap, y], end)}`, `${exchange.name} sends ${what} to ${name}`, 0,
         keys && text(end[0] - gap / 2, (y + end[1]) / 2 - 5, keys, gap, "key"));
     };
@@ -241,7 +241,7 @@ function queueBox(queue, targets, x, y) {
 function streamBoxes({ queue, row, groups, moreGroups }, at) {
   const kept = queue.stream ? queue.stream.end_offset - queue.stream.first_offset : 0;
   const found = trouble(queue);
-  const state = [`${count(kept)} kept`, found?.word ?? `${rate(queue.came)} in`, moreGroups > 0 && many(moreGroups, "more group")].filter(Boolean).join(" · ");
+  const state = [`${count(retained)} retained`, found?.word ?? `${rate(queue.came)} in`, moreGroups > 0 && many(moreGroups, "more group")].filter(Boolean).join(" · ");
   /** @type {Point} */
   const out = [at.queue + WIDTH.queue, middle(row)];
   const link = (/** @type {string} */ href, /** @type {string} */ kind, /** @type {string} */ label, /** @type {any} */ content) =>
@@ -265,7 +265,7 @@ function streamBoxes({ queue, row, groups, moreGroups }, at) {
 /** @param {Queue} queue @param {Places} at @param {number} y */
 function workersBox(queue, at, y) {
   const [names, last] = [workerNames(queue), queue.last_worker];
-  const more = names ? `${rate(queue.done)} done, ${count(queue.in_flight)} held` : last ? `${last.name} until ${clock(last.until)}` : "";
+  const more = names ? `${rate(queue.done)} done, ${count(queue.in_flight)} in flight` : last ? `${last.name} until ${clock(last.until)}` : "";
   return [
     svg("path", { d: `M${at.queue + WIDTH.queue} ${y + BOX / 2}H${at.workers}`, class: `way ${names ? speed(queue.done) : "none"}` }),
     svg("g", { class: names ? "workers" : "workers none" }, svg("title", {}, `${names || "nobody"}${more ? `: ${more}` : ""}`),

@@ -27,7 +27,7 @@ export function messageActions(of, { message, is_dead_letter: isLetter, holders 
   if (holders) return [h("h2", { id: "change", tabindex: -1 }, "End its lease"), endLease(placed, holders, done)];
   return [
     h("h2", { id: "change", tabindex: -1 }, isLetter ? "Correct it and send it again" : "Correct it"),
-    of.group && !isLetter ? h("p", {}, "A group's message can be corrected once the group has given it up.") : correct(placed, message, isLetter, done),
+    of.group && !isLetter ? h("p", {}, "A group's message can be corrected once it has become a dead letter.") : correct(placed, message, isLetter, done),
     h("h2", {}, "Move it"), move(placed, done),
     of.group ? [h("h2", {}, "Skip it"), skip(placed, message, done)] : [h("h2", {}, "Delete it"), remove(placed, done)],
   ];
@@ -42,7 +42,7 @@ function endLease(placed, { client, messages }, done) {
     done(`${many(ended, "lease")} ended.`);
   };
   return h("div", {}, h("p", {}, who, messages === 1 ? " It is" : " Their leases end together. They are",
-    " then ready again, and this delivery does not count. The consumer may still be at work, so the work may be done twice."),
+    " then ready again, and this delivery does not count. The consumer may still be processing, so the work may be done twice."),
   h("p", { class: "note" }, "A message in flight cannot be corrected, moved or deleted. To keep it from the next consumer, pause ",
     readerLink(placed.namespace, placed.queue, placed.group), " first."),
   action(messages === 1 ? "End the lease" : `End ${many(messages, "lease")}`, end, { refused: lacks("pause", placed) }));
@@ -59,7 +59,7 @@ function correct(placed, message, isLetter, done) {
   }));
   const added = h("input", { placeholder: "customer=12, city=Bern" });
   const to = isLetter ? queueChoice(placed.namespace, "send-to", { placeholder: message.source_group ? "" : message.source_queue }) : null;
-  const hint = message.source_group ? "empty: back to the group that gave it up, and to no other" : "empty: back to the one that gave it up";
+  const hint = message.source_group ? "empty: only the group in which it failed" : "empty: its source queue";
   const send = async () => {
     const changed = headers.filter((one) => one.isChanged() && !one.removed.checked).map((one) => [one.key, one.element.value]);
     const correction = {
@@ -75,14 +75,14 @@ function correct(placed, message, isLetter, done) {
       " to ", named(queue), ". This one is gone.");
   };
   return form(null, h("div", { class: "form" },
-    isText ? field("Body", body.element) : h("p", {}, "The body is no text, so it stays as it is.", isLetter && [" ", h("code", {}, "ticketrail dead edit --body-file"), " changes it."]),
+    isText ? field("Body", body.element) : h("p", {}, "The body is not text, so it cannot be edited here.", isLetter && [" ", h("code", {}, "ticketrail dead edit --body-file"), " changes it."]),
     headers.map((one) => h("div", { class: "header" }, field(one.key, one.element, one.type === "text" ? undefined : `${one.type}; anything else is sent as text`),
       h("label", { class: "tick" }, one.removed, "remove"))),
     field("More headers", added), to && [field("To the queue", to.input, hint), to.list]),
   isLetter && message.source_group ? h("p", {}, "The corrected message gets a new id, and takes the place of the original in ", readerName(message.source_queue, message.source_group),
     ". If you name a queue, it goes to the end of that one instead; in a stream, all groups then get it.")
   : h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), ".",
-    message.group_key && message.state === "parked" && " If this one holds its key and the queue stays the same, the corrected one is the next of that key."),
+    message.group_key && message.state === "parked" && " If this one blocks its ordering key and the queue stays the same, the corrected one is the next of that key."),
   action(isLetter ? "Send it again" : "Replace it", send, { class: "primary", refused: lacks("operate", placed) }));
 }
 
@@ -92,13 +92,13 @@ function move(placed, done) {
   const say = () => {
     const target = queueOf(placed.namespace, input.value);
     fill(effect, "It leaves ", readerName(placed.queue, placed.group), " and is ready at once at the end of ", input.value ? named(input.value) : "that queue",
-      target ? `, behind ${many(target.ready, "message")}` : "", ". It keeps its id.", target?.consumers === 0 ? " Nobody works on that queue now." : "");
+      target ? `, behind ${many(target.ready, "message")}` : "", ". It keeps its id.", target?.consumers === 0 ? " That queue currently has no consumers." : "");
   };
   const { input, list } = queueChoice(placed.namespace, "move-to", { oninput: say }, placed.queue);
   say();
   const send = async () => {
     const to = input.value;
-    if (!to) throw new Error("name the queue that gets it");
+    if (!to) throw new Error("name the destination queue");
     await post("message/move", { ...placed, to });
     done("It was moved to ", queueLink(placed.namespace, to), ".");
   };
@@ -108,21 +108,21 @@ function move(placed, done) {
 /** @param {Placed} placed @param {Done} done */
 function remove(placed, done) {
   const send = async () => {
-    if (!await confirmed(`Delete message ${placed.id} from ${placed.queue} for good?`, "Delete for good")) return;
+    if (!await confirmed(`Permanently delete message ${placed.id} from ${placed.queue}?`, "Delete permanently")) return;
     await post("message/delete", placed);
     done("It was deleted.");
   };
-  return h("div", {}, h("p", {}, "It is removed from ", named(placed.queue), " for good. Its copies in other queues stay."), action("Delete it", send, { class: "danger", refused: lacks("operate", placed) }));
+  return h("div", {}, h("p", {}, "It is removed from ", named(placed.queue), " permanently. Its copies in other queues stay."), action("Delete it", send, { class: "danger", refused: lacks("operate", placed) }));
 }
 
 /** @param {Placed} placed @param {any} message @param {Done} done */
 function skip(placed, { group_key: key }, done) {
   const send = async () => {
-    if (!await confirmed([`Skip message ${placed.id} in `, readerName(placed.queue, placed.group), "?"], "Go on without it")) return;
+    if (!await confirmed([`Skip message ${placed.id} in `, readerName(placed.queue, placed.group), "?"], "Continue without it")) return;
     await post("message/delete", placed);
     done("It was skipped.");
   };
-  return h("div", {}, h("p", {}, "This group does not get it again. The stream keeps it for the other groups.", key && [" The key ", named(key), " goes on without it."]),
+  return h("div", {}, h("p", {}, "This group does not get it again. The stream keeps it for the other groups.", key && [" The key ", named(key), " continues without it."]),
     action("Skip it", send, { class: "danger", refused: lacks("operate", placed) }));
 }
 

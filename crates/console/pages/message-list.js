@@ -49,12 +49,12 @@ export function messageList(of, params) {
   }
 
   const refused = lacks("peek", { namespace: of.namespace, queue: of.queue });
-  if (refused) return h("p", { class: "note" }, `Looking at its messages ${refused}.`);
+  if (refused) return h("p", { class: "note" }, `Browsing its messages ${refused}.`);
   again();
   return h("div", { class: "message-list" },
-    form(null, h("div", { class: "bar" }, field("State", state), field("With", text),
-      h("label", { class: "tick" }, failed, h("span", {}, "only those that have failed")), action("Look at messages", again))),
-    h("p", { class: "note" }, "Looking takes no message away, and counts as no delivery."), scroll("its messages", list, more));
+    form(null, h("div", { class: "bar" }, field("State", state), field("Containing", text),
+      h("label", { class: "tick" }, failed, h("span", {}, "only those that have failed")), action("Browse messages", again))),
+    h("p", { class: "note" }, "Browsing does not remove messages or count as a delivery."), scroll("its messages", list, more));
 }
 
 /**
@@ -94,9 +94,9 @@ export function messageItem(of, message, withQueue = false) {
   return h("li", {}, h("a", { href: messageLink(of.namespace, of.queue, message.message_id, message.offset, of.group) }, `message ${message.message_id}`),
     withQueue && [" in ", queueLink(of.namespace, of.queue)],
     h("small", {}, ` offset ${message.offset}, ${message.state}, ${clock(message.published_at)}${tries}`,
-      message.group_key && [", group key ", named(message.group_key)],
+      message.group_key && [", ordering key ", named(message.group_key)],
       message.reason && [`, ${death(message.reason)} in `, readerName(message.source_queue, message.source_group)], " ",
       named(headers.length > HEADERS_CHARS_MAX ? `${headers.slice(0, HEADERS_CHARS_MAX)}…` : headers)),
     message.failures && h("div", { class: "failed" }, failureWords(message.failures)),
-    h("code", {}, message.body_encoding === "utf8" ? named(message.body) : `${bytes(message.body_bytes)} that are no text`));
+    h("code", {}, message.body_encoding === "utf8" ? named(message.body) : `${bytes(message.body_bytes)} of binary data`));
 }

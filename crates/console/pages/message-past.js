@@ -65,30 +65,30 @@ export function timeline(namespace, events, message, isLetter = false) {
 
 /** Since when the node knows. @param {Past} past @param {number} [unlisted] failures that the message counts, and no event tells */
 export function memory(past, unlisted = 0) {
-  if (past.error) return h("p", { class: "note" }, `Its single deliveries are not known: ${past.error}`);
-  return h("p", { class: "note" }, `Node ${past.node_id} remembers what happened since ${clock(past.known_since)}.`,
-    past.omitted ? ` Left out here: ${many(past.omitted, "older event")}.` : "",
+  if (past.error) return h("p", { class: "note" }, `Its delivery history is unavailable: ${past.error}`);
+  return h("p", { class: "note" }, `Node ${past.node_id} has recorded events since ${clock(past.known_since)}.`,
+    past.omitted ? ` Not shown: ${many(past.omitted, "older event")}.` : "",
     unlisted > 0 ? ` Not listed: ${many(unlisted, "earlier failure")}.` : "");
 }
 
 /** What an event says, other than who got a delivery. @param {string} namespace @param {MessageEvent} event */
 export function eventWords(namespace, event) {
-  const givenUp = ["given up by ", readerName(event.queue, event.group), `: ${death(event.reason)}; `];
+  const givenUp = ["dead-lettered by ", readerName(event.queue, event.group), `: ${death(event.reason)}; `];
   const target = event.to_queue ? queueLink(namespace, event.to_queue) : "another queue";
   switch (event.kind) {
     case "delivered": return ["delivered"];
     case "acknowledged": return ["acknowledged"];
     case "failed": return [`failed: ${howItFailed(event.failure_kind)}`, ...(event.failure_reason ? [": ", quoted(event.failure_reason)] : [])];
-    case "released": return ["given back, which counts as no delivery"];
+    case "released": return ["released, which does not count as a delivery"];
     case "parked": return [...givenUp, "parked there"];
     case "dead_lettered": return [...givenUp, "moved to ", target];
     case "dropped": return [...givenUp, "deleted"];
-    case "moved": return event.to_queue === event.queue ? ["sent back, or parked again, by an operator"] : ["moved to ", target, " by an operator"];
+    case "moved": return event.to_queue === event.queue ? ["redriven, or parked again, by an operator"] : ["moved to ", target, " by an operator"];
     case "deleted":
       if (!event.replaced_by) return [`${event.group ? "skipped" : "deleted"} or replaced by an operator`];
       return ["replaced by an operator with ", h("a", { href: path("messages", namespace, event.replaced_by) }, `message ${event.replaced_by}`),
         event.old_body_sha256 && ["; its body had the SHA-256 ", h("code", {}, event.old_body_sha256)]];
-    default: return ["something happened that this console does not know"];
+    default: return ["an event that this console does not recognize"];
   }
 }
 
@@ -110,7 +110,7 @@ function remembered(namespace, events, withQueues) {
       delivery.kind = event.kind;
       continue;
     }
-    const words = event.kind === "delivered" ? [h("b", {}, `try ${event.delivery_count}`), ", delivered to ", ...consumer(event)] : eventWords(namespace, event);
+    const words = event.kind === "delivered" ? [h("b", {}, `attempt ${event.delivery_count}`), ", delivered to ", ...consumer(event)] : eventWords(namespace, event);
     const line = { time: event.time, kind: DEATHS.has(event.kind) ? "given-up" : event.kind, words: [...inQueue(event), ...words] };
     lines.push(line);
     if (event.kind === "delivered") open.set(place, line);
@@ -129,7 +129,7 @@ function carried(message, events) {
   const lines = [{ time: message.published_at, words: from ? [`corrected from message ${from.message_id}, at offset ${from.offset} of `, named(from.queue)] : ["published"] }];
   for (const one of message.deaths) {
     const told = events.filter((event) => DEATHS.has(event.kind) && event.queue === one.queue && event.group === one.group && event.reason === one.reason).length;
-    const words = () => ["given up by ", readerName(one.queue, one.group), `: ${death(one.reason)}`];
+    const words = () => ["dead-lettered by ", readerName(one.queue, one.group), `: ${death(one.reason)}`];
     if (told < one.count) lines.push({ time: one.first_time, kind: "given-up", words: words() });
     if (told === 0 && one.count > 1) lines.push({ time: one.last_time, kind: "given-up", words: [...words(), `, ${count(one.count)} times in all`] });
   }
@@ -142,6 +142,6 @@ function now(message) {
   if (message.time_remaining_seconds) parts.push(`for ${about(message.time_remaining_seconds)} more`);
   if (message.delivery_count > 0) parts.push(`delivered ${many(message.delivery_count, "time")}`);
   if (message.expires_at) parts.push(`expires at ${clock(message.expires_at)}`);
-  if (message.redriven_by) parts.push(`sent here by job ${message.redriven_by}`);
+  if (message.redriven_by) parts.push(`redriven here by operation ${message.redriven_by}`);
   return parts.join(", ");
 }

@@ -55,7 +55,7 @@ export function messagePage(namespace, queue, id, params) {
 /** A message by its id alone, wherever it is or was. @param {string} namespace @param {string} id */
 export function pastMessagePage(namespace, id) {
   const content = h("div", {}, "…");
-  const look = async () => fill(content, await everywhere(namespace, id, pastOf(namespace, id)), action("Look again", look));
+  const look = async () => fill(content, await everywhere(namespace, id, pastOf(namespace, id)), action("Refresh", look));
   look();
   const element = h("section", {}, h("h1", {}, `Message ${id}`, namespace === "default" ? null : h("small", {}, " ", named(namespace))), content);
   return { title: `Message ${id}`, element, close: () => {} };
@@ -72,13 +72,13 @@ async function everywhere(namespace, id, asked) {
   if (places.error) return [h("p", { class: "bad" }, places.error)];
   const copies = places.copies.map((/** @type {any} */ { queue, message }) => messageItem({ namespace, queue }, message, true));
   const last = past.events.at(-1);
-  const end = last && LAST_EVENTS.has(last.kind) && [` Its end, at ${clock(last.time)} in `, queueLink(namespace, last.queue), ": ", ...eventWords(namespace, last), "."];
+  const end = last && LAST_EVENTS.has(last.kind) && [` Its last event, at ${clock(last.time)} in `, queueLink(namespace, last.queue), ": ", ...eventWords(namespace, last), "."];
   const nothing = copies.length > 0 ? "It has not been delivered in that time." : "It left before that time, was purged, or never existed.";
   return [
     h("h2", {}, "Where it is now"),
     copies.length > 0 ? h("ul", { class: "messages" }, copies) : h("p", { class: "verdict" }, places.is_all ? "It is in no queue." : "It was not found.", end),
-    places.is_all ? null : h("p", { class: "note" }, "Not all queues were looked through. ", h("a", { href: `/search?${new URLSearchParams({ q: id })}` }, "Search all of them"), "."),
-    h("h2", {}, "What happened to it"), last ? timeline(namespace, past.events) : null, memory(past),
+    places.is_all ? null : h("p", { class: "note" }, "Not all queues were searched. ", h("a", { href: `/search?${new URLSearchParams({ q: id })}` }, "Search all of them"), "."),
+    h("h2", {}, "History"), last ? timeline(namespace, past.events) : null, memory(past),
     last || past.error ? null : h("p", {}, nothing),
   ];
 }
@@ -89,16 +89,16 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
   const events = eventsOfCopy(past.events, of.queue, message).filter((event) => !of.group || !event.group || event.group === of.group);
   const [others, unlisted] = [past.events.length - events.length, (failures?.count ?? 0) - events.filter((event) => event.kind === "failed").length];
   const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
-    ["group key", message.group_key], ["deduplication id", message.deduplication_id]];
+    ["ordering key", message.group_key], ["deduplication id", message.deduplication_id]];
   const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
   return [
     failures && h("p", { class: "verdict failed" }, "It ", failureWords(failures)),
     failures && !failures.reason && couldSayWhy(failures.kind) ? howToSayWhy() : null,
-    h("h2", {}, "What happened to it"), timeline(of.namespace, events, message, isLetter), memory(past, unlisted),
-    h("p", { class: "bar" }, action("Look again", again),
+    h("h2", {}, "History"), timeline(of.namespace, events, message, isLetter), memory(past, unlisted),
+    h("p", { class: "bar" }, action("Refresh", again),
       message.state !== "kept" && h("a", { href: "#change" }, holders ? "End its lease" : of.group ? "Change it for this group" : "Correct, move or delete it"),
       others > 0 && h("a", { href: path("messages", of.namespace, message.message_id) }, `${many(others, "event")} of its other copies`)),
-    h("h2", {}, "Which way it went"), way(of.namespace, message, route),
+    h("h2", {}, "Routing"), way(of.namespace, message, route),
     h("h2", {}, "Body"), bodyView(message),
     h("h2", {}, "Headers"), pairs.length > 0
       ? h("dl", { class: "pairs" }, pairs.map(([key, value]) => h("div", {}, h("dt", {}, named(key)), h("dd", {}, named(String(value))))))
@@ -110,6 +110,6 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
 function way(namespace, { exchange, routing_key: key }, route) {
   if (!exchange) return h("p", {}, "To the queue ", named(key), ", by its name.");
   const queues = route?.queues.flatMap((/** @type {string} */ queue, /** @type {number} */ place) => [place > 0 ? ", " : "", queueLink(namespace, queue)]);
-  return h("p", {}, "Through the exchange ", h("a", { href: path("exchanges", namespace, exchange) }, named(exchange)), ", with the key “", named(key), "”.",
-    queues && [" By the present bindings it gets to ", queues.length > 0 ? queues : "no queue", "."]);
+  return h("p", {}, "Through the exchange ", h("a", { href: path("exchanges", namespace, exchange) }, named(exchange)), ", with the routing key “", named(key), "”.",
+    queues && [" With the current bindings it reaches ", queues.length > 0 ? queues : "no queue", "."]);
 }

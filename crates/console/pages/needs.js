@@ -30,18 +30,18 @@ const WEIGHTS = ["grave", "notable", "minor"];
 const KINDS = {
   cluster: { word: "", link: "See the cluster" },
   quota: { word: "", link: "See the quota" },
-  full: { word: "full", link: "See who works on it" },
+  full: { word: "full", link: "See its consumers" },
   cut: { word: "lost messages", link: "See the group" },
-  near_cut: { word: "about to lose", link: "See where it stands" },
-  fills_disk: { word: "fills the disk", link: "See what it keeps" },
+  near_cut: { word: "may lose messages", link: "See its position" },
+  fills_disk: { word: "filling the disk", link: "See its retention" },
   no_worker: { word: "no worker", link: "See the queue" },
   stuck: { word: "stuck", link: "See who holds its messages" },
-  held_keys: { word: "holds keys", link: "See the keys, and free them" },
-  grows: { word: "grows", link: "See who works on it" },
-  unroutable: { word: "loses messages", link: "See its bindings" },
-  failing: { word: "messages fail", link: "See the message" },
-  drops: { word: "drops messages", link: "See the queue" },
-  dead_letters: { word: "dead letters", link: "See why, and send them again" },
+  held_keys: { word: "blocked keys", link: "See and unblock the keys" },
+  grows: { word: "growing", link: "See its consumers" },
+  unroutable: { word: "losing messages", link: "See its bindings" },
+  failing: { word: "failing messages", link: "See the message" },
+  drops: { word: "dropping messages", link: "See the queue" },
+  dead_letters: { word: "dead letters", link: "Inspect and redrive them" },
   paused: { word: "paused", link: "Resume it" },
 };
 
@@ -52,7 +52,7 @@ const KINDS = {
  */
 export function trouble(queue) {
   const need = queue.needs.find((one) => !isAside(one));
-  if (!need) return queue.needs.length > 0 ? { word: "put aside", tone: "aside", rank: WEIGHTS.length } : null;
+  if (!need) return queue.needs.length > 0 ? { word: "snoozed", tone: "aside", rank: WEIGHTS.length } : null;
   const word = need.kind === "no_worker" && need.weight === "grave" ? "lost its workers" : KINDS[need.kind].word;
   return { word, tone: need.weight, rank: WEIGHTS.indexOf(need.weight) };
 }
@@ -79,7 +79,7 @@ export function fullQuota(namespace) {
  * said while no line is open
  */
 export function needList() {
-  const [open, aside] = [h("ul", { class: "needs" }), h("ul", { class: "needs aside", "aria-label": "Put aside" })];
+  const [open, aside] = [h("ul", { class: "needs" }), h("ul", { class: "needs aside", "aria-label": "Snoozed" })];
   let isWhole = false;
   let again = () => {};
   /** The lines in sight, and those of the look before. @type {Map<string, Line>[]} */
@@ -127,7 +127,7 @@ export function needList() {
 function line(need) {
   const [quiet, href, words] = [isAside(need), address(need), h("span", { class: "sentence" })];
   const link = href !== location.pathname && h("a", { href }, need.group === undefined ? KINDS[need.kind].link : KINDS[need.kind].link.replace("the queue", "the group"));
-  const [verb, act] = quiet ? ["Take it back", () => takeBack(need)] : ["Put aside", () => putAside(need, sentence(need))];
+  const [verb, act] = quiet ? ["Unsnooze", () => takeBack(need)] : ["Snooze", () => putAside(need, sentence(need))];
   // The label is on the stream, and not on its group.
   const refused = lacks("operate", { namespace: need.namespace ?? "", queue: need.queue, exchange: need.exchange });
   const isInNamespace = (need.queue ?? need.exchange) !== undefined;

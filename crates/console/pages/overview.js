@@ -24,15 +24,15 @@ export function overviewPage(params) {
   const [totals, nodes] = [h("dl", { class: "totals" }), h("ul", { class: "nodes" })];
   const [needs, rows, picture] = [needList(), queueTable("60vh"), mapSection(params)];
   const groups = groupTable(false);
-  const moreGroups = h("p", { hidden: true }, "There are more groups, which are not looked at. The command line lists all: ", h("code", {}, "ticketrail group list"));
+  const moreGroups = h("p", { hidden: true }, "There are more groups, which are not monitored. The command line lists all: ", h("code", {}, "ticketrail group list"));
   const ofStreams = h("div", { hidden: true }, h("h2", {}, "Consumer groups of streams"), moreGroups, groups.element);
 
   function show() {
     const [queues, readers] = [realQueues(), [...live.groups.values()].filter((group) => !isPlayed(group))];
     const { lines, more, more_aside } = live.needs;
     const isKnown = live.connected && live.cluster.nodes.length > 0 && !outage();
-    const well = live.version < LOOKS_TO_JUDGE ? "Nothing so far. A queue that grows or is stuck shows after about half a minute."
-      : lines.length > 0 ? "Nothing needs you now." : "All is well: nothing grows, is stuck, fails or gets lost.";
+    const well = live.version < LOOKS_TO_JUDGE ? "Nothing so far. A queue that grows or is stuck appears after about half a minute."
+      : lines.length > 0 ? "Nothing needs attention now." : "Everything is healthy: no queue is growing, stuck, failing or losing messages.";
     needs.show(lines, { more: more + more_aside, well: isKnown ? well : undefined });
     refill(totals, totalsOf([...queues, ...readers]));
     refill(nodes, live.cluster.nodes.map(nodeItem));
@@ -44,9 +44,9 @@ export function overviewPage(params) {
   }
 
   const element = h("section", {}, h("h1", {}, "Overview"),
-    h("h2", { class: "first" }, "What needs you"), needs.element, totals,
+    h("h2", { class: "first" }, "Needs attention"), needs.element, totals,
     h("h2", {}, "Queues"), rows.element, ofStreams,
-    h("h2", {}, "The way of the messages"), picture.element,
+    h("h2", {}, "Message flow"), picture.element,
     h("h2", {}, "Nodes"), nodes);
   const closes = [watch(show), picture.close];
   return { title: "Overview", element, close: () => closes.forEach((close) => close()) };
@@ -68,11 +68,11 @@ export function queuesPage(params) {
     const all = realQueues();
     const fitting = all.filter((queue) => queue.name.toLowerCase().includes(wanted) && (!troubled.checked || queue.needs.length > 0));
     const some = wanted || troubled.checked ? `${count(fitting.length)} of ` : "";
-    fill(note, knowsQueues() && `${some}${many(all.length, "queue")}${live.cluster.more_queues ? ", and more that are not looked at" : ""}`);
+    fill(note, knowsQueues() && `${some}${many(all.length, "queue")}${live.cluster.more_queues ? ", and more that are not monitored" : ""}`);
     rows.show(fitting);
   }
 
-  const bar = h("p", { class: "bar filters" }, filter, h("label", {}, troubled, " Only those in trouble"), note);
+  const bar = h("p", { class: "bar filters" }, filter, h("label", {}, troubled, " Only those with problems"), note);
   return { title: "Queues", element: h("section", {}, h("h1", {}, "Queues"), bar, rows.element), close: watch(show) };
 }
 
@@ -88,15 +88,15 @@ function queueTable(height) {
     return number > 0 ? h("a", { class: "bad", href: path("dead-letters", queue.namespace, queue.name) }, count(number)) : "–";
   };
   const waits = (/** @type {Queue} */ queue) =>
-    (queue.stream ? h("small", {}, `${count(queue.stream.end_offset - queue.stream.first_offset)} kept`) : count(waiting(queue, targets)));
+    (queue.stream ? h("small", {}, `${count(queue.stream.end_offset - queue.stream.first_offset)} retained`) : count(waiting(queue, targets)));
   /** A stream delivers nothing itself. */
   const ofWork = (/** @type {(queue: Queue) => string} */ cell) => (/** @type {Queue} */ queue) => (queue.stream ? "–" : cell(queue));
   const age = (/** @type {Queue} */ queue) => (queue.oldest_at ? live.at - queue.oldest_at : 0);
   const held = table("Queues", [
     { title: "Queue", cell: name, key: (queue) => queue.name },
-    { title: "Trouble", cell: troubleCell, key: (queue) => `${trouble(queue)?.rank ?? "none"} ${queue.name}` },
+    { title: "Problem", cell: troubleCell, key: (queue) => `${trouble(queue)?.rank ?? "none"} ${queue.name}` },
     { title: "Waiting", number: true, cell: waits, key: (queue) => waiting(queue, targets) },
-    { title: "Worked on", number: true, wide: true, cell: ofWork((queue) => count(queue.in_flight)), key: (queue) => queue.in_flight },
+    { title: "In flight", number: true, wide: true, cell: ofWork((queue) => count(queue.in_flight)), key: (queue) => queue.in_flight },
     { title: "Dead letters", number: true, wide: true, cell: dead, key: (queue) => letters(queue, targets) },
     { title: "In", number: true, wide: true, cell: (queue) => rate(queue.came), key: (queue) => queue.came },
     { title: "Done", number: true, wide: true, cell: ofWork((queue) => rate(queue.done)), key: (queue) => queue.done },
@@ -124,7 +124,7 @@ function totalsOf(queues) {
   const dead = sum((queue) => letters(queue, targets));
   return [
     ["waiting", count(sum((queue) => waiting(queue, targets)))],
-    ["being worked on", count(sum((queue) => queue.in_flight))],
+    ["in flight", count(sum((queue) => queue.in_flight))],
     ["coming", rate(sum((queue) => ("group" in queue ? 0 : queue.came)))],
     ["done", rate(sum((queue) => queue.done))],
     ["oldest waiting", Number.isFinite(oldest) ? about((live.at - oldest) / 1000) : "–"],

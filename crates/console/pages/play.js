@@ -35,16 +35,16 @@ export function play(settings, ontold, onpause) {
   };
   const open = () => {
     endStream = listen(`/api/playground?${new URLSearchParams({ settings: JSON.stringify(settings()) })}`, ontold, (refused) => {
-      if (refused.reason !== "NO_CONSOLE") return giveUp(`It cannot begin: ${refused.message}.`);
+      if (refused.reason !== "NO_CONSOLE") return giveUp(`It cannot start: ${refused.message}.`);
       timer = setTimeout(open, AGAIN_AFTER_MS);
-      return onpause("The console does not answer. It begins again when the console is back.", false);
+      return onpause("The console does not answer. The playground restarts when the console is back.", false);
     });
   };
 
   tabs.onmessage = ({ data }) => {
     if (data.plays && data.began > began) newer.add(data.began);
     else newer.delete(data.began);
-    if (newer.size >= PLAYING_MAX) giveUp(`It is paused, because ${PLAYING_MAX} other tabs of this browser play.`);
+    if (newer.size >= PLAYING_MAX) giveUp(`It is paused, because ${PLAYING_MAX} other tabs of this browser are running a playground.`);
   };
   tabs.postMessage({ began, plays: true });
   open();

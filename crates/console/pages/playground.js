@@ -22,27 +22,27 @@ const REACHED_OVER = 5;
 
 /** The exchanges to choose from: how each routes, and a key or headers to try by hand. @type {Record<string, {label: string, rule: string, example?: string}>} */
 const EXCHANGES = {
-  default: { label: "by the queue's name", rule: "The default exchange puts a message into the queue that its key names." },
-  direct: { label: "by the key", rule: "A direct exchange follows each binding whose key equals the message's key.", example: "invoice" },
+  default: { label: "by the queue's name", rule: "The default exchange puts a message into the queue that its routing key names." },
+  direct: { label: "by the key", rule: "A direct exchange follows each binding whose key equals the message's routing key.", example: "invoice" },
   fanout: { label: "a copy for each", rule: "A fanout exchange follows every binding, whatever the key is.", example: "anything" },
-  topic: { label: "by patterns", rule: "A topic exchange follows each binding whose pattern fits the key. Dots separate words: * is exactly one word, # is any number of words.", example: "kern.disk.error" },
-  headers: { label: "by headers", rule: "A headers exchange follows each binding whose headers the message has. The key does not count.", example: "format=gif, size=large" },
+  topic: { label: "by patterns", rule: "A topic exchange follows each binding whose pattern matches the key. Dots separate words: * is exactly one word, # is any number of words.", example: "kern.disk.error" },
+  headers: { label: "by headers", rule: "A headers exchange follows each binding whose headers the message has. The routing key is ignored.", example: "format=gif, size=large" },
 };
 
-const STREAM_RULE = "The queue forgets a message once it is done. The stream keeps it for a minute, and each of its groups gets it, at its own pace.";
+const STREAM_RULE = "The queue deletes a message once it is acknowledged. The stream keeps it for a minute, and each of its groups gets it, at its own pace.";
 
 /** Worth a try: each shows one thing. */
 const TRIES = [
   ["Too few workers", "rate=20&workers=100:0"],
   ["A worker that fails", "rate=10&workers=100:0,100:60"],
-  ["A message that nobody can work on", "rate=2&workers=50:100"],
-  ["Messages that come too late", "rate=20&workers=100:0&ttl=2000"],
+  ["A poison message", "rate=2&workers=50:100"],
+  ["Messages that expire", "rate=20&workers=100:0&ttl=2000"],
   ["A full queue refuses", "rate=20&workers=100:0&limit=20"],
   ["A full queue drops the oldest", "rate=20&workers=100:0&limit=20&overflow=drop"],
   ["One message for many queues", "exchange=fanout&rate=10&workers=50:0,50:0"],
   ["A stream beside a queue", "stream=true&rate=4&workers=100:0,50:0,400:0"],
   ["A group that loses messages", "stream=true&rate=10&workers=50:0,50:0,1000:0&limit=20"],
-  ["A key that no binding takes", "exchange=direct&rate=1"],
+  ["A key that matches no binding", "exchange=direct&rate=1"],
   ["Patterns choose the queues", "exchange=topic&rate=1"],
   ["Headers choose the queues", "exchange=headers&rate=1"],
 ];
@@ -76,7 +76,7 @@ export function playgroundPage(begins, query) {
     if (!document.hidden && resumes) start();
     if (!document.hidden || !end) return;
     unseenTimer = setTimeout(() => {
-      stop("It is paused, because nobody looked.");
+      stop("It is paused, because the tab was not visible.");
       resumes = true;
     }, UNSEEN_MS);
   }
@@ -110,7 +110,7 @@ export function playgroundPage(begins, query) {
     return action(`Replay ${group} from the start`, async () => {
       stage.replay();
       const { replayed } = await post("playground/replay", { id });
-      return `${many(replayed, "message")} ${replayed === 1 ? "comes" : "come"} again, for this group alone.`;
+      return `${many(replayed, "message")} ${replayed === 1 ? "is" : "are"} redelivered, for this group alone.`;
     }, { class: "primary" });
   }
 
@@ -119,7 +119,7 @@ export function playgroundPage(begins, query) {
   }
 
   function turned() {
-    fill(note, settings.rate > DRAWN_PER_SECOND ? `Drawn is one message of ${count(settings.rate / DRAWN_PER_SECOND)}; all are counted.` : "");
+    fill(note, settings.rate > DRAWN_PER_SECOND ? `One message in ${count(settings.rate / DRAWN_PER_SECOND)} is drawn; all are counted.` : "");
     clearTimeout(turnTimer);
     turnTimer = setTimeout(() => {
       rememberSettings(settings);
@@ -136,17 +136,17 @@ export function playgroundPage(begins, query) {
     if (scene.still) scene.clear();
   } });
   const element = h("section", { class: "playground" }, h("h1", {}, "Playground"),
-    h("p", {}, "Real messages, in queues of this page alone, which go away with it. Your own queues are not touched."), paused,
+    h("p", {}, "The playground sends real messages through temporary queues, which are deleted when you leave. Your own queues are not affected."), paused,
     h("div", { class: "board" },
       h("div", { class: "view" }, stage.element, h("ul", { class: "legend" }, LEGEND.map(([name, words]) => h("li", { class: name }, words))), rule, own,
         h("div", { class: "bar" }, action("Send priority", () => {
           urgent.sent();
           return post("playground/priority", { id }).then(() => "");
-        }, { class: "gold" }), h("label", { class: "field inline" }, h("span", {}, "Movement"), motion)), said, note),
+        }, { class: "gold" }), h("label", { class: "field inline" }, h("span", {}, "Animation"), motion)), said, note),
       knobs(settings, Object.entries(EXCHANGES).map(([type, { label }]) => [type, `${type}: ${label}`]), turned)),
     figures.element,
-    h("h2", {}, "Worth a try"), h("ul", { class: "tries" }, TRIES.map(([name, tried]) => h("li", {}, h("a", { href: `/playground?${tried}` }, name)))),
-    h("h2", {}, "The same as a program"), code.element);
+    h("h2", {}, "Scenarios"), h("ul", { class: "tries" }, TRIES.map(([name, tried]) => h("li", {}, h("a", { href: `/playground?${tried}` }, name)))),
+    h("h2", {}, "Equivalent code"), code.element);
   turned();
   if (!begins) stop("A link from another site led here, so nothing runs yet.");
   else if (document.hidden) resumes = true;
@@ -172,7 +172,7 @@ function ownMessage(plan) {
     const ways = queues.map((/** @type {number} */ place, /** @type {number} */ nth) =>
       [nth > 0 && " and to ", h("b", {}, plan.queues[place]), plan.rules[place] && [" by ", h("code", {}, plan.rules[place])]]);
     fill(said, text ? h("code", {}, text) : "It", ways.length > 0 ? [" went to ", ways, "."]
-      : " fits no binding, so it was dropped. An alternate exchange would keep it, and a mandatory message would be refused.");
+      : " matches no binding, so it was dropped. An alternate exchange would keep it, and a mandatory message would be refused.");
   };
   return form(send, field(byHeaders ? "Try your own headers" : "Try your own key", input), h("button", { type: "submit" }, "Send one"), said);
 }
@@ -194,8 +194,8 @@ function urgentMessages() {
       if (what === "published" && marks.is_urgent) id = number;
       const takenAt = taken.get(id);
       if (takenAt === undefined) return;
-      const others = medianMs ? `, while half of the others waited ${about(medianMs / 1000)} and longer` : "";
-      [words, id] = [`The message with priority was taken after ${about(Math.max(0, takenAt - sentAt) / 1000)}${others}.`, 0];
+      const others = medianMs ? `, while half of the others waited ${about(medianMs / 1000)} or longer` : "";
+      [words, id] = [`The message with priority was delivered after ${about(Math.max(0, takenAt - sentAt) / 1000)}${others}.`, 0];
     },
   };
 }
@@ -206,7 +206,7 @@ function figuresOf(settings) {
   const speed = chart("Messages", "rate", [
     { name: "coming", of: (sample) => sample.came, color: "blue" }, { name: "done", of: (sample) => sample.done, color: "green" },
   ]);
-  const waits = chart("Waiting time of 95 in 100", "age", [{ name: "up to", of: (sample) => sample.oldest, color: "amber" }]);
+  const waits = chart("Waiting time, 95th percentile", "age", [{ name: "up to", of: (sample) => sample.oldest, color: "amber" }]);
   /** `confirmed` counts messages, and `came` their copies. @type {(import("./plot.js").Sample & {confirmed: number})[]} */
   let samples = [];
   /** @type {{at: number, told: any} | null} */
@@ -221,7 +221,7 @@ function figuresOf(settings) {
     before = { at, told };
     const came = samples.slice(-REACHED_OVER).reduce((all, one) => all + one.confirmed, 0) / REACHED_OVER;
     const isShort = samples.length > REACHED_OVER && came < 0.8 * settings.rate - 1 && told.counts.refused === 0 && !told.trouble;
-    fill(short, isShort ? `Of ${rate(settings.rate)} that are wanted the cluster stores ${rate(came)}: this machine is at its limit.` : "");
+    fill(short, isShort ? `Of the requested ${rate(settings.rate)}, the cluster stores ${rate(came)}: this machine is at its limit.` : "");
     speed.show(samples);
     waits.show(samples);
   }
@@ -238,7 +238,7 @@ function figuresOf(settings) {
       const { counts, waited_ms: { p50 } } = told;
       refill(losses, [
         ["half wait less than", p50 === null ? "–" : about(p50 / 1000)], ["refused", count(counts.refused)], ["reached no queue", count(counts.unroutable)],
-        ["failed", count(counts.failed)], ["expired", count(counts.expired)], ["over the limit", count(counts.over_limit + counts.dropped)], ["given up", count(counts.gave_up)],
+        ["failed", count(counts.failed)], ["expired", count(counts.expired)], ["over the limit", count(counts.over_limit + counts.dropped)], ["failed permanently", count(counts.gave_up)],
       ].map(([name, value]) => h("div", {}, h("dt", {}, name), h("dd", {}, value))));
     },
   };

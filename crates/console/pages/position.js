@@ -56,18 +56,18 @@ function localTime(at) {
 export function lane({ first_offset: first, end_offset: end }, { oldest_pending_offset: pending, next_offset: next }, target = null) {
   // The stream and the group were asked at two moments, so an offset may lie outside.
   const part = (/** @type {number} */ offset) => `${(100 * (end > first ? Math.min(1, Math.max(0, (offset - first) / (end - first))) : 1)).toFixed(1)}%`;
-  const words = `done before offset ${count(pending)}, goes on at offset ${count(next)}; the stream ends at ${count(end)}`;
+  const words = `done before offset ${count(pending)}, continues at offset ${count(next)}; the stream ends at ${count(end)}`;
   return h("span", { class: "lane", role: "img", "aria-label": words, title: words, style: { "--done-to": part(pending), "--next": part(next) } },
     h("i"), target !== null && h("i", { class: "target", style: { "--next": part(target) } }));
 }
 
 /** What the two ends of a lane are. @param {Kept} stream */
 export function laneEnds({ first_offset: first, end_offset: end, first_at, last_at }) {
-  if (first === end) return h("span", { class: "lane-ends" }, `it keeps nothing; the next offset is ${count(end)}`);
+  if (first === end) return h("span", { class: "lane-ends" }, `it is empty; the next offset is ${count(end)}`);
   return h("span", { class: "lane-ends" }, h("span", {}, `${count(first)} · ${clock(first_at)}`), " ", h("span", {}, `${count(end - 1)} · ${clock(last_at)}`));
 }
 
 export function laneLegend() {
-  return h("ul", { class: "legend" }, [["done", "done"], ["working", "begun: being worked on, or to be retried"], ["ahead", "not delivered yet"]]
+  return h("ul", { class: "legend" }, [["done", "done"], ["working", "in flight or waiting for a retry"], ["ahead", "not delivered yet"]]
     .map(([kind, words]) => h("li", { class: kind }, words)));
 }

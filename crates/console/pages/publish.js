@@ -25,7 +25,7 @@ function whole(of) {
   const headers = headersEditor();
   const content = contentFields();
   const addressed = () => ({ exchange: of.exchange ?? "", routing_key: of.queue ?? key.value, headers: headers.read() });
-  const routing = h("div", { class: "form" }, of.exchange && field("Key", key), headers.element);
+  const routing = h("div", { class: "form" }, of.exchange && field("Routing key", key), headers.element);
   const way = foreseenWay(of.namespace, routing, key, addressed);
   const went = h("div", { class: "went", role: "status" });
   /** The last message that was sent, under which id, and the answer to it. @type {{text: string, id: string, stored: any} | null} */
@@ -68,7 +68,7 @@ function contentFields() {
   const type = h("input", { placeholder: "application/json", spellcheck: "false" });
   const [groupKey, id] = [h("input", { placeholder: "customer-12", spellcheck: "false" }), h("input", { placeholder: "invoice-7", spellcheck: "false" })];
   const priority = h("input", { type: "number", min: 0, max: 31, placeholder: "4" });
-  const [delay, ttl] = [h("input", { type: "number", min: 0, step: "any" }), h("input", { type: "number", min: 0, step: "any", placeholder: "for ever" })];
+  const [delay, ttl] = [h("input", { type: "number", min: 0, step: "any" }), h("input", { type: "number", min: 0, step: "any", placeholder: "forever" })];
   const at = h("input", { type: "datetime-local", step: 1 });
   const [delayField, atField] = [field("Delay, in seconds", delay), field("Ready at", at, "in the time zone of this browser")];
   const follow = () => {
@@ -80,7 +80,7 @@ function contentFields() {
   function read() {
     const time = when.value === "time" ? given(at) : null;
     const seconds = when.value === "delay" ? numberIn(delay) : null;
-    if (when.value !== "now" && time === null && seconds === null) throw new Error("say when it is ready, or choose “at once”");
+    if (when.value !== "now" && time === null && seconds === null) throw new Error("enter a delivery time, or choose “at once”");
     return {
       body: { [encoding.value]: encoding.value === "text" ? body.value : body.value.replace(/\s/g, "") },
       content_type: type.value, priority: numberIn(priority), ttl_seconds: numberIn(ttl),
@@ -93,7 +93,7 @@ function contentFields() {
     body: h("div", { class: "form" }, field("Body", body)),
     properties: h("div", { class: "form compact" }, field("The body is", encoding), field("Content type", type), field("Priority, 0 to 31", priority),
       field("Time to live, in seconds", ttl), field("It is ready", when), delayField, atField,
-      field("Group key", groupKey, "messages with the same one keep their order"), field("Deduplication id", id, "a second message with it is not stored")),
+      field("Ordering key", groupKey, "messages with the same key are delivered in order"), field("Deduplication id", id, "a second message with this id is not stored")),
     read,
   };
 }
@@ -113,7 +113,7 @@ function whereItWent(namespace, stored, isRepeated) {
   const queues = stored.route ? [stored.queues > 1 && `${many(stored.queues, "queue")}: `, listed(stored.route.queues, copy, stored.queues, COPIES_MAX)]
     : many(stored.queues, "queue");
   return h("p", {}, h("a", { href: path("messages", namespace, id) }, `Message ${id}`), " is stored on a majority of the nodes. It went to ", queues, ".",
-    (isRepeated || stored.duplicate) && h("b", {}, " It was stored before, and not again."));
+    (isRepeated || stored.duplicate) && h("b", {}, " It was already stored, so no duplicate was created."));
 }
 
 /** @param {{delay_seconds: number | null, deliver_at: string | null}} message */

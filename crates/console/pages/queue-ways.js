@@ -20,7 +20,7 @@ export function queueWays(of) {
       const all = here ? sourcesOf(here) : [];
       const links = all.slice(0, SOURCES_MAX).map((queue, place) => [place > 0 && ", ", h("a", { href: path("queues", of.namespace, queue.name) }, named(queue.name))]);
       const more = all.length > links.length && ` and ${count(all.length - links.length)} more`;
-      refill(sources, "It gets what is published to its name", all.length > 0 && [", the dead letters of ", links, more, ","], " and what its bindings take.");
+      refill(sources, "It receives messages published to its name", all.length > 0 && [", the dead letters of ", links, more, ","], " and messages that match its bindings.");
       const target = settings.dead_letter;
       const isMissing = target && !target.exchange && !live.cluster.more_queues && here && !queueOf(of.namespace, target.routing_key);
       refill(fate, givenUp(of.namespace, settings),

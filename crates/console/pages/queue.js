@@ -19,8 +19,8 @@ const LOOK_EVERY_MS = 2_000;
 
 /** The counts as `/api/queue` names them, each with its words. */
 const COUNTS = {
-  ready: "waiting", in_flight: "worked on", delayed: "delayed", parked: "parked",
-  published: "published", acknowledged: "acknowledged", redelivered: "delivered again",
+  ready: "waiting", in_flight: "in flight", delayed: "delayed", parked: "parked",
+  published: "published", acknowledged: "acknowledged", redelivered: "redelivered",
   dead_lettered_in: "dead letters in", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped", purged: "purged", moved: "moved or deleted",
   deduplicated: "duplicates not stored",
 };
@@ -75,9 +75,9 @@ export function queuePage(namespace, name, params) {
 
   const whole = h("div", {},
     h("div", { class: "queue-head" }, state, actions.element), needs.element,
-    h("h2", { id: "workers", tabindex: -1 }, "Who works on it"), workers.element, failing, keys.element,
-    h("h2", {}, "How it goes"), lines.element, counts,
-    h("h2", {}, "Where messages come from and go"), ways.element,
+    h("h2", { id: "workers", tabindex: -1 }, "Consumers"), workers.element, failing, keys.element,
+    h("h2", {}, "Activity"), lines.element, counts,
+    h("h2", {}, "Routing"), ways.element,
     h("h2", { id: "messages", tabindex: -1 }, "Messages"), publishForm(of), messageList(of, params),
     h("h2", {}, "Settings"), settings.element, labels.element, inherited);
   const element = h("section", {}, h("h1", {}, named(name), namespace !== "default" && h("small", {}, " ", named(namespace))), refusal, whole);
@@ -103,11 +103,11 @@ function failingOf(of, { stats, settings, first_failing: first }) {
   // Messages that are only unlucky come and go, and would make the page jump.
   if (!first || !queueOf(of.namespace, of.queue)?.needs.some((need) => need.kind === "failing")) return null;
   const limit = settings.max_deliveries;
-  const end = limit ? `The queue gives a message up after ${count(limit)} failed deliveries.`
-    : "The queue never gives such a message up: correct, move or delete it on its page, or set a limit of deliveries below.";
+  const end = limit ? `A message's retries are exhausted after ${count(limit)} failed deliveries.`
+    : "The queue retries such a message forever: correct, move or delete it on its page, or set a delivery limit below.";
   const all = h("a", { href: `${path("queues", of.namespace, of.queue)}?failed=1#messages` }, "List all that have failed");
   return [
-    h("h2", {}, "What fails again and again"),
+    h("h2", {}, "Repeated failures"),
     h("p", {}, stats.failing > 1 && `${count(stats.failing)} messages have failed at least twice. The first: `,
       h("a", { href: messageLink(of.namespace, of.queue, first.message_id, first.offset) }, `message ${first.message_id}`), " ", failureWords(first.failures), ". ",
       stats.failing > 1 && all),

@@ -39,7 +39,7 @@ export function lacks(right, of) {
   if (me.permissions?.some((one) => one.right === "admin" || (of ? allows(one, right, of) : one.right === right)) ?? true) return null;
   const name = of?.queue ?? of?.exchange;
   const where = !of ? "" : name === undefined ? ` in ${of.namespace}` : ` on ${name}`;
-  return `needs ${me.user === "anonymous" ? "a login with " : ""}the right ${right}${where}`;
+  return `needs ${me.user === "anonymous" ? "a login with " : ""}the permission ${right}${where}`;
 }
 
 export function isAdmin() {

@@ -22,7 +22,7 @@ import { post } from "./server.js";
 export function routeForm(of, params) {
   const key = h("input", { value: params.get("key") ?? "", placeholder: "a routing key", spellcheck: "false" });
   const headers = headersEditor(headersOf(params.get("headers")));
-  const controls = h("div", {}, h("div", { class: "bar" }, field("Key", key), h("button", { type: "submit" }, "Show it")), headers.element);
+  const controls = h("div", {}, h("div", { class: "bar" }, field("Routing key", key), h("button", { type: "submit" }, "Show it")), headers.element);
   let isAsked = params.has("key") || params.has("headers");
   const way = foreseenWay(of.namespace, controls, key, () => {
     isAsked = true;
@@ -90,15 +90,15 @@ function advice(namespace, way, useKey, again) {
   };
   const button = (/** @type {any} */ words, /** @type {() => void} */ onclick) => h("button", { type: "button", class: "link", onclick }, words);
   return [
-    end.lacks_headers && [exchangeLink(namespace, end.exchange), " looks at headers, and this message has none."],
+    end.lacks_headers && [exchangeLink(namespace, end.exchange), " routes by headers, and this message has none."],
     nearest && ["The closest match is the binding ", wholeBinding(nearest), ".",
       end.meant_key !== null && [" Did you mean the key ", button(named(end.meant_key), () => useKey(end.meant_key)), "?"]],
-    end.mistyped_header !== null && ["The header ", named(end.mistyped_header), " has the right value, but another type than that binding wants."],
+    end.mistyped_header !== null && ["The header ", named(end.mistyped_header), " has the right value, but not the type that the binding requires."],
     end.literal_pattern !== null && [exchangeLink(namespace, end.exchange), " is a direct exchange: * and # of the key ", h("code", {}, end.literal_pattern),
       " are ordinary characters there. Patterns need a topic exchange."],
     end.passed_alternate !== null && ["The alternate exchange ", exchangeLink(namespace, end.passed_alternate), " gets only messages that match no binding of ",
       named(way.exchange), "."],
-    end.missing && button(nearest ? "Let it through as it is…" : "Let a queue have it…", bind),
+    end.missing && button(nearest ? "Add a matching binding…" : "Bind a queue…", bind),
   ];
 }
 
@@ -116,7 +116,7 @@ export function routeTree(namespace, way) {
   /** @returns {Element | false} */
   const behind = (/** @type {string} */ exchange) => {
     const onwards = hops.get(exchange);
-    if (!onwards) return untold === 0 && h("small", {}, " (nothing there takes it)");
+    if (!onwards) return untold === 0 && h("small", {}, " (no binding matches there)");
     if (drawn.has(exchange)) return h("small", {}, " (as above)");
     drawn.add(exchange);
     return h("ul", {}, onwards.map((hop) => h("li", {}, hop.taken && [h("code", {}, hop.taken), " "], "→ ", hop.to, hop.exchange && behind(hop.exchange))));

@@ -17,7 +17,7 @@ const SLOTS_MAX = 60;
 
 /** What the colors mean; the style sheet has them for light and dark. */
 export const LEGEND = [
-  ["sent", "sent"], ["waiting", "routed, waiting"], ["working", "being worked on"], ["done", "acknowledged"],
+  ["sent", "sent"], ["waiting", "routed, waiting"], ["working", "in flight"], ["done", "acknowledged"],
   ["failed", "failed, refused or unroutable"], ["expired", "expired or dropped"], ["dead", "dead letter"], ["urgent", "priority"],
 ];
 

@@ -55,7 +55,7 @@ export function tellingWord(text) {
 
 /** Searches for the text, and for the word if the text finds nothing. @param {string} text @param {string} word */
 function messageSearch(text, word) {
-  const [instead, progress, further] = [h("p", { class: "instead" }), h("p", { role: "status" }, "Looking…"), h("div")];
+  const [instead, progress, further] = [h("p", { class: "instead" }), h("p", { role: "status" }, "Searching…"), h("div")];
   const list = h("ul", { class: "messages" });
   let [search, closed] = [begin(text), false];
 
@@ -73,12 +73,12 @@ function messageSearch(text, word) {
           fill(instead, search.isOver ? "No message has “" : `None of the first ${count(search.searched)} messages has “`, named(text), "”, so this is the search for “", named(word), "”.");
           search = begin(word);
         } else {
-          fill(progress, howFar(search), search.isOver ? "" : " Looking…");
+          fill(progress, howFar(search), search.isOver ? "" : " Searching…");
         }
       } while (!search.isOver && (!search.token || (search.found < enough && hasTime(LOOK_MS))));
       fill(progress, howFar(search));
       fill(further, search.found === 0 && h("p", {}, "Only messages that are in a queue now can be found. Acknowledged messages are gone."),
-        !search.isOver && action("Look further", look, { class: "primary" }));
+        !search.isOver && action("Search further", look, { class: "primary" }));
     } catch (error) {
       fill(progress, search.searched > 0 ? `${howFar(search)} ` : "", h("span", { class: "bad" }, error.message));
       fill(further, error.field === "q" ? null : action("Try again", look));
@@ -109,8 +109,8 @@ async function step(search) {
 /** @param {Search} search */
 function howFar({ isOver, found, searched, unreadable, remaining, queues }) {
   const result = `${found === 0 ? "Nothing found" : `${count(found)} found`}${isOver ? "" : " so far"}.`;
-  const rest = isOver ? ": all queues, to their ends" : `; about ${count(remaining)} more in ${many(queues, "queue")} are left`;
-  return `${result} Looked at ${many(searched, "message")}${rest}.${unreadable > 0 ? ` The node could not read ${many(unreadable, "message")}.` : ""}`;
+  const rest = isOver ? ": the search is complete" : `; about ${count(remaining)} more in ${many(queues, "queue")} are left`;
+  return `${result} Searched ${many(searched, "message")}${rest}.${unreadable > 0 ? ` The node could not read ${many(unreadable, "message")}.` : ""}`;
 }
 
 /** @param {any} match @param {string} text */
@@ -147,14 +147,14 @@ function queueList(text) {
 /** @param {{exchanges: any[], is_all: boolean}} told */
 function exchangeList({ exchanges, is_all: isAll }) {
   const items = exchanges.map(({ namespace, name }) => h("li", {}, h("a", { href: path("exchanges", namespace, name) }, named(name)), inNamespace(namespace)));
-  return (items.length > 0 || !isAll) && [h("h2", {}, "Exchanges"), h("ul", { class: "names" }, items, !isAll && h("li", {}, "not all exchanges were looked at"))];
+  return (items.length > 0 || !isAll) && [h("h2", {}, "Exchanges"), h("ul", { class: "names" }, items, !isAll && h("li", {}, "not all exchanges were searched"))];
 }
 
 /** @param {string} id @param {{namespace: string, event: import("./message-past.js").MessageEvent}} found */
 function pastLine(id, { namespace, event }) {
   return [h("h2", {}, `The message with the id ${id}`),
-    h("p", {}, `The last that is known, at ${clock(event.time)} in `, queueLink(namespace, event.queue), inNamespace(namespace), ": ", eventWords(namespace, event), ". ",
-      h("a", { href: path("messages", namespace, id) }, "See what happened to it"), ".")];
+    h("p", {}, `Last known event, at ${clock(event.time)} in `, queueLink(namespace, event.queue), inNamespace(namespace), ": ", eventWords(namespace, event), ". ",
+      h("a", { href: path("messages", namespace, id) }, "See its history"), ".")];
 }
 
 /** @param {string} namespace */

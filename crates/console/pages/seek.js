@@ -9,7 +9,7 @@ import { get, post } from "./server.js";
 
 /** @typedef {{offset: number, time: string | null, previous_offset: number, replayed: number, skipped: number}} Seek */
 
-const NO_UNDO = "This move cannot be undone: the group forgets which single messages it has finished, and which keys wait.";
+const NO_UNDO = "This move cannot be undone: the group forgets which individual messages it has finished, and which ordering keys are waiting.";
 
 /**
  * @param {{namespace: string, queue: string, group: string}} of
@@ -26,21 +26,21 @@ export function seekForm(of, params, ontarget) {
     ontarget(null);
     const would = await seek(position.read(), true);
     ontarget(would.offset);
-    return h("p", {}, `It would go on ${place(would)}. ${counts(would)}`);
+    return h("p", {}, `It would continue ${place(would)}. ${counts(would)}`);
   });
 
   /** The question has the counts of this moment: the group has gone on since the form showed them. @param {import("./position.js").Position} to */
   async function move(to) {
     const [would, group] = await Promise.all([seek(to, true), get("group", of)]);
-    const leases = "Its leases end, so work that is under way may be done twice. Other groups are not touched.";
-    const question = [`Move the group, so that it goes on ${place(would)}? ${counts(would)} ${leases}`,
+    const leases = "Its leases end, so work that is in progress may be done twice. Other groups are not affected.";
+    const question = [`Move the group, so that it continues ${place(would)}? ${counts(would)} ${leases}`,
       warnings(group, would).map((words) => h("p", { class: "bad" }, words)), !await isUndoable(would) && h("p", {}, NO_UNDO)];
     if (!await confirmed(question, "Move it now")) return;
     // The group has worked on while the question was open.
     const hasWayBack = await isUndoable(await seek(to, true));
     const moved = await seek(to, false);
     remember({ back: hasWayBack ? moved.previous_offset : null });
-    fill(went, h("p", {}, `It goes on ${place(moved)}. ${counts(moved)}`), hasWayBack ? wayBack(String(moved.previous_offset)) : h("p", {}, NO_UNDO));
+    fill(went, h("p", {}, `It continues ${place(moved)}. ${counts(moved)}`), hasWayBack ? wayBack(String(moved.previous_offset)) : h("p", {}, NO_UNDO));
     fill(effect.element);
     ontarget(null);
   }
@@ -54,7 +54,7 @@ export function seekForm(of, params, ontarget) {
 
   /** @param {string} offset */
   function wayBack(offset) {
-    return h("p", {}, `Before its last move it stood at offset ${count(Number(offset))}. `, action("Move it back…", () => move({ offset }), { refused: lacks("operate", of) }));
+    return h("p", {}, `Before its last move it was at offset ${count(Number(offset))}. `, action("Move it back…", () => move({ offset }), { refused: lacks("operate", of) }));
   }
 
   const back = params.get("back") ?? "";
@@ -66,7 +66,7 @@ export function seekForm(of, params, ontarget) {
 function warnings({ next_offset: next, stats }, { skipped, previous_offset: oldest }) {
   return [
     skipped > 0 && oldest < next && `It skips older messages that are leased, or wait for a retry or for their key. To keep them, move it to offset ${count(oldest)}.`,
-    (stats.held_keys > 0 || (skipped > 0 && stats.keys > 0)) && "It frees the keys that wait: their later messages are delivered without those before the new offset.",
+    (stats.held_keys > 0 || (skipped > 0 && stats.keys > 0)) && "It unblocks waiting ordering keys: their later messages are delivered without those before the new offset.",
   ].filter(Boolean);
 }
 
@@ -77,5 +77,5 @@ function place({ offset, time }) {
 
 /** @param {Seek} seek */
 function counts({ replayed, skipped }) {
-  return `${many(replayed, "message")} ${replayed === 1 ? "comes" : "come"} again. ${many(skipped, "message")} ${skipped === 1 ? "is" : "are"} skipped.`;
+  return `${many(replayed, "message")} ${replayed === 1 ? "is" : "are"} redelivered. ${many(skipped, "message")} ${skipped === 1 ? "is" : "are"} skipped.`;
 }

@@ -36,7 +36,7 @@ export function get(path, query = {}) {
   return ask(`/api/${path}?${search}`, { signal }).catch((refused) => {
     if (signal.aborted) return new Promise(() => {});
     // The cluster's own words are for somebody who wanted a change.
-    if (refused.reason === "NO_LEADER") refused.message = "the cluster cannot tell this while it has no leader";
+    if (refused.reason === "NO_LEADER") refused.message = "this is unavailable while the cluster has no leader";
     throw refused;
   });
 }
@@ -86,7 +86,7 @@ export function poll(everyMs, look) {
 
 /** A connection that broke, or could not be made. */
 export function noAnswer() {
-  return new Refused({ message: "the console does not answer: does it still run?", reason: "NO_CONSOLE" });
+  return new Refused({ message: "the console does not answer: is it still running?", reason: "NO_CONSOLE" });
 }
 
 /** The JSON of an answer. Throws `Refused` if it is a refusal. @param {Response} response @returns {Promise<any>} */

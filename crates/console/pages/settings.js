@@ -35,9 +35,9 @@ export function givenUp(namespace, settings, owner = "queue") {
   const moves = () => ["moves to ", target.exchange ? ["the exchange ", exchangeLink(namespace, target.exchange)] : queueLink(namespace, target.routing_key)];
   const times = deliveries === 1 ? "once" : `${count(deliveries)} times`;
   const isLimited = (settings.max_messages ?? settings.max_bytes ?? null) !== null;
-  const fails = deliveries === 0 ? "A message that fails is tried again for ever. " : [`A message that fails ${times} `, target ? moves() : WORDS.park, ". "];
-  const held = settings.on_key_failure === "hold" && ` But a message with a key that is given up or rejected ${WORDS.park}, and holds its key.`;
-  if (owner === "group") return [fails, "One that is rejected ", target ? moves() : WORDS[settings.on_reject], ". One that has expired is passed over.", held];
+  const fails = deliveries === 0 ? "A message that fails is retried forever. " : [`A message that fails ${times} `, target ? moves() : WORDS.park, ". "];
+  const held = settings.on_key_failure === "hold" && ` But a message with an ordering key that is rejected or out of retries ${WORDS.park}, and blocks its key.`;
+  if (owner === "group") return [fails, "One that is rejected ", target ? moves() : WORDS[settings.on_reject], ". One that has expired is skipped.", held];
   return [
     fails,
     target ? ["One that is rejected or expires ", deliveries === 0 ? moves() : "goes there, too", "."]
@@ -50,9 +50,9 @@ export function givenUp(namespace, settings, owner = "queue") {
 /** What a stream keeps. @param {Settings} settings */
 export function retention({ max_age_seconds: age, max_messages: messages, max_bytes: size, keep_forever: forever }) {
   const limits = [age && `a message is ${about(age)} old`, messages && `it has more than ${many(messages, "message")}`, size && `it has more than ${bytes(size)}`].filter(Boolean);
-  if (limits.length === 0) return forever ? "It keeps every message, and grows until the disk is full." : "Give it a limit, or let it keep all messages for ever.";
+  if (limits.length === 0) return forever ? "It keeps every message, and grows until the disk is full." : "Give it a limit, or let it keep all messages forever.";
   if (forever) return "A stream cannot have a limit and keep all messages: choose one.";
-  return `It cuts its oldest messages when ${limits.join(", or ")}, whether its groups have read them or not.`;
+  return `Retention deletes its oldest messages when ${limits.join(", or ")}, whether its groups have read them or not.`;
 }
 
 /** @param {Settings} settings */
@@ -71,7 +71,7 @@ export function settingChange({ name, before, after }) {
 
 /** Where something that exists differs from the form. @param {{name: string, before: string, after: string}[]} tuned */
 export function tunedWords(tuned) {
-  return tuned.length > 0 && [" It keeps what an operator has changed.", tuned.map((one) => [" ", settingChange(one), "."])];
+  return tuned.length > 0 && [" Changes made by an operator are kept.", tuned.map((one) => [" ", settingChange(one), "."])];
 }
 
 /**
@@ -101,14 +101,14 @@ export function settingsForm(of, owner = "queue") {
       [before, untouched] = [all, typed];
       fill(plan, h("p", {}, "Changed."));
     };
-    const warning = losses.length > 0 ? losses.map(lossWords) : owner === "stream" && h("p", {}, "It cuts none of the messages that the stream has now.");
+    const warning = losses.length > 0 ? losses.map(lossWords) : owner === "stream" && h("p", {}, "It deletes none of the messages that the stream has now.");
     fill(plan, lines.length > 0 ? [h("ul", {}, lines), warning, action("Change it", apply, { class: "danger" })] : h("p", {}, "Nothing would change."));
   }
 
   // A plan is for the values that it was made of.
   fields.element.addEventListener("input", () => fill(plan));
   return {
-    element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change what it keeps" : "See and change them"),
+    element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change retention" : "Edit settings"),
       form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(owner === "group" ? "operate" : "configure", of) }), plan)),
     /** Shows them, unless somebody is changing them. */
     show(settings) {
@@ -130,7 +130,7 @@ export function newQueueForm(namespace, owner = "queue") {
     fill(made);
     const queue = name.value;
     const created = await post("queue/create", { namespace, queue, stream: owner === "stream", settings: settings.read() });
-    fill(made, `The ${owner} `, queueLink(namespace, queue), created.already_existed ? [" was there already", created.tuned.length > 0 ? "." : ", with these settings.", tunedWords(created.tuned)] : " is created.");
+    fill(made, `The ${owner} `, queueLink(namespace, queue), created.already_existed ? [" already exists", created.tuned.length > 0 ? "." : ", with these settings.", tunedWords(created.tuned)] : " was created.");
   };
   return form(null, h("div", { class: "form" }, field(`Name of the ${owner}`, name)), settings.element, action(`Create the ${owner}`, create, { class: "primary", refused: lacks("configure", { namespace }) }), made);
 }
@@ -164,7 +164,7 @@ function settingsFields(namespace, owner) {
     knewQueues = knowsQueues();
     const settings = read();
     if (owner === "stream") return h("p", {}, retention(settings));
-    deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "never"}, by default`);
+    deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "no limit"}, by default`);
     // With a target, rejected messages go there whatever this says.
     controls.get("on_reject")?.fields[0].toggleAttribute("hidden", settings.dead_letter !== null);
     controls.get("deduplication_window_seconds")?.fields[0].toggleAttribute("hidden", settings.deduplication === "until_done");
@@ -194,7 +194,7 @@ function missingTarget(namespace, target) {
   if (!queue || !knowsQueues() || live.cluster.more_queues || queueOf(namespace, queue)) return null;
   const create = async () => {
     await post("queue/create", { namespace, queue });
-    fill(element, "The queue ", queueLink(namespace, queue), " is created.");
+    fill(element, "The queue ", queueLink(namespace, queue), " was created.");
   };
   const element = h("p", {}, "There is no queue ", named(queue), ". Until there is, dead letters stay here, parked. ", action("Create it now", create, { refused: lacks("configure", { namespace, queue }) }));
   return element;
@@ -225,8 +225,8 @@ function targetControl(namespace, label) {
   };
   const kind = h("select", { oninput: follow }, [["", "nowhere"], ["queue", "a queue"], ["exchange", "an exchange"]].map(([value, words]) => h("option", { value }, words)));
   const name = nameInput(namespace, () => kind.value);
-  const key = h("input", { placeholder: "the one they came with", spellcheck: "false" });
-  const [nameField, keyField] = [field("", name.element), field("Key of the dead letters", key)];
+  const key = h("input", { placeholder: "their original routing key", spellcheck: "false" });
+  const [nameField, keyField] = [field("", name.element), field("Dead-letter routing key", key)];
   follow();
   return {
     fields: [field(label, kind), nameField, keyField],
@@ -247,11 +247,11 @@ function targetControl(namespace, label) {
 /** An empty field has the default that it shows. @param {string} label @returns {Control} */
 function backoffControl(label) {
   const parts = [
-    ["base_seconds", "First wait, in seconds", "any"], ["factor", "Each further one, times", "any"],
-    ["max_seconds", "Longest wait, in seconds", "any"], ["jitter_percent", "Jitter, in percent", 1],
+    ["base_seconds", "Initial delay, in seconds", "any"], ["factor", "Multiplier", "any"],
+    ["max_seconds", "Maximum delay, in seconds", "any"], ["jitter_percent", "Jitter, in percent", 1],
   ].map(([name, words, step]) => ({ name, words, input: h("input", { type: "number", min: 0, step, placeholder: BACKOFF[name] }) }));
   const atOnce = h("input", { type: "checkbox", checked: BACKOFF.first_at_once });
-  const fields = h("div", { class: "form compact" }, parts.map((part) => field(part.words, part.input)), field("The first retry is at once", atOnce));
+  const fields = h("div", { class: "form compact" }, parts.map((part) => field(part.words, part.input)), field("The first retry is immediate", atOnce));
   return {
     fields: [h("fieldset", { class: "whole" }, h("legend", {}, label), fields)],
     read: () => ({ ...Object.fromEntries(parts.map(({ name, input }) => [name, numberIn(input) ?? BACKOFF[name]])), first_at_once: atOnce.checked }),

@@ -71,7 +71,7 @@ export class Stage {
     const { exchange, stream } = this.#plan;
     const queues = [...this.#plan.queues, ...(stream?.groups ?? [])];
     const places = workers.map((_, place) => place).sort((one, other) => (one % queues.length) - (other % queues.length));
-    fill(this.#workers, places.map((place) => this.#box(`worker ${place}`, `worker ${place + 1}`, "worker")), workers.length === 0 && h("p", {}, "nobody works"));
+    fill(this.#workers, places.map((place) => this.#box(`worker ${place}`, `worker ${place + 1}`, "worker")), workers.length === 0 && h("p", {}, "no workers"));
     for (const place of places) this.#say(`worker ${place}`, ".held", `${workers[place].ms} ms`);
     this.#wired = /** @type {[string, string][]} */ ([
       ["producer", "exchange"],
@@ -94,7 +94,7 @@ export class Stage {
   /** Writes the figures into the boxes. @param {any} told @param {number} perSecond */
   show(told, perSecond) {
     told.queues.forEach((/** @type {any} */ queue, /** @type {number} */ place) =>
-      this.#say(`queue ${place}`, ".held", `${count(queue.ready)} waiting${queue.delayed > 0 ? `, ${count(queue.delayed)} come again` : ""}`));
+      this.#say(`queue ${place}`, ".held", `${count(queue.ready)} waiting${queue.delayed > 0 ? `, ${count(queue.delayed)} to be retried` : ""}`));
     this.#say("stream", ".held", `stream, keeps ${count(told.kept)}`);
     this.#say("producer", ".held", rate(perSecond));
     this.#say("lost", ".held", `${count(told.counts.unroutable)} dropped`);

@@ -21,7 +21,7 @@ import { newSettings, retention, settingsForm, tunedWords } from "./settings.js"
 const LOOK_EVERY_MS = 2_000;
 
 /** The counts as `/api/queue` names them, each with its words. */
-const COUNTS = { kept: "kept", delayed: "delayed", published: "published", dead_lettered_in: "dead letters in", cut: "cut by retention", purged: "purged" };
+const COUNTS = { kept: "kept", delayed: "delayed", published: "published", dead_lettered_in: "dead letters in", cut: "deleted by retention", purged: "purged" };
 
 /** @param {string} namespace @param {string} name @returns {import("./app.js").Page} */
 export function streamPage(namespace, name) {
@@ -57,9 +57,9 @@ export function streamPage(namespace, name) {
   const actions = h("p", { class: "bar" }, action("Purge…", () => purge(of), { refused: lacks("operate", of) }),
     action("Delete the stream…", () => remove(of), { refused: lacks("configure", of) }));
   const whole = h("div", {}, h("div", { class: "queue-head" }, state, actions), needs.element,
-    h("h2", {}, "Its groups"), groups.element, folded("Create a group", () => newGroupForm(of)),
-    h("h2", {}, "What it keeps"), keeps, counts, settings.element,
-    h("h2", {}, "Where messages come from"), h("p", {}, "It gets what is published to its name, and what its bindings take."), bindings.element,
+    h("h2", {}, "Consumer groups"), groups.element, folded("Create a group", () => newGroupForm(of)),
+    h("h2", {}, "Retention"), keeps, counts, settings.element,
+    h("h2", {}, "Routing"), h("p", {}, "It receives messages published to its name, and those that match its bindings."), bindings.element,
     h("h2", {}, "Messages"), publishForm(of), keptMessages(of), labels.element);
   const element = h("section", {}, h("h1", {}, named(name), " ", h("small", {}, "a stream", namespace !== "default" && [", in ", named(namespace)])), refusal, whole);
   const closes = [watch(now), poll(LOOK_EVERY_MS, look), bindings.close];
@@ -75,12 +75,12 @@ function stateOf(queue, { first_offset: first, end_offset: end, first_at }) {
 /** @param {QueueName} of */
 function newGroupForm(of) {
   const name = h("input", { placeholder: "billing", spellcheck: "false" });
-  const [start, settings, made] = [positionControl("It begins at", "earliest"), newSettings(of.namespace, "group"), h("p", { role: "status" })];
+  const [start, settings, made] = [positionControl("Start at", "earliest"), newSettings(of.namespace, "group"), h("p", { role: "status" })];
   const create = async () => {
     fill(made);
     const { group, tuned, already_existed: existed } = await post("group/create", { ...of, group: name.value, start: start.read(), settings: settings.read() });
     fill(made, "The group ", h("a", { href: groupPath(of.namespace, of.queue, group.name) }, named(group.name)),
-      existed ? [" was there already, and was not moved.", tunedWords(tuned)] : ` is created, at offset ${count(group.next_offset)}.`);
+      existed ? [" already exists, and was not moved.", tunedWords(tuned)] : ` was created, at offset ${count(group.next_offset)}.`);
   };
   return form(null, h("div", { class: "form" }, field("Name of the group", name), start.fields), settings.element, action("Create the group", create, { class: "primary", refused: lacks("operate", { ...of, group: null }) }), made);
 }
@@ -88,7 +88,7 @@ function newGroupForm(of) {
 /** The stream's messages from any position on, in their order. @param {QueueName} of */
 function keptMessages(of) {
   const refused = lacks("peek", of);
-  if (refused) return h("p", { class: "note" }, `Looking at its messages ${refused}.`);
+  if (refused) return h("p", { class: "note" }, `Browsing its messages ${refused}.`);
   const from = positionControl("Show", "latest", { latest: "the newest", earliest: "the oldest", time: "from a time on", offset: "from an offset on" });
   const [list, more] = [h("ul", { class: "messages" }, h("li", {}, "…")), h("div")];
   /** Answers to earlier questions are dropped. */
@@ -106,16 +106,16 @@ function keptMessages(of) {
   }
 
   add("latest", true).catch((error) => fill(list, h("li", { class: "bad" }, error.message)));
-  return h("div", { class: "message-list" }, form(null, h("div", { class: "bar" }, from.fields, action("Look at messages", async () => add(from.read(), true)))),
-    h("p", { class: "note" }, "Looking moves no group."), scroll("its messages", list, more));
+  return h("div", { class: "message-list" }, form(null, h("div", { class: "bar" }, from.fields, action("Browse messages", async () => add(from.read(), true)))),
+    h("p", { class: "note" }, "Browsing does not move any group."), scroll("its messages", list, more));
 }
 
 /** @param {QueueName} of */
 async function purge(of) {
   const { stats: { kept }, stream: { groups } } = (await get("queue", of)).queue;
-  if (kept === 0) return "It keeps no message.";
-  const question = [`Remove all ${many(kept, "message")} from `, named(of.queue), `, for good? They are gone for its ${many(groups, "group")}, read or not.`,
-    " Those that arrive until you confirm go, too. To let one group skip them, move that group instead.", unfinishedList(await get("stream/unfinished", of))];
+  if (kept === 0) return "The stream is empty.";
+  const question = [`Remove all ${many(kept, "message")} from `, named(of.queue), `? This cannot be undone. They are gone for its ${many(groups, "group")}, read or not.`,
+    " Messages that arrive before you confirm are also removed. To let one group skip them, move that group instead.", unfinishedList(await get("stream/unfinished", of))];
   if (!await confirmed(question, "Remove them")) return "";
   return `${many((await post("queue/purge", of)).purged, "message")} removed.`;
 }
@@ -124,9 +124,9 @@ async function purge(of) {
 async function remove(of) {
   const { queue: { stats, stream }, binding_count: bindings } = await get("queue", of);
   const messages = stats.kept + stats.delayed;
-  const question = ["Delete the stream ", named(of.queue), ` with ${many(messages, "message")}, ${many(stream.groups, "group")} and ${many(bindings, "binding")}, for good?`,
-    stream.groups > 0 && " This cancels the consumers of its groups.", stats.delayed > 0 && ` No group has got its ${many(stats.delayed, "delayed message")}.`,
+  const question = ["Delete the stream ", named(of.queue), ` with ${many(messages, "message")}, ${many(stream.groups, "group")} and ${many(bindings, "binding")}? This cannot be undone.`,
+    stream.groups > 0 && " This cancels the consumers of its groups.", stats.delayed > 0 && ` No group has received its ${many(stats.delayed, "delayed message")}.`,
     unfinishedList(await get("stream/unfinished", of))];
   if (!await confirmed(question, "Delete it")) return "";
-  return `It is gone, with ${many((await post("queue/delete", of)).deleted_messages, "message")}.`;
+  return `It was deleted, with ${many((await post("queue/delete", of)).deleted_messages, "message")}.`;
 }

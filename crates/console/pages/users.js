@@ -54,10 +54,10 @@ export function usersPage(params) {
 function usersOf(found) {
   const { users, user_count: total, anonymous_uses: uses } = found;
   return [
-    users.length === 0 ? h("p", {}, "No user has such a name.") : plainTable("users", ["User", "Rights", "Secrets"], users.map(userCells)),
+    users.length === 0 ? h("p", {}, "No user has such a name.") : plainTable("users", ["User", "Permissions", "Credentials"], users.map(userCells)),
     total > users.length && h("p", { class: "note" }, `${count(total - users.length)} more are not shown: type a part of the name.`),
     remembered(found),
-    uses.length > 0 && [h("h2", {}, "Who still comes without a login"), plainTable("uses without a login", ["Last", "From", "Used", "Times"],
+    uses.length > 0 && [h("h2", {}, "Clients that still connect anonymously"), plainTable("anonymous access", ["Last", "From", "Used", "Times"],
       uses.map((/** @type {Counted} */ one) => [clock(one.last_at), origin(one), one.wanted && permissionWords(one.wanted), count(one.count)]))],
   ];
 }
@@ -69,14 +69,14 @@ function userCells({ name, description, disabled, max_connections: connections, 
     [h("a", { href: `/users/audit?${new URLSearchParams({ user: name })}` }, named(name)), disabled && h("b", { class: "bad" }, " disabled"),
       description !== "" && h("small", {}, named(description)), connections > 0 && h("small", {}, `at most ${many(connections, "connection")} on a node`)],
     items(permissions.map(permissionWords), "none"),
-    items(secrets.map(secretWords), name === "anonymous" ? "needs none: it is whoever does not log in" : "none, so it cannot log in"),
+    items(secrets.map(secretWords), name === "anonymous" ? "none needed: it stands for unauthenticated clients" : "none, so it cannot authenticate"),
   ];
 }
 
 /** @param {any} secret */
 function secretWords({ id, kind, certificate_name: certificate, ends_at: end, last_used_at: used, last_host: host }) {
-  const ends = end && `; ${Date.parse(end) <= live.at ? "ended" : "ends"} at ${clock(end)}`;
-  return [kind, " ", certificate && [named(certificate), " "], h("code", {}, id), h("small", {}, used ? `last used at ${clock(used)} from ${host}` : "no use is known", ends)];
+  const ends = end && `; ${Date.parse(end) <= live.at ? "expired" : "expires"} at ${clock(end)}`;
+  return [kind, " ", certificate && [named(certificate), " "], h("code", {}, id), h("small", {}, used ? `last used at ${clock(used)} from ${host}` : "no recorded use", ends)];
 }
 
 /** `publish orders* in shop`. @param {Permission} permission */
@@ -93,7 +93,7 @@ export function origin({ host, program }) {
 /** How far the memory of the nodes goes. @param {{known_since: string | null, silent_node_ids: number[]}} found */
 export function remembered({ known_since: since, silent_node_ids: silent }) {
   return h("p", { class: "note" }, "Each node remembers uses and refusals until it stops.", since && ` All nodes have run since ${clock(since)}.`,
-    silent.length > 0 && ` What these nodes saw is missing, because they do not answer: ${silent.join(", ")}.`);
+    silent.length > 0 && ` Data from these nodes is missing, because they do not answer: ${silent.join(", ")}.`);
 }
 
 /** @param {string} label @param {string[]} heads @param {any[][]} rows */

@@ -38,7 +38,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 const COOKIE_PREFIX: &str = "ticketrail-";
 /// A header that our pages send with each change. A page of another origin would need our consent (CORS) to send it.
 const OWN_PAGE: &str = "ticketrail-page";
-const OTHER_SITE: &str = "another site's page asked for this";
+const OTHER_SITE: &str = "this request came from another site's page";
 
 /// Checks the host, origin and token of each request.
 pub(crate) struct Guard {
@@ -160,7 +160,7 @@ impl Guard {
                 if !is_known && !came.has_login && !came.is_closed {
                     return Verdict::Refused(
                         StatusCode::UNAUTHORIZED,
-                        "open the address that the console printed at its start: it has the token in it",
+                        "open the address that the console printed at startup: it contains the token",
                     );
                 }
             }

@@ -80,7 +80,7 @@ impl Shared {
             return Ok(());
         }
         let name = &user.name;
-        let message = format!("user `{name}` may not {what}: that needs the right `admin`");
+        let message = format!("user `{name}` may not {what}: that needs the permission `admin`");
         let reason = Reason::NotAllowed.as_str();
         Err(Refused::new(StatusCode::FORBIDDEN, reason, &message))
     }

@@ -33,11 +33,11 @@ pub fn toml_syntax_mistake(text: &str, error: &Error) -> Option<String> {
     let is_bare = |value: &str| !value.starts_with(['"', '\'', '[', '{']);
     let sentence = match value {
         _ if message == "duplicate key" && line.starts_with('[') => {
-            "this is here for the second time: move its settings to the first section of this name"
+            "this appears twice: move its settings to the first section of this name"
         }
-        _ if message == "duplicate key" => "this is here for the second time: keep one of the two",
+        _ if message == "duplicate key" => "this appears twice: keep one of the two",
         _ if message.contains("multi-line") && place.is_at_the_end => {
-            "the file ends inside of a text in three quotes: if it is incomplete, copy it again"
+            "the file ends inside a triple-quoted string: if it is incomplete, copy it again"
         }
         _ if setting.contains(['“', '”', '„', '‘', '’']) => {
             "this has typographic quotes: write straight ones (\")"
@@ -48,7 +48,7 @@ pub fn toml_syntax_mistake(text: &str, error: &Error) -> Option<String> {
         _ if line.starts_with("```") => "this is the fence of a code block in Markdown: remove it",
         _ if line.starts_with(';') || line.starts_with("//") => "a comment begins with `#`",
         _ if message.contains("escape") || message.contains("unicode") => {
-            "a text with `\\` needs single quotes"
+            "a string with `\\` needs single quotes"
         }
         _ if line.contains("-----BEGIN") && !line.contains("'''") && !line.contains("\"\"\"") => {
             "PEM has several lines, so it needs three quotes (''') before and after it"
@@ -139,7 +139,7 @@ fn wrong_value(place: &TomlLocation<'_>, error: &Error) -> Option<String> {
         .rsplit_once(", expected ")?;
     let wanted = match expected {
         "a boolean" => "`true` or `false`, without quotes".to_owned(),
-        "a string" | "path string" => "one text in quotes".to_owned(),
+        "a string" | "path string" => "a string in quotes".to_owned(),
         "a sequence" => "a list, as in [\"a\", \"b\"], or sections in two brackets".to_owned(),
         "u8" | "u32" | "u64" | "usize" if found.contains(": integer") => {
             return Some(format!("{} is negative or too large", place.name()));

@@ -227,7 +227,7 @@ fn take_back(done: &[Change], path: &Path, error: &io::Error) -> Failure {
     match stayed.is_empty() {
         true => failed(path, error),
         false => Failure::Local(format!(
-            "{}: {error}; these files were written before it, and could not be taken back: {}",
+            "{}: {error}; these files were written before it, and could not be rolled back: {}",
             path.display(),
             stayed.join(" ")
         )),
@@ -242,12 +242,12 @@ fn read(path: &Path) -> Result<String> {
 fn failed(path: &Path, error: &io::Error) -> Failure {
     match error.kind() {
         io::ErrorKind::AlreadyExists => Failure::Refused(format!(
-            "`{}` is there already, and is left as it is: it may be a node's; remove it, or name another folder with --to",
+            "`{}` already exists, and was not changed: it may belong to a node; remove it, or name another directory with --to",
             path.display()
         )),
         io::ErrorKind::ResourceBusy => Failure::local(
             path.display(),
-            "it is mounted, so it cannot be replaced: mount its folder, or run the command outside of the container",
+            "it is mounted, so it cannot be replaced: mount its directory, or run the command outside of the container",
         ),
         _ => Failure::local(path.display(), error),
     }
@@ -306,7 +306,7 @@ mod tests {
         files.create(&new, "second".to_owned(), Readers::Anybody);
         let said = files.write().unwrap_err().lines().remove(0);
 
-        assert!(said.contains("is there already"), "{said}");
+        assert!(said.contains("already exists"), "{said}");
         assert_eq!(fs::read_to_string(&old).unwrap(), "before");
         assert_eq!(names(folder.path()), ["old"]);
     }

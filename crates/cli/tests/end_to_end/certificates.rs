@@ -92,13 +92,13 @@ fn all_files_are_written_or_none() {
     operator.write("ticketrail-2.pem", "mine");
     operator.refused(
         "init --secure --nodes a,b",
-        "`ticketrail-2.toml` is there already",
+        "`ticketrail-2.toml` already exists",
     );
     operator.refused(
         "certificate create --nodes a,b",
-        "`ticketrail-2.pem` is there already",
+        "`ticketrail-2.pem` already exists",
     );
-    operator.refused("init --secure --nodes a,b!", "`b!` is no DNS name");
+    operator.refused("init --secure --nodes a,b!", "`b!` is not a DNS name");
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn renew_says_when_the_ca_ends_first() {
     operator.write("ticketrail-ca.pem", &ca.certificate);
     operator.write("ticketrail-ca.key", &ca.key);
     operator.write("node.pem", &(node.certificate + &node.key));
-    let warns = |line| operator.ok(line).contains("They end with the CA");
+    let warns = |line| operator.ok(line).contains("They expire with the CA");
     assert!(warns("certificate renew node.pem"));
     assert!(!warns("certificate renew node.pem --days 99"));
 }
@@ -246,7 +246,10 @@ fn one_wrong_file_leaves_all_as_they_are() {
     operator.write("ticketrail-ca.pem", &both);
     operator.refused("certificate create --nodes 2=c", "contains a private key");
     operator.write("ticketrail-ca.pem", &bundle);
-    operator.refused(renew, "the key of the CA is not in `ticketrail-ca.key`");
+    operator.refused(
+        renew,
+        "the private key of the CA is not in `ticketrail-ca.key`",
+    );
 }
 
 /// `init` writes a file only after it has validated the text as a node does.

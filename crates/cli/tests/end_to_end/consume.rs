@@ -442,7 +442,7 @@ fn the_last_failure_says_where_the_message_is(place: &Fixture) {
     assert_eq!(told.len(), 2, "{said}");
     assert_eq!(
         (told[0].1, told[1].1),
-        ("will be retried", "given up: now in `dead`")
+        ("will be retried", "failed permanently: now in `dead`")
     );
     place.queue("hopeless", &["--dead-letter", "dead"], 1);
     let (_, said) = place.says(&["consume", "hopeless", "-n", "1", "--exec", "exit 65"]);
@@ -461,7 +461,7 @@ fn so_does_whoever_settles_it(place: &Fixture) {
     let kept = "parked in `again` until you decide: ticketrail dead list again";
     assert_eq!(
         settled("again", "--nack"),
-        format!("1 message given up: {kept}\n")
+        format!("1 message failed permanently: {kept}\n")
     );
     let parked = place
         .dev

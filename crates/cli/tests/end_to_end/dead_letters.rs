@@ -40,14 +40,17 @@ fn dead_letters_are_listed_and_counted(dev: &Dev) {
     assert!(text.contains(more), "{text}");
     let counted = "3 dead letters in `listed`: 3 rejected in `listed`\n";
     assert!(text.contains(counted), "{text}");
-    let why = "are parked in it: it has no dead-letter target\n";
+    let why = "are parked in `listed`: it has no dead-letter target\n";
     assert!(text.contains(why), "{text}");
     let text = says(dev, "--output json dead list listed -n 2");
     assert!(text.ends_with(more), "{text}");
     let found = dev.json(&["dead", "list", "listed", "--text", "3", "--from", "listed"]);
     assert_eq!(bodies(&found), ["3"]);
     let text = says(dev, "dead list listed --reason expired");
-    assert_eq!(text, format!("no dead letter in `listed` fits\n{counted}"));
+    assert_eq!(
+        text,
+        format!("no dead letter in `listed` matches\n{counted}")
+    );
 
     let id = all[0]["message_id"].to_string();
     let whole = dev.ok(&["dead", "show", "listed", &id]);
@@ -91,7 +94,7 @@ fn they_are_sent_back_and_taken_back(dev: &Dev) {
     let output = dev.run(&["dead", "undo", &job["job"].to_string()]);
     let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
     let told = "1 of 2 dead letters taken back to `sent`\n\
-                error: 1 dead letter could not be taken back: delivered or removed since";
+                error: 1 dead letter could not be moved back: delivered or removed since";
     assert!(text.contains(told), "{text}");
     assert_eq!(output.status.code(), Some(1));
     assert_eq!(bodies(&dev.json(&["dead", "list", "sent"])), ["2"]);
@@ -119,9 +122,8 @@ fn nobody_waits_for_ever_for_a_full_queue(dev: &Dev) {
         (&json!("running"), &json!("full"))
     );
     let id = job["job"].to_string();
-    let why = format!(
-        "nothing moved for 2s (--timeout): job {id} waits until `full` is no longer full\n"
-    );
+    let why =
+        format!("no progress for 2s (--timeout): job {id} waits until `full` is no longer full\n");
     assert!(code == 1 && text.contains(&why), "{text}");
     assert!(
         text.contains(&format!("ticketrail dead follow {id}\n")),
@@ -135,10 +137,10 @@ fn where_they_would_go_is_looked_at_before(dev: &Dev) {
     dev.ok(&["exchange", "create", "aimless", "--type", "direct"]);
     let jobs = dev.json(&["dead", "jobs"]).len();
     for (to, told) in [
-        ("--to aimless", "say --to-exchange aimless"),
+        ("--to aimless", "use --to-exchange aimless"),
         (
             "--to-exchange aimless --key a",
-            "has no queue for the key `a`",
+            "has no queue for the routing key `a`",
         ),
     ] {
         let line = format!("dead redrive aimed {to}");
@@ -174,7 +176,7 @@ fn one_is_sent_again_with_another_body(dev: &Dev) {
 fn a_terminal_is_asked_before_they_are_deleted(dev: &Dev) {
     parking(dev, "asked", 1);
     let (code, text) = dev.refused(&["dead", "delete", "asked"]);
-    assert!(code == 2 && text.contains("say --yes"), "{text}");
+    assert!(code == 2 && text.contains("add --yes"), "{text}");
     // A terminal of its own, into which somebody types.
     let types = |answer: &str| {
         let line = format!("echo {answer} | script -qec '{PROGRAM} dead delete asked' /dev/null");
@@ -186,7 +188,7 @@ fn a_terminal_is_asked_before_they_are_deleted(dev: &Dev) {
         String::from_utf8(output.stdout).unwrap()
     };
     let text = types("n");
-    let question = "delete 1 dead letter in `asked` for good? [y/N]";
+    let question = "delete 1 dead letter in `asked` permanently? [y/N]";
     assert!(text.contains(question), "{text}");
     assert!(text.contains("nothing was deleted"), "{text}");
     let text = types("y");

@@ -170,8 +170,8 @@ fn a_seek_names_what_it_skips_and_offers_no_undo(dev: &Dev) {
     for line in ["--to 5 --dry-run", "--to latest"] {
         let text = says(dev, &format!("group seek log fast {line}"));
         has(&text, "for their key; --to 4 includes them");
-        has(&text, "wait for a skipped one of their key");
-        has(&text, "frees 1 held key");
+        has(&text, "wait for a skipped one with the same ordering key");
+        has(&text, "unblocks 1 ordering key");
         assert!(!text.contains("to undo"), "{text}");
     }
 }

@@ -140,7 +140,7 @@ fn a_file_that_comes_again_has_its_ways_on(import: &Import) {
     import.bodies();
     for half_copied in ["a\nbb\n", "a\nb"] {
         let said = import.refuses(half_copied);
-        assert!(said.contains("again when it is whole"), "{said}");
+        assert!(said.contains("again when it is complete"), "{said}");
     }
     let said = import.refuses("a\nB\nC\nd\n");
     assert!(!said.contains("--correct"), "{said}");

@@ -41,18 +41,18 @@ fn assert_has(text: &str, part: &str) {
 
 fn a_held_key_is_shown_with_the_commands_that_free_it(dev: &Dev) {
     let for_ever = remarks(dev, "queue create retried --on-key-failure hold");
-    assert_has(&for_ever, "is retried for ever, and its key waits");
+    assert_has(&for_ever, "is retried forever, and blocks its ordering key");
     dev.ok(&words("queue delete retried"));
     dev.ok(&words("queue create held.dead"));
     let create = "queue create held --on-key-failure hold --dead-letter held.dead";
-    let told = "only messages without a key go to `held.dead`";
+    let told = "only messages without an ordering key go to `held.dead`";
     assert_has(&remarks(dev, create), told);
     for body in ["a", "b", "c", "d"] {
         dev.ok(&["publish", "held", body, "--group-key", "ada"]);
     }
     assert_has(&dev.ok(&words("queue peek held")), "key ada");
     let mut head = receive(dev, "held");
-    let told = "3 messages of `held` wait for earlier ones of their keys";
+    let told = "3 messages of `held` wait for earlier ones with the same ordering keys";
     assert_has(&remarks(dev, "receive held"), told);
 
     let ways = [
@@ -62,11 +62,11 @@ fn a_held_key_is_shown_with_the_commands_that_free_it(dev: &Dev) {
     ];
     for (verb, more, next) in ways {
         let reject = format!("settle held {} --reject", receipt(&head));
-        assert_has(&remarks(dev, &reject), "holds its key");
+        assert_has(&remarks(dev, &reject), "blocks its key");
         let key = &dev.json(&words("queue keys held --held"))[0];
         let found = json!([key["key"], key["waiting"], key["head"]["message_id"]]);
         assert_eq!(found, json!(["ada", 3, head["message_id"]]));
-        assert_has(&remarks(dev, "queue show held"), "1 key is held");
+        assert_has(&remarks(dev, "queue show held"), "1 key is blocked");
         let advice = remarks(dev, "queue keys held");
         let commands = advice
             .lines()
@@ -77,7 +77,7 @@ fn a_held_key_is_shown_with_the_commands_that_free_it(dev: &Dev) {
         head = receive(dev, "held");
         assert_eq!(head["body"], next, "after {verb}");
     }
-    assert_has(&remarks(dev, "queue keys held --held"), "no key is held");
+    assert_has(&remarks(dev, "queue keys held --held"), "no key is blocked");
 }
 
 fn a_held_message_is_corrected_for_its_group_alone(dev: &Dev) {

@@ -173,7 +173,7 @@ fn a_file_carries_them(dev: &Dev, folder: &Path) {
     for (text, told) in [
         (
             "[queues.a]\nlabels = { tier = 1 }",
-            "line 2: labels must be texts",
+            "line 2: labels must be strings",
         ),
         (
             "[queues.a]\n[labels]\n\"\" = \"\"",

@@ -101,7 +101,7 @@ fn targets_of_dead_letters_are_looked_at(dev: &Dev) {
             "failed",
             "ticketrail queue update third --dead-letter-exchange failed",
         ),
-        ("second", "second", "again and again"),
+        ("second", "second", "in an endless loop"),
     ] {
         let output = dev.run(&["queue", "create", name, "--dead-letter", target]);
         let text = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -193,7 +193,10 @@ fn a_full_queue_leaves_word_how_to_go_on(dev: &Dev, folder: &Path) {
         .env("TICKETRAIL_ENDPOINTS", &dev.endpoints)
         .stdin(Stdio::null());
     let seen = String::from_utf8(shell.output().unwrap().stdout).unwrap();
-    assert!(seen.contains("waits, as the queue is full"), "{seen}");
+    assert!(
+        seen.contains("waiting, because the queue is full"),
+        "{seen}"
+    );
 }
 
 fn a_signal_leaves_word_how_to_go_on(dev: &Dev) {

@@ -141,7 +141,7 @@ fn a_file_keeps_what_was_made_by_hand(dev: &Dev, folder: &Path) {
     std::fs::write(&path, &exported).unwrap();
     let delete = [&apply[..], &["--delete-others"]].concat();
     let (code, text) = dev.refused(&delete);
-    assert!(code == 2 && text.contains("say --yes"), "{text}");
+    assert!(code == 2 && text.contains("add --yes"), "{text}");
     dev.ok(&[&delete[..], &["--yes"]].concat());
     assert_eq!(dev.ok(&["topology", "export"]), exported);
 

@@ -241,7 +241,7 @@ fn a_group_has_leases_and_dead_letters_of_its_own(dev: &Dev) {
     );
     has(
         &says(dev, &format!("{from} billing")),
-        "no dead letter in `mail.dead` fits",
+        "no dead letter in `mail.dead` matches",
     );
     let edited = &dev.json(&words("dead edit mail.dead --offset 0 --body g"))[0];
     assert_eq!(edited["group"], "mail");

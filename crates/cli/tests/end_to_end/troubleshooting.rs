@@ -240,7 +240,7 @@ fn a_message_is_found_moved_and_deleted(dev: &Dev) {
         "there"
     );
     let (code, text) = dev.refused(&["message", "delete", "there", id]);
-    let is_asked = text.contains("Order A4711") && text.contains("say --yes");
+    let is_asked = text.contains("Order A4711") && text.contains("add --yes");
     assert!(code == 2 && is_asked, "{text}");
     let deleted = dev.json(&["message", "delete", "there", id, "--yes"]);
     assert_eq!(deleted[0]["outcome"], "ok");

@@ -39,7 +39,7 @@ fn a_program_may_do_what_it_was_allowed(shell: &Shell) {
     shell.fails(
         "ticketrail queue list",
         1,
-        &["NOT_LOGGED_IN", "had no login"],
+        &["NOT_LOGGED_IN", "had no credentials"],
     );
     shell.says(
         &format!("{ADMIN} user create billing > billing.token"),
@@ -146,7 +146,7 @@ fn bad_input_is_told_and_does_no_harm(shell: &Shell) {
         (
             "user allow billing peek orders --group a",
             2,
-            "only the rights consume and operate",
+            "only the permissions consume and operate",
         ),
         ("user allow billing peek *", 2, "put the pattern in quotes"),
         ("user allow biling peek orders", 1, "`billing`"),
@@ -162,7 +162,7 @@ fn bad_input_is_told_and_does_no_harm(shell: &Shell) {
         (
             "user create second --write-token billing.token",
             1,
-            "is there already",
+            "already exists",
         ),
         ("user create second --password", 2, "is empty"),
     ] {
@@ -283,7 +283,7 @@ fn a_file_follows_the_namespace_of_the_command(shell: &Shell) {
         &format!("{apply} --dry-run"),
         &[
             "+ publish `first` in namespace `shop`",
-            "no regular expression",
+            "not a regular expression",
         ],
     );
     shell.ok(&format!("{apply} | true"));
@@ -339,7 +339,7 @@ fn anonymous_is_closed_out_step_by_step(shell: &Shell) {
     );
     shell.says(
         &format!("{ADMIN} user disallow anonymous peek"),
-        &["to take it back", "user allow anonymous peek other"],
+        &["to undo it", "user allow anonymous peek other"],
     );
     shell.says(
         &format!("{ADMIN} user delete anonymous --yes"),

@@ -41,7 +41,7 @@ impl RawBinding {
             (Some(queue), None) => Binding::to_queue(self.exchange, queue),
             (None, Some(other)) => Binding::to_exchange(self.exchange, other),
             _ => {
-                let text = "a binding leads to one place: name either `queue` or `to_exchange`";
+                let text = "a binding has one destination: name either `queue` or `to_exchange`";
                 return Err(Refused::field("queue", text));
             }
         };

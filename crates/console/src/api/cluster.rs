@@ -58,7 +58,7 @@ async fn order(shared: UserState, Json(wanted): Json<Order>) -> Answer {
         start: wanted.start,
         done: done_sender,
     };
-    let stops = || cannot("the cluster stops");
+    let stops = || cannot("the cluster is stopping");
     nodes.send(order).await.map_err(|_| stops())?;
     let outcome = outcome.await.map_err(|_| stops())?;
     outcome.map_err(|why| cannot(&why))?;

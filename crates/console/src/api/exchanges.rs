@@ -202,7 +202,7 @@ async fn topology_with_alternate(
         Some(there) if type_of(&there) == ExchangeType::Fanout => {}
         Some(there) => {
             let kind = type_of(&there).word();
-            let text = format!("`{name}` is a {kind} exchange already: choose another name");
+            let text = format!("`{name}` is already a {kind} exchange: choose another name");
             return Err(Refused::field("name", &text));
         }
         None => {

@@ -200,7 +200,7 @@ async fn change_job(shared: UserState, Json(wanted): Json<JobChange>) -> Answer 
         "undo" => client.undo_redrive(wanted.job).await?,
         other => {
             let code = StatusCode::BAD_REQUEST;
-            let text = format!("`{other}` is none of pause, resume, cancel, undo");
+            let text = format!("`{other}` is not one of pause, resume, cancel, undo");
             return Err(Refused::new(code, "INVALID_FIELD", &text));
         }
     };

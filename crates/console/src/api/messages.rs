@@ -68,7 +68,7 @@ async fn list(shared: UserState, Query(query): Query<PeekQuery>) -> Answer {
         _ => {
             return Err(Refused::field(
                 "state",
-                "`state` is ready, in flight, delayed or parked",
+                "`state` must be ready, in flight, delayed or parked",
             ));
         }
     };
@@ -243,7 +243,7 @@ impl Body {
             Self::Text(text) => Ok(text.into_bytes()),
             Self::Base64(text) => STANDARD
                 .decode(text)
-                .map_err(|_| Refused::field("body", "the body is no base64")),
+                .map_err(|_| Refused::field("body", "the body is not valid base64")),
         }
     }
 }

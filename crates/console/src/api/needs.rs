@@ -68,7 +68,7 @@ impl Line {
     /// The queue or exchange that carries the line's snooze label, and the label's key.
     fn label(&self) -> Result<(Labelled, String), Refused> {
         let Some(key) = Snooze::key(self.kind, self.group.as_deref()) else {
-            let message = "`kind` must be a trouble of a queue or of an exchange";
+            let message = "`kind` must be a problem of a queue or of an exchange";
             return Err(Refused::field("kind", message));
         };
         match (self.kind == Kind::Unroutable, &self.queue, &self.exchange) {
@@ -76,11 +76,11 @@ impl Line {
             (true, None, Some(exchange)) => Ok((Labelled::Exchange(exchange.clone()), key)),
             (false, ..) => Err(Refused::field(
                 "queue",
-                "this kind is a trouble of a queue: give `queue`, and no `exchange`",
+                "this kind is a problem of a queue: give `queue`, and no `exchange`",
             )),
             (true, ..) => Err(Refused::field(
                 "exchange",
-                "this kind is a trouble of an exchange: give `exchange`, and no `queue`",
+                "this kind is a problem of an exchange: give `exchange`, and no `queue`",
             )),
         }
     }

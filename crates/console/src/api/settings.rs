@@ -26,7 +26,7 @@ pub(super) fn deliveries_change(
     after: &QueueSettings,
 ) -> Option<SettingChange> {
     let words = |settings| match deliveries(settings) {
-        0 => "never given up".to_owned(),
+        0 => "no limit".to_owned(),
         number => number.to_string(),
     };
     (deliveries(before) != deliveries(after)).then(|| SettingChange {

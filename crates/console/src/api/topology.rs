@@ -123,7 +123,7 @@ async fn import(shared: UserState, Json(import): Json<Import>) -> Answer {
     let declared = read(&import.file).await?;
     let topology = &declared.topology;
     if import.delete_others && declared.is_empty() {
-        let text = "the file declares nothing, so all that the namespace has would be deleted: choose another file";
+        let text = "the file declares nothing, so everything in the namespace would be deleted: choose another file";
         return Err(Refused::field("file", text));
     }
     let request = ApplyTopologyRequest {
@@ -143,7 +143,7 @@ async fn import(shared: UserState, Json(import): Json<Import>) -> Answer {
     if let Some(agreed) = &import.agreed {
         // The topology may have changed while the user reviewed the plan.
         if *agreed != fingerprint {
-            let text = "the namespace has changed since this plan was shown, and nothing was done: look at the new plan";
+            let text = "the namespace has changed since this plan was shown, and nothing was done: review the new plan";
             return Err(Refused::new(StatusCode::CONFLICT, "PLAN_CHANGED", text));
         }
         if let Err((error, left)) = plan::carry_out(&client, &request, planned.len()).await {
@@ -175,7 +175,7 @@ async fn run_blocking<T: Send + 'static>(
 ) -> Result<T, Refused> {
     let done = tokio::task::spawn_blocking(work).await;
     done.map_err(|error| {
-        let text = format!("the console failed at this file: {error}");
+        let text = format!("the console could not process this file: {error}");
         Refused::new(StatusCode::INTERNAL_SERVER_ERROR, "INTERNAL", &text)
     })
 }
@@ -208,7 +208,7 @@ fn stopped(mut refused: Refused, planned: usize, left: usize) -> Refused {
     if made > 0 {
         let why = refused.told["message"].as_str().unwrap_or_default();
         let text = format!(
-            "{why}\n{made} of {planned} changes are made: import the file again for the rest"
+            "{why}\n{made} of {planned} changes were applied: import the file again for the rest"
         );
         refused.told["message"] = text.into();
     }

@@ -63,7 +63,7 @@ impl IntoResponse for Refused {
 }
 
 pub(crate) fn session_over() -> Refused {
-    not_logged_in("this session is over: log in again")
+    not_logged_in("this session has ended: log in again")
 }
 
 pub(crate) fn not_logged_in(message: &str) -> Refused {

@@ -64,7 +64,7 @@ impl LiveViews {
 
 fn too_many() -> Refused {
     let message = format!(
-        "{LOOKS_MAX} other users have pages of this console in sight: wait until one leaves, or use another console"
+        "{LOOKS_MAX} other users have pages of this console open and visible: wait until one leaves, or use another console"
     );
     Refused::new(StatusCode::TOO_MANY_REQUESTS, "TOO_MANY_LOOKS", &message)
 }

@@ -185,7 +185,7 @@ impl Cluster {
         let is_known = !self.nodes.is_empty();
         match later.leader {
             Some(leader) if is_known && (self.leader, self.term) != (Some(leader), later.term) => {
-                let text = format!("node {leader} leads, in term {}", later.term);
+                let text = format!("node {leader} is the leader in term {}", later.term);
                 events.push(event("leader", text));
             }
             None if self.leader.is_some() => {
@@ -214,11 +214,11 @@ fn node(row: &NodeRow, at: u64) -> Node {
     let remark = match &row.state {
         NodeState::Fetching(progress) => {
             let share = progress.bytes_done as f64 / progress.bytes_total.max(1) as f64;
-            format!("fetches a snapshot, {:.0} %", share * 100.0)
+            format!("fetching a snapshot, {:.0} %", share * 100.0)
         }
         NodeState::Down(error) => error.message().to_owned(),
         NodeState::Silent => "does not answer".to_owned(),
-        NodeState::NotAsked => "its address cannot be asked".to_owned(),
+        NodeState::NotAsked => "its address cannot be queried".to_owned(),
         _ => String::new(),
     };
     Node {

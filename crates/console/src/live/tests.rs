@@ -153,8 +153,8 @@ fn of_many_events_the_newest_are_kept() {
         console.look(term, elected);
     }
     let events = json!(console.history.events());
-    assert_eq!(events[0]["text"], "node 1 leads, in term 101");
-    assert_eq!(events[499]["text"], "node 1 leads, in term 600");
+    assert_eq!(events[0]["text"], "node 1 is the leader in term 101");
+    assert_eq!(events[499]["text"], "node 1 is the leader in term 600");
     assert_eq!(events[500], Value::Null);
 }
 

@@ -81,7 +81,7 @@ async fn log_in(
     let (from, name, token) = (arrival.from, given.user.as_str(), given.token.trim());
     if name.len() > NAME_BYTES_MAX {
         let message =
-            format!("`user` has more than {NAME_BYTES_MAX} bytes, and no user's name has");
+            format!("`user` is longer than {NAME_BYTES_MAX} bytes, the limit for a user name");
         return Err(Refused::field("user", &message));
     }
     let access = match (name.is_empty(), given.password.is_empty(), token.is_empty()) {

@@ -191,7 +191,7 @@ impl Logins {
     /// Has the cluster check a secret.
     async fn authenticate(&self, login: Login) -> Result<ClusterAccess, Refused> {
         let Ok(Ok(_turn)) = timeout(TURN_WAIT_MAX, self.turns.acquire()).await else {
-            let message = "too many others log in to this console now: try again";
+            let message = "too many logins to this console are in progress: try again";
             let code = StatusCode::TOO_MANY_REQUESTS;
             return Err(Refused::new(code, "TOO_MANY_LOGINS", message));
         };
@@ -249,7 +249,7 @@ pub(crate) async fn admit(
         Visitor::Own => (Arc::clone(&logins.own), None),
         Visitor::Former => return session_over().into_response(),
         Visitor::Stranger => {
-            let message = "this cluster needs a login: log in on any page, or send a user's token as `authorization: Bearer TOKEN`";
+            let message = "this cluster requires authentication: log in on any page, or send a user's token as `authorization: Bearer TOKEN`";
             return not_logged_in(message).into_response();
         }
     };
@@ -290,7 +290,7 @@ fn require_privacy(arrival: Arrival) -> Result<(), Refused> {
     match arrival.is_private() {
         true => Ok(()),
         false => Err(not_logged_in(
-            "the console takes a password or a token only by HTTPS or on loopback. Others may have read this one: change it now",
+            "the console accepts a password or a token only over HTTPS or on loopback. Others may have read this one: change it now",
         )),
     }
 }

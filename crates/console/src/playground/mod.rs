@@ -129,8 +129,9 @@ async fn play(
 ) -> Result<Response, Refused> {
     shared.require_admin("create the namespace of a playground")?;
     let Some(playing) = all.begin(&shared, wanted.read()?) else {
-        let message =
-            format!("{SESSIONS_MAX} pages play on this console already: close one of them");
+        let message = format!(
+            "{SESSIONS_MAX} playgrounds are already running on this console: close one of them"
+        );
         let code = StatusCode::TOO_MANY_REQUESTS;
         return Err(Refused::new(code, "TOO_MANY_PLAYGROUNDS", &message));
     };

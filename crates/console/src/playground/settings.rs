@@ -92,7 +92,7 @@ impl Settings {
             return wrong("ttl_ms", format!("{} to {}", TTL_MS.start(), TTL_MS.end()));
         }
         if self.limit == Some(0) {
-            return wrong("limit", "1 at least".to_owned());
+            return wrong("limit", "at least 1".to_owned());
         }
         if !(1..=PREFETCH_MAX).contains(&self.prefetch) {
             return wrong("prefetch", format!("1 to {PREFETCH_MAX}"));

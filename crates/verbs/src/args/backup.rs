@@ -6,18 +6,18 @@ use clap::{Args, Subcommand};
 
 use super::Serve;
 
-/// Back up a running cluster to a folder, or verify a backup
+/// Back up a running cluster to a directory, or verify a backup
 ///
-/// The backup is consistent and contains everything that was confirmed before it began. A follower among the endpoints makes it.
-/// The leader makes it only if there is no such follower.
+/// The backup is consistent and contains everything that was confirmed before it began. A follower among the endpoints creates it. The
+/// leader creates it only if there is no such follower.
 ///
-/// The backup is verified when it is complete. A folder without the file `manifest` is not a backup. A backup that fails or is
+/// The backup is verified when it is complete. A directory without the file `manifest` is not a backup. A backup that fails or is
 /// interrupted removes the files that it wrote.
 #[derive(Debug, Clone, Args)]
 #[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
 pub struct Backup {
-    /// The folder to write to. It must be empty or not exist yet
-    #[arg(long, value_name = "FOLDER", required = true)]
+    /// The directory to write to. It must be empty or not exist yet
+    #[arg(long, value_name = "DIR", required = true)]
     pub to: Option<PathBuf>,
     #[command(subcommand)]
     pub verb: Option<BackupVerb>,
@@ -27,25 +27,26 @@ pub struct Backup {
 pub enum BackupVerb {
     /// Read a whole backup, check every byte, and check that each message is complete
     Verify {
-        /// The folder
+        /// The directory
+        #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
 }
 
-/// Restore a backup into the data folder of a new cluster's first node
+/// Restore a backup into the data directory of a new cluster's first node
 ///
-/// This command takes the settings of `serve`, from flags, the environment or --config. It refuses `join`, and a `bootstrap` that
+/// This command accepts the configuration of `serve`, from flags, the environment or --config. It refuses `join`, and a `bootstrap` that
 /// names any other node. The whole backup is verified before anything is written.
 ///
-/// Then start the node with `serve` and the same settings. It is the only member of a new cluster. Add other nodes with `serve
-/// --join` and empty data folders.
+/// Then start the node with `serve` and the same configuration. It is the only member of a new cluster. Add other nodes with `serve --join`
+/// and empty data directories.
 #[derive(Debug, Clone, Args)]
 pub struct Restore {
-    /// The folder of the backup
-    #[arg(long, value_name = "FOLDER")]
+    /// The directory of the backup
+    #[arg(long, value_name = "DIR")]
     pub from: PathBuf,
-    /// Keep messages whose time to live has ended since the backup. They lose their time to live and stay until they are
-    /// consumed. By default they expire when the node starts. A stream with messages past its --keep-age loses that limit
+    /// Keep messages whose time to live has expired since the backup. They lose their time to live and stay until they are consumed. By
+    /// default they expire when the node starts. A stream with messages past its --keep-age loses that limit
     #[arg(long)]
     pub keep_expired: bool,
     #[command(flatten)]

@@ -72,17 +72,16 @@ pub(crate) struct Load {
     /// The number of queues. They get messages in turn [default: 1; with fanout: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_000))]
     pub(crate) queues: Option<u16>,
-    /// The maximum of unconfirmed messages per producer: 1..1024 [default: 500, fewer if bodies are large]
+    /// The maximum number of unconfirmed messages per producer: 1..1024 [default: 500, fewer if bodies are large]
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_024))]
     pub(crate) window: Option<u32>,
     /// The number of messages that a producer sends at once [default: 50; with --rate: 1]
     #[arg(long, short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1_024))]
     pub(crate) batch: Option<u32>,
-    /// The maximum of unsettled messages per consumer: 1..10000 [default: 1000, fewer if bodies are large]
+    /// The maximum number of unsettled messages per consumer: 1..10000 [default: 1000, fewer if bodies are large]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) prefetch: Option<u32>,
-    /// Messages per second of all producers together. Latency then counts from the time when a message was due [default: no
-    /// limit]
+    /// Messages per second across all producers. Latency is then measured from the time when a message was due [default: no limit]
     #[arg(long, short, value_name = "MESSAGES", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) rate: Option<u32>,
     /// The queues are named PREFIX.1, PREFIX.2 and so on. The benchmark creates and deletes them

@@ -59,8 +59,8 @@ pub(crate) struct BindingOptions {
     /// The queue that gets the messages. With --to-exchange: the exchange that gets them
     #[arg(value_name = "QUEUE")]
     pub(crate) to: String,
-    /// The routing key (direct exchange) or the pattern (topic exchange). A pattern is words separated by dots: * matches one
-    /// word, and # any number of words
+    /// The binding key (direct exchange) or the pattern (topic exchange). A pattern is words separated by dots: * matches one word, and #
+    /// any number of words
     #[arg(long, visible_alias = "routing-key", value_name = "KEY")]
     pub(crate) key: Option<String>,
     /// A header that a message must have, with its value (headers exchange). KEY alone matches any value

@@ -4,7 +4,7 @@ use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Cluster {
-    /// Show the nodes: which one leads, which are up, and how far each has replicated
+    /// Show the nodes: which one is the leader, which are up, and how far each has replicated
     Status {
         /// Refresh every second, until interrupted
         #[arg(long)]
@@ -12,8 +12,8 @@ pub(crate) enum Cluster {
     },
     /// Check whether the cluster keeps working if a node is stopped now
     ///
-    /// It also checks that the node would come back with its settings file and certificates as they are now. The exit code is 0 if
-    /// the node can be stopped, and 3 if not.
+    /// It also checks that the node would restart with its current configuration file and certificates. The exit code is 0 if the node can
+    /// be stopped, and 3 if not.
     #[command(
         after_help = "Example, before the restart of node 2:\n  ticketrail cluster can-stop 2 --wait --timeout 10m"
     )]
@@ -23,7 +23,8 @@ pub(crate) enum Cluster {
         /// Wait until the node can be stopped, up to --timeout
         #[arg(long)]
         wait: bool,
-        /// Do not check the node's files: it stops for good, their change is meant, or they are for a newer release
+        /// Do not check the node's files. Use this if the node is being retired, the change is intended, or the files are for a newer
+        /// release
         #[arg(long)]
         ignore_files: bool,
     },
@@ -36,7 +37,7 @@ pub(crate) enum Cluster {
         #[arg(long, value_name = "NAME", conflicts_with = "queue")]
         publishes_to: Option<String>,
     },
-    /// Show each node's TLS, the clients without TLS and the next step; or require TLS
+    /// Show each node's TLS status, the plaintext clients and the next step, or change the TLS policy
     Tls {
         #[command(subcommand)]
         change: Option<TlsChange>,
@@ -57,7 +58,7 @@ pub(crate) enum Cluster {
         #[arg(long)]
         wait: bool,
     },
-    /// Make a learner a voter
+    /// Promote a learner to a voter
     Promote {
         /// The node
         node: u64,
@@ -65,7 +66,7 @@ pub(crate) enum Cluster {
         #[arg(long)]
         wait: bool,
     },
-    /// Make a voter a learner, which replicates but does not vote
+    /// Demote a voter to a learner, which replicates but does not vote
     Demote {
         /// The node
         node: u64,
@@ -76,7 +77,7 @@ pub(crate) enum Cluster {
         /// The node
         node: u64,
     },
-    /// Make another voter the leader
+    /// Transfer leadership to another voter
     Transfer {
         /// The new leader [default: the other voter with the most complete log]
         node: Option<u64>,
@@ -85,23 +86,24 @@ pub(crate) enum Cluster {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TlsChange {
-    /// The same as without a verb
+    /// Show the TLS status (the default)
     #[command(hide = true)]
     Status,
-    /// Refuse connections without TLS, and end those that are open
+    /// Refuse plaintext connections, and close those that are open
     ///
-    /// Every node must be up and have a certificate. The command is refused if clients came without TLS in the last 10 minutes.
-    /// Health checks may still come without TLS. So may clients on loopback, unless `tls.plain_loopback` is false.
+    /// Every node must be up and have a certificate. The command is refused if clients connected without TLS in the last 10 minutes. Health
+    /// checks may still connect without TLS. So may clients on loopback, unless `tls.plain_loopback` is false.
     ///
-    /// TLS encrypts, and tells nodes from strangers. It logs nobody in: each client may still do everything.
+    /// TLS encrypts traffic and authenticates nodes to each other. Requiring it does not authenticate clients or change their permissions:
+    /// see `ticketrail user`.
     Require {
-        /// Require TLS only of clients, and not between nodes
+        /// Require TLS only for clients, and not between nodes
         #[arg(long)]
         clients_only: bool,
-        /// Require TLS although clients still come without it
+        /// Require TLS even if plaintext clients still connect
         #[arg(long)]
         force: bool,
     },
-    /// Accept connections without TLS again. Those with TLS go on
+    /// Accept plaintext connections again. TLS connections are not affected
     AllowPlain,
 }

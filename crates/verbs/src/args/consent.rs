@@ -7,7 +7,7 @@ pub(crate) struct Consent {
     /// Show how many messages would be deleted, and for which groups. Change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask before deleting messages. Only a command that you type in a shell asks, and a script does not
+    /// Do not ask before deleting messages. Only interactive commands ask; scripts do not
     #[arg(long)]
     pub(crate) yes: bool,
 }

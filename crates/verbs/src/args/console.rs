@@ -7,15 +7,15 @@ use clap::Args;
 
 /// Show the cluster in a browser, with a playground for experiments
 ///
-/// The command prints the address to open. By default the console listens on loopback, so only this machine reaches it. On any
-/// other address, visitors need the token in the printed address, or a login if the cluster is closed. On loopback the console
-/// acts as the user that this command logs in as. Without --tls-certificate the token and the pages cross the network unencrypted.
+/// The command prints the address to open. By default the console listens on loopback, so only this machine reaches it. On any other
+/// address, visitors need the token in the printed address, or must log in if the cluster requires authentication. On loopback the console
+/// acts as the user that this command authenticates as. Without --tls-certificate the token and the pages cross the network unencrypted.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Console {
     /// The address to listen on. Port 0 picks a free port
     #[arg(long, default_value = "127.0.0.1:7490", value_name = "ADDR")]
     pub(crate) listen: SocketAddr,
-    /// Serve the pages by HTTPS with this certificate (PEM, with its chain). A renewed file is used without a restart
+    /// Serve the console over HTTPS with this certificate (PEM, with its chain). A renewed file is used without a restart
     #[arg(long, value_name = "FILE")]
     pub(crate) tls_certificate: Option<PathBuf>,
     /// The private key of that certificate, if it is not in the same file

@@ -11,8 +11,8 @@ Examples:
 pub(crate) enum Contexts {
     /// Store --endpoints, --ca, --server-name, --namespace and the token of --token-file under a name
     ///
-    /// The context gets a copy of the CA and of the token, so the files are not needed afterwards. Variables of the environment are not stored. The first
-    /// context becomes the current one.
+    /// The context gets a copy of the CA and of the token, so the files are not needed afterwards. Environment variables are not stored.
+    /// The first context becomes the current one.
     #[command(alias = "create", after_help = ADD_EXAMPLES)]
     Add {
         /// The name: letters, digits, `.`, `-` and `_`
@@ -21,7 +21,7 @@ pub(crate) enum Contexts {
         /// Make it the current context
         #[arg(long = "use")]
         make_current: bool,
-        /// Replace the context of this name, if there is one. Its login stays if an address and a CA stay the same
+        /// Replace the context of this name, if there is one. Its credentials are kept if an address and a CA stay the same
         #[arg(long)]
         replace: bool,
     },
@@ -54,6 +54,6 @@ fn parse_name(text: &str) -> Result<String, String> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     match !text.is_empty() && !text.starts_with('-') && text.chars().all(is_allowed) {
         true => Ok(text.to_owned()),
-        false => Err("write letters, digits, `.`, `-` and `_`, with no `-` at first".to_owned()),
+        false => Err("use letters, digits, `.`, `-` and `_`, and do not begin with `-`".to_owned()),
     }
 }

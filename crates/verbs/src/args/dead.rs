@@ -58,7 +58,7 @@ pub(crate) enum Dead {
         /// Show what would be deleted, and change nothing
         #[arg(long)]
         dry_run: bool,
-        /// Start the job, and do not wait for its end
+        /// Start the operation, and do not wait for it to finish
         #[arg(long)]
         detach: bool,
         #[command(flatten)]
@@ -67,50 +67,49 @@ pub(crate) enum Dead {
     /// Undo a redrive, for the messages that have not been delivered since
     #[command(after_help = "Example:\n  ticketrail dead undo 7")]
     Undo {
-        /// The job of the redrive
+        /// The id of the redrive operation
         job: u64,
     },
     Edit(Edit),
-    /// List the redrive, delete and undo jobs, newest first
+    /// List the redrive, delete and undo operations (jobs), newest first
     Jobs {
-        /// Show at most N jobs
+        /// Show at most N operations
         #[arg(long, short = 'n', default_value_t = 20, value_name = "N")]
         count: usize,
     },
-    /// Show the progress of a job until it ends, or until it has been blocked for --timeout
+    /// Show the progress of an operation until it ends, or until it has been blocked for --timeout
     Follow {
-        /// The job
+        /// The id of the operation, as `dead jobs` lists it
         job: u64,
     },
-    /// Pause a job until it is resumed
+    /// Pause an operation until it is resumed
     Pause {
-        /// The job
+        /// The id of the operation, as `dead jobs` lists it
         job: u64,
     },
-    /// Resume a paused job
+    /// Resume a paused operation
     Resume {
-        /// The job
+        /// The id of the operation, as `dead jobs` lists it
         job: u64,
     },
-    /// Cancel a job. Its work so far is not undone
+    /// Cancel an operation. Its work so far is not undone
     Cancel {
-        /// The job
+        /// The id of the operation, as `dead jobs` lists it
         job: u64,
     },
 }
 
-/// Send dead letters back to the queues that they came from, or to another target
+/// Redrive dead letters to their source queues, or to another target
 ///
 /// The command counts the dead letters and, at a terminal, asks for confirmation. Without a terminal it does not ask, because
 /// `ticketrail dead undo` can undo a redrive.
 ///
-/// A job in the cluster then moves the dead letters. The job continues after this command has ended. The command also ends if a
-/// full queue has blocked the job for --timeout.
+/// An operation in the cluster then moves the dead letters. The operation continues after this command exits. The command also exits if a
+/// full queue has blocked the operation for --timeout.
 #[derive(Debug, Clone, Args)]
-#[command(
-    after_help = "Examples:\n  ticketrail dead redrive late --reason expired --rate 100\n  \
-                  ticketrail dead redrive late --id 17 --to jobs"
-)]
+#[command(after_help = "Examples:\n  \
+                  ticketrail dead redrive late --reason expired --rate 100\n  \
+                  ticketrail dead redrive late --id 17 --to operations")]
 pub(crate) struct Redrive {
     /// The queue that contains the dead letters
     pub(crate) queue: String,
@@ -122,7 +121,7 @@ pub(crate) struct Redrive {
     /// Send them to this exchange instead
     #[arg(long, value_name = "NAME", conflicts_with = "to", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) to_exchange: Option<String>,
-    /// The routing key for --to-exchange [default: the key of each message]
+    /// The routing key for --to-exchange [default: the routing key of each message]
     #[arg(
         long,
         visible_alias = "routing-key",
@@ -137,7 +136,7 @@ pub(crate) struct Redrive {
     /// Do not ask for confirmation
     #[arg(long)]
     pub(crate) yes: bool,
-    /// Start the job, and do not wait for its end
+    /// Start the operation, and do not wait for it to finish
     #[arg(long)]
     pub(crate) detach: bool,
     #[command(flatten)]
@@ -146,9 +145,8 @@ pub(crate) struct Redrive {
 
 /// Replace a dead letter with an edited message, and send that
 ///
-/// The new message is sent to the queue that gave up on the dead letter. It keeps everything that you do not change, including
-/// the exchange and the routing key. Its delay and its time to live do not restart. If you give no change, the body opens in
-/// $EDITOR.
+/// The new message is sent to the dead letter's source queue. It keeps everything that you do not change, including the exchange and the
+/// routing key. Its delay and its time to live do not restart. If you give no change, the body opens in $EDITOR.
 ///
 /// Without --to, a group's dead letter is corrected for that group alone, whether it is parked or in a dead-letter queue.
 /// The stream and its other groups do not change.
@@ -197,7 +195,7 @@ pub(crate) struct OneLetter {
 /// Selects dead letters. A dead letter must match all options that are given.
 // Flatten this struct as the last field of its parent, or `--help` would list later options under this struct's heading.
 #[derive(Debug, Clone, Default, Args)]
-#[command(next_help_heading = "Which dead letters")]
+#[command(next_help_heading = "Filters")]
 pub(crate) struct LetterFilter {
     /// Only dead letters with one of these ids. Repeat the option, or separate ids by commas. 20-29 is a range
     #[arg(long = "id", value_name = "ID", value_delimiter = ',', value_parser = parse_ids)]
@@ -259,9 +257,9 @@ pub(crate) enum FailedBy {
 pub(crate) enum Reason {
     /// A consumer rejected it
     Rejected,
-    /// Its time to live ended
+    /// Its time to live expired
     Expired,
-    /// It failed too often
+    /// Its retries were exhausted
     #[value(alias = "max_deliveries")]
     MaxDeliveries,
     /// The queue was over its limit

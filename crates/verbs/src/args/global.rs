@@ -49,10 +49,10 @@ pub struct Global {
         value_name = "NAME"
     )]
     pub(crate) server_name: Option<String>,
-    /// Log in with the token in this file, instead of the login of the variables or of the context: see `ticketrail login --help`
+    /// Authenticate with the token in this file, instead of credentials from the environment or the context: see `ticketrail login --help`
     #[arg(long, global = true, value_name = "FILE")]
     pub(crate) token_file: Option<PathBuf>,
-    /// The context to use, instead of the current one and of the variables for endpoints and TLS
+    /// The context to use, instead of the current one and of the environment variables for endpoints and TLS
     #[arg(long, global = true, env = "TICKETRAIL_CONTEXT", value_name = "NAME")]
     pub(crate) context: Option<String>,
     /// The namespace of the queues

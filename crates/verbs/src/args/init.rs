@@ -17,18 +17,18 @@ pub(crate) struct Init {
     /// Let the nodes join the cluster at --endpoints, with ids that were never used there. By default they form a new cluster
     #[arg(long)]
     pub(crate) join: bool,
-    /// Require TLS and a login. Makes a certificate authority (CA), puts a certificate and a key into each node's file, and writes
-    /// the token of the first user to admin.token. With --join, uses the cluster's CA and users
+    /// Require TLS and authentication. Creates a certificate authority (CA), puts a certificate and a private key into each node's file,
+    /// and writes the token of the first user to admin.token. With --join, uses the cluster's CA and users
     #[arg(long)]
     pub(crate) secure: bool,
-    /// The folder of ticketrail-ca.pem and ticketrail-ca.key. By default that of --to. A new cluster uses a CA that exists only if
-    /// this names its folder
+    /// The directory that contains ticketrail-ca.pem and ticketrail-ca.key. Defaults to the directory of --to. A new cluster uses an
+    /// existing CA only if this names its directory
     #[arg(long, value_name = "DIR", requires = "secure")]
     pub(crate) ca_dir: Option<PathBuf>,
-    /// The folder to write the files to
+    /// The directory to write the files to
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,
-    /// The data folder of each node. If it is not the default, the printed commands also allow the service to write there
+    /// The data directory of each node. If it is not the default, the printed commands also allow the service to write there
     #[arg(long, value_name = "DIR", default_value = "/var/lib/ticketrail")]
     pub(crate) data_dir: PathBuf,
 }

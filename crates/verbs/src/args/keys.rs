@@ -8,11 +8,11 @@ use super::InGroup;
 /// The key and the deduplication id of what is published.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct MessageKeys {
-    /// The key of the messages, such as a customer's number: up to 128 bytes. Messages with the same key are delivered in their
-    /// order, one at a time
+    /// The ordering key of the messages, such as a customer's number: up to 128 bytes. Messages with the same key are delivered in order,
+    /// one at a time
     #[arg(long, value_name = "KEY", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) group_key: Option<String>,
-    /// Take the key of each message from this field of its JSON body. A path such as /customer/id names a nested field
+    /// Take the ordering key of each message from this field of its JSON body. A path such as /customer/id names a nested field
     #[arg(long, value_name = "FIELD", conflicts_with = "group_key", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) group_key_field: Option<String>,
     /// Do not store the message if its queue remembers this id: up to 128 bytes. See `queue create --deduplication`
@@ -23,9 +23,9 @@ pub(crate) struct MessageKeys {
     pub(crate) deduplication_id_field: Option<String>,
 }
 
-/// List the keys that wait, and the message that each one waits for
+/// List the ordering keys that are waiting, and the message that each one waits for
 ///
-/// A key waits if it has a message behind another one, or if a parked message holds it.
+/// A key waits if it has a message behind another one, or if a parked message blocks it.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Examples:\n  ticketrail queue keys orders --held\n  \
                         ticketrail queue keys events --group billing --sort count")]
@@ -34,13 +34,13 @@ pub(crate) struct Keys {
     pub(crate) name: String,
     #[command(flatten)]
     pub(crate) in_group: InGroup,
-    /// Show only this key, even if nothing waits behind its message
+    /// Show only this ordering key, even if nothing waits behind its message
     #[arg(long, value_name = "KEY", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) key: Option<String>,
-    /// Show only keys that a parked message holds
+    /// Show only ordering keys that are blocked by a parked message
     #[arg(long)]
     pub(crate) held: bool,
-    /// Which keys come first
+    /// The sort order
     #[arg(long, value_enum, default_value_t = KeySort::Wait, value_name = "BY")]
     pub(crate) sort: KeySort,
     /// Show at most N keys: 1 to 1000

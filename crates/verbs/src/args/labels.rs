@@ -5,7 +5,7 @@ use clap::Args;
 /// The labels that `create` sets.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct LabelOptions {
-    /// Set this label, even if the object exists already. Other labels are kept. Can be repeated
+    /// Set this label, even if the object already exists. Other labels are kept. Can be repeated
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = parse_label)]
     pub(crate) labels: Vec<(String, String)>,
 }

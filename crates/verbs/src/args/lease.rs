@@ -7,7 +7,7 @@ use super::InGroup;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Lease {
-    /// List the holders of leases, with the start and the end of their leases, oldest first
+    /// List the holders of leases, with the start and expiry of their leases, oldest first
     #[command(alias = "ls", after_help = "Example:\n  ticketrail lease list orders")]
     #[command(mut_arg("group", |group| group.requires("queue")))]
     List {

@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 
-/// Log in, and keep the login in the context
+/// Log in, and store the credentials in the context
 ///
-/// The password is asked for at a terminal, or else read as one line of standard input. It is not stored: the cluster gives a token
-/// for it, which ends after 30 days.
+/// The password is prompted for at a terminal, or else read as one line of standard input. It is not stored: the cluster issues a token for
+/// it, which expires after 30 days.
 ///
-/// Commands use the first login of these: --token-file; the variables; the context. The variables are TICKETRAIL_TOKEN,
-/// TICKETRAIL_TOKEN_FILE, TICKETRAIL_USER with TICKETRAIL_PASSWORD or TICKETRAIL_PASSWORD_FILE, and TICKETRAIL_CERTIFICATE with
-/// TICKETRAIL_KEY. A context's login is sent only to that context's nodes.
+/// Commands use the first credentials that they find, in this order: --token-file, environment variables, the context. The variables are
+/// TICKETRAIL_TOKEN, TICKETRAIL_TOKEN_FILE, TICKETRAIL_USER with TICKETRAIL_PASSWORD or TICKETRAIL_PASSWORD_FILE, and
+/// TICKETRAIL_CERTIFICATE with TICKETRAIL_KEY. A context's credentials are sent only to that context's nodes.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail login ada\n  ticketrail login --token --context prod"
@@ -19,7 +19,7 @@ use clap::Args;
 pub(crate) struct LogIn {
     /// The user [default: the one who last logged in to the context]
     pub(crate) user: Option<String>,
-    /// Read a token instead of a password, and keep that
+    /// Read a token instead of a password, and store it
     #[arg(long, conflicts_with_all = ["user", "write_token"])]
     pub(crate) token: bool,
     /// Write the token to this file instead of a context

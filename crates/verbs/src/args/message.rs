@@ -10,10 +10,10 @@ use super::InGroup;
 /// The longest delay of a nack or a release: a leap year.
 const DELAY_MAX: Duration = Duration::from_secs(366 * 24 * 60 * 60);
 
-/// Take messages from a queue and print them with their receipts.
+/// Receive messages from a queue and print them with their receipts.
 ///
-/// The messages are leased, not removed. Settle them with `ticketrail settle`, or use --ack. Otherwise they are delivered again
-/// when their leases expire.
+/// The messages are leased, not removed. Settle them with `ticketrail settle`, or use --ack. Otherwise they are redelivered when their
+/// leases expire.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Receive {
     /// The queue
@@ -32,7 +32,7 @@ pub(crate) struct Receive {
     /// The duration of the leases, instead of the queue's setting. 0s shows the messages without leasing them
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) lease: Option<Duration>,
-    /// Receive up to N messages of one key: 1 to 1000. Work on them in order. If one fails or is released, the leases of those
+    /// Receive up to N messages of one ordering key: 1 to 1000. Process them in order. If one fails or is released, the leases of those
     /// behind it end [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) key_prefetch: Option<u32>,
@@ -85,7 +85,7 @@ pub(crate) struct SettleHow {
     /// The work has not started: return the message to its place, without using up a delivery
     #[arg(long)]
     pub(crate) release: bool,
-    /// The work needs more time: let the lease end DURATION from now
+    /// The work needs more time: let the lease expire DURATION from now
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) extend: Option<Duration>,
 }
@@ -110,8 +110,8 @@ pub(crate) struct Consume {
     pub(crate) queue: String,
     #[command(flatten)]
     pub(crate) in_group: InGroup,
-    /// Create the queue for this consumer alone. Others may publish to it and bind it. The queue and its messages are deleted
-    /// when this command ends. Implies --ack, unless --exec is given
+    /// Create the queue for this consumer alone. Others may publish to it and bind it. The queue and its messages are deleted when this
+    /// command exits. Implies --ack, unless --exec is given
     #[arg(long, conflicts_with = "group")]
     pub(crate) exclusive: bool,
     /// Acknowledge each printed message. In a pipe, a message is acknowledged when the reader has read it, or after a second in
@@ -137,12 +137,12 @@ pub(crate) struct Consume {
     /// TICKETRAIL_CONTENT_TYPE, TICKETRAIL_GROUP_KEY, TICKETRAIL_DEDUPLICATION_ID and TICKETRAIL_HEADER_<KEY>. It also gets
     /// TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses the same cluster and namespace.
     ///
-    /// With TLS it gets TICKETRAIL_CA (the file's path, or else the text) and any TICKETRAIL_SERVER_NAME. If the CA is that of a
-    /// context which no option changes, it gets TICKETRAIL_CONTEXT, too. That wins over the other variables, so `ticketrail` in
-    /// the command follows a change of the context.
+    /// With TLS it gets TICKETRAIL_CA (the file's path, or else the text) and any TICKETRAIL_SERVER_NAME. If the CA comes from a context
+    /// that no option overrides, it gets TICKETRAIL_CONTEXT, too. That takes precedence over the other variables, so `ticketrail` in the
+    /// command follows a change of the context.
     ///
-    /// It gets the name of the login: the files of a token, a password or a certificate, or the context. It gets no secret itself,
-    /// unless --exec-login is given.
+    /// It gets a reference to the credentials: the path of a token, password or certificate file, or the name of the context. It gets the
+    /// token or password itself only with --exec-login.
     #[arg(long, value_name = "COMMAND")]
     pub(crate) exec: Option<String>,
     /// Also give the command a token or a password that is in the environment, or the context's token as TICKETRAIL_TOKEN
@@ -152,15 +152,15 @@ pub(crate) struct Consume {
     #[arg(long, default_value_t = 1, requires = "exec", value_name = "N",
           value_parser = clap::value_parser!(u16).range(1..=1000))]
     pub(crate) jobs: u16,
-    /// The time limit of a command, or 0s for none. At the limit, the command and all its child processes are ended, and the
-    /// delivery counts as failed
+    /// The time limit of a command, or 0s for none. At the limit, the command and all its child processes are terminated, and the delivery
+    /// counts as failed
     #[arg(long, default_value = "1h", requires = "exec", conflicts_with = "ack", value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) job_timeout: Duration,
-    /// The wait before a message is retried after its command failed, instead of the queue's backoff
+    /// The delay before a message is retried after its command failed, instead of the queue's backoff
     #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_delay, value_name = "DURATION")]
     pub(crate) retry_after: Option<Duration>,
-    /// Let exit code 75 mean "not now": the message is delivered again after DURATION, without using up a delivery. By default 75
-    /// is a failure like any other
+    /// Let exit code 75 mean "not now": the message is redelivered after DURATION, without using up a delivery. By default 75 is a failure
+    /// like any other
     #[arg(long, requires = "exec", conflicts_with = "ack", value_parser = parse_delay, value_name = "DURATION")]
     pub(crate) not_now: Option<Duration>,
     /// The name under which `queue show` lists this consumer [default: ticketrail consume (PID)]
@@ -178,8 +178,8 @@ pub(crate) struct Consume {
     /// The maximum size of all unsettled messages, such as 4MiB. A larger message is delivered alone
     #[arg(long, value_name = "SIZE", value_parser = parse_bytes)]
     pub(crate) prefetch_bytes: Option<u64>,
-    /// The maximum number of unsettled messages of one key: 1 to 1000. Their commands run one after the other. If one fails, the
-    /// messages behind it come again with it [default: 1]
+    /// The maximum number of unsettled messages of one ordering key: 1 to 1000. Their commands run one after the other. If one fails, the
+    /// messages behind it are redelivered with it [default: 1]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub(crate) key_prefetch: Option<u32>,
     /// The priority of this consumer: -1000 to 1000. Consumers with a higher priority get messages first [default: 0]

@@ -11,23 +11,24 @@ use crate::failure::Failure;
 const ELSEWHERE: [(&str, &str); 16] = [
     (
         "--token",
-        "no option takes a secret, which others would see in `ps`: write --token-file FILE, or set TICKETRAIL_TOKEN",
+        "no option accepts a password or token, because others could see it in `ps`: write --token-file FILE, or set TICKETRAIL_TOKEN",
     ),
     (
         "--password",
-        "no option takes a secret, which others would see in `ps`: log in with ticketrail login USER",
+        "no option accepts a password or token, because others could see it in `ps`: log in with ticketrail login USER",
     ),
     ("--user", "log in with ticketrail login USER"),
     ("--json", "write --output json"),
     (
         "--key",
-        "publish takes the key behind the exchange: ticketrail publish --exchange NAME KEY BODY; for an order by key, write --group-key KEY",
+        "publish takes the routing key after the exchange: ticketrail publish --exchange NAME KEY BODY; for an ordering key, write \
+         --group-key KEY",
     ),
     ("--dlq", "write --dead-letter QUEUE"),
     ("--dead-letter-queue", "write --dead-letter QUEUE"),
     (
         "--rate",
-        "a queue has a rate, for all its consumers: ticketrail queue update QUEUE --rate N",
+        "the rate limit is set on the queue, for all its consumers: ticketrail queue update QUEUE --rate N",
     ),
     ("--ttl", "messages have --ttl, and queues --message-ttl"),
     (

@@ -115,7 +115,7 @@ pub(crate) enum Verb {
     /// Search for messages in all queues, show what happened to one, and delete or move them
     #[command(subcommand)]
     Message(Message),
-    /// List, redrive, edit and delete dead letters: messages that a queue gave up on
+    /// List, redrive, edit and delete dead letters: messages that were rejected, expired, ran out of retries or overflowed a queue
     #[command(subcommand)]
     Dead(Dead),
     /// List the leases of messages in flight, and end them
@@ -136,28 +136,28 @@ pub(crate) enum Verb {
     /// Apply or export a file of queues, exchanges and bindings
     #[command(subcommand)]
     Topology(Topology),
-    /// Create, show, label and delete namespaces, and limit what they hold
+    /// Create, show, label and delete namespaces, and set their quotas
     #[command(subcommand)]
     Namespace(Namespace),
-    /// Create users, and say what each may do
+    /// Manage users, their credentials and their permissions
     #[command(subcommand)]
     User(User),
     Login(LogIn),
-    /// Remove the login from the context, and end the token that `login` got for a password
+    /// Remove the credentials from the context, and revoke the token that `login` obtained with a password
     Logout,
-    /// Show which user this command logs in as, and what that user may do
+    /// Show which user this command authenticates as, and that user's permissions
     Whoami,
     Audit(Audit),
     /// Show the cluster, and change its members and its TLS policy
     #[command(subcommand)]
     Cluster(Cluster),
-    /// Make, renew and show the TLS certificates of nodes and clients
+    /// Create, renew and show the TLS certificates of nodes and clients
     #[command(subcommand)]
     Certificate(Certificate),
     /// Store the endpoints and the CA of a cluster under a name, and choose the cluster that commands go to
     ///
-    /// Commands use the current context if they are given no endpoints. Flags and variables win over it. Only flags win over a context
-    /// that is named with --context.
+    /// Commands use the current context if they are given no endpoints. Flags and environment variables override it. Only flags override a
+    /// context that is named with --context.
     ///
     /// The contexts are in ticketrail/contexts.toml in $XDG_CONFIG_HOME or ~/.config. TICKETRAIL_CONTEXTS_FILE names another file.
     #[command(subcommand)]
@@ -175,9 +175,10 @@ pub(crate) enum Verb {
         /// The shell
         shell: Shell,
     },
-    /// Write the manual pages to a folder
+    /// Write the manual pages to a directory
     Man {
-        /// The folder. It is created if it does not exist
+        /// The directory. It is created if it does not exist
+        #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
 }

@@ -41,10 +41,9 @@ pub(crate) enum Namespace {
     },
 }
 
-/// Limit what a namespace may hold, or show its quota and how much of it is used
+/// Set the quota of a namespace, or show the quota and its usage
 ///
-/// A limit that is not named stays as it is, and `none` removes one. A quota below what the namespace holds deletes nothing: it only
-/// refuses more.
+/// Limits that you do not name are kept, and `none` removes one. A quota below the current usage deletes nothing: it only refuses more.
 #[derive(Debug, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail namespace quota shop --max-queues 100 --max-bytes 10GiB\n  ticketrail namespace quota shop --max-bytes none"
@@ -52,13 +51,13 @@ pub(crate) enum Namespace {
 pub(crate) struct Quota {
     /// The name
     pub(crate) name: String,
-    /// The most queues, streams and consumer groups
+    /// The maximum number of queues, streams and consumer groups
     #[arg(long, value_parser = parse_limit, value_name = "N")]
     pub(crate) max_queues: Option<u64>,
-    /// The most bytes of messages, in all its queues and streams
+    /// The maximum total size of the messages in all its queues and streams
     #[arg(long, value_parser = parse_size_limit, value_name = "SIZE")]
     pub(crate) max_bytes: Option<u64>,
-    /// The most exchanges and bindings
+    /// The maximum number of exchanges and bindings
     #[arg(long, value_parser = parse_limit, value_name = "N")]
     pub(crate) max_routes: Option<u64>,
 }
@@ -80,7 +79,7 @@ fn limit(text: &str, parse: impl FnOnce(&str) -> Result<u64, String>) -> Result<
         return Ok(0);
     }
     match parse(text)? {
-        0 => Err("a limit is at least 1: write none to remove it".to_owned()),
+        0 => Err("a limit must be at least 1: write none to remove it".to_owned()),
         limit => Ok(limit),
     }
 }

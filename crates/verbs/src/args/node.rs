@@ -6,8 +6,8 @@ use clap::Args;
 
 /// Run a whole cluster on this machine, to try things out.
 ///
-/// Each node is a separate process. Type `k 2` and Enter to kill node 2 (with SIGKILL), `r 2` to restart it, and `q` to stop
-/// everything. A later start with the same data folder continues with the same data.
+/// Each node is a separate process. Type `k 2` and Enter to kill node 2 (with SIGKILL), `r 2` to restart it, and `q` to stop everything. A
+/// later start with the same data directory continues with the same data.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct Dev {
     /// The number of nodes
@@ -17,13 +17,13 @@ pub(crate) struct Dev {
     /// port + 200 + i - 1. The console is on this port + 90
     #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1024..=65_300))]
     pub(crate) base_port: u16,
-    /// The folder for the data and the logs of the nodes
+    /// The directory for the data and the logs of the nodes
     #[arg(long, value_name = "DIR", default_value = "./ticketrail-dev")]
     pub(crate) data_dir: PathBuf,
     /// Create the queues `demo.orders`, `demo.tasks` and `demo.orders.dead`, with light traffic
     #[arg(long)]
     pub(crate) demo: bool,
-    /// Require TLS and a login, as a cluster of `init --secure` does. The data folder gets ca.pem and admin.token
+    /// Require TLS and authentication, as a cluster from `init --secure` does. The data directory gets ca.pem and admin.token
     #[arg(long)]
     pub(crate) secure: bool,
 }
@@ -44,14 +44,13 @@ pub struct Serve {
     /// The address to serve clients on
     #[arg(long, env = "TICKETRAIL_LISTEN", value_name = "ADDR")]
     pub listen: Option<String>,
-    /// The address to serve other nodes on. Until TLS is required, whoever reaches it counts as a node
+    /// The address to serve other nodes on. Until TLS is required, anyone who can reach it is trusted as a node
     #[arg(long, env = "TICKETRAIL_PEER_LISTEN", value_name = "ADDR")]
     pub peer_listen: Option<String>,
-    /// The folder for the log and the state
+    /// The directory for the log and the state
     #[arg(long, env = "TICKETRAIL_DATA_DIR", value_name = "DIR")]
     pub data_dir: Option<PathBuf>,
-    /// The first members: 1=peer-host:port@client-host:port,2=... Give each of them the same list. Only the very first start uses
-    /// it
+    /// The initial members: 1=peer-host:port@client-host:port,2=... Give each of them the same list. Only the very first start uses it
     #[arg(long, env = "TICKETRAIL_BOOTSTRAP", value_name = "LIST")]
     pub bootstrap: Option<String>,
     /// Join a cluster through these members, given by their client addresses: host:port,... The node needs an empty disk and an
@@ -69,11 +68,11 @@ pub struct Serve {
     /// If the disk was rolled back to an older state, fetch the missing data from the other nodes
     #[arg(long, env = "TICKETRAIL_CATCH_UP")]
     pub catch_up: bool,
-    /// Do not wait for voters that are away to confirm that the disk is current. If the disk was rolled back, messages can be
-    /// lost. With `=false`, wait for them for ever [default: wait 30 s]
+    /// Do not wait for unreachable voters to confirm that the disk is current. If the disk was rolled back, messages can be lost. With
+    /// `=false`, wait for them forever [default: wait 30 s]
     #[arg(long, env = "TICKETRAIL_TRUST_DISK", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub trust_disk: Option<bool>,
-    /// Vote although the disk is known to be rolled back. Data that only absent nodes have is lost
+    /// Vote even though the disk is known to be rolled back. Data that only absent nodes have is lost
     #[arg(long, env = "TICKETRAIL_ACCEPT_LOSS")]
     pub accept_loss: bool,
     /// The address at which clients reach this node [default: as in --bootstrap, else --listen]
@@ -91,7 +90,7 @@ pub struct Serve {
     /// trip between them [default: 450]
     #[arg(long, env = "TICKETRAIL_ELECTION_TIMEOUT_MS", value_name = "MS")]
     pub election_timeout_ms: Option<u64>,
-    /// For the tests of this program: the size of the log's segments
+    /// For testing only: the size of the log's segments
     #[arg(long, env = "TICKETRAIL_TEST_SEGMENT_BYTES", hide = true)]
     pub test_segment_bytes: Option<u64>,
     /// Whether clients may fetch the protos by gRPC reflection [default: true]
@@ -125,14 +124,14 @@ pub struct Serve {
         hide_env_values = true
     )]
     pub tls_ca: Option<String>,
-    /// Refuse plain connections, until `ticketrail cluster tls` sets a policy
+    /// Refuse plaintext connections, until `ticketrail cluster tls` sets a policy
     #[arg(long, env = "TICKETRAIL_TLS_REQUIRE")]
     pub tls_require: bool,
-    /// The address to serve the console on. If other machines can reach it, visitors need the token that the log shows [default:
-    /// off]
+    /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
+    /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]
     pub console_listen: Option<String>,
-    /// The address to serve metrics and health on, over plain HTTP and, with a certificate, HTTPS [default: off]
+    /// The address to serve metrics and health on, over HTTP and, with a certificate, HTTPS [default: off]
     #[arg(long, env = "TICKETRAIL_METRICS_LISTEN", value_name = "ADDR")]
     pub metrics_listen: Option<String>,
     /// The format of log lines [default: text]

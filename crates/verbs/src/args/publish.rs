@@ -62,8 +62,8 @@ pub(crate) struct Publish {
     /// continue. The old message is not removed. Later runs do not need this option
     #[arg(long, value_name = "N", requires = "idempotent", value_delimiter = ',', value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) correct: Vec<u64>,
-    /// Skip the first N messages of the input, which are stored already. An --idempotent name counts from the message after them,
-    /// so give the same N on every run
+    /// Skip the first N messages of the input, which are already stored. An --idempotent name counts from the message after them, so give
+    /// the same N on every run
     #[arg(
         long,
         value_name = "N",
@@ -152,7 +152,7 @@ fn parse_separator(text: &str) -> Result<Separator, String> {
                 Some('\\') => '\\',
                 _ => {
                     return Err(format!(
-                        "`{text}` has a backslash without n, t, r, 0 or \\ behind it"
+                        "`{text}` has a backslash that is not followed by n, t, r, 0 or \\"
                     ));
                 }
             },

@@ -7,7 +7,7 @@ use super::{Consent, InGroup, Keys, LabelChanges, LabelOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
-    /// Create a queue, unless it exists with the same settings. An operator's later changes stay
+    /// Create a queue, unless it exists with the same settings. Later changes by an operator are kept
     ///
     /// A message that a consumer rejects moves to the dead-letter queue. Without a dead-letter queue it is dropped, unless
     /// --on-reject park keeps it.
@@ -27,7 +27,7 @@ pub(crate) enum Queue {
     /// List the queues with their counts
     #[command(alias = "ls")]
     List,
-    /// Show the settings and counts of a queue, and who works on it
+    /// Show the settings and counts of a queue, and its consumers
     Show {
         /// The name
         name: String,
@@ -65,7 +65,7 @@ pub(crate) enum Queue {
     },
     /// Delete the ready messages of a queue. Messages in flight stay, and so do parked ones: see `ticketrail dead`
     ///
-    /// A stream loses all messages that it keeps, for all its groups.
+    /// Purging a stream deletes all its messages, for all its groups.
     Purge {
         /// The name
         name: String,

@@ -9,7 +9,7 @@ use super::cancel::{Ids, parse_ids, parse_offsets};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Message {
     Search(Search),
-    /// Show what happened to a message: who got it, how each delivery ended, and where it went
+    /// Show the history of a message: who received it, how each delivery ended, and where it went
     ///
     /// The message may have left its queue. Each node remembers the last million events of the cluster, and forgets them when it
     /// restarts.

@@ -30,7 +30,7 @@ pub(crate) enum Group {
         /// The stream [default: all streams]
         stream: Option<String>,
     },
-    /// Show the position, lag, settings and counts of a group, and who works in it
+    /// Show the position, lag, settings and counts of a group, and its consumers
     Show(GroupName),
     /// Change settings of a group. Settings that you do not name are kept
     #[command(mut_args = of_a_group)]
@@ -107,7 +107,7 @@ pub(crate) enum Stream {
 
 /// Print the messages of a stream, without a group
 ///
-/// The command only looks: it leases nothing, and moves no group. Each line has an offset, a time and a body.
+/// The command is read-only: it leases nothing, and moves no group. Each line has an offset, a time and a body.
 ///
 /// With --output json each message has a `next_position`. Store it, and give it to --from to continue. Unlike a bare offset, it is refused
 /// if the stream was restored or created again since.

@@ -9,18 +9,18 @@ use ticketrail_hints::nearest_name;
 use ticketrail_views::text::units::parse_duration;
 
 const ALLOW_HELP: &str = "\
-Rights:
-  watch      see settings, counts and consumers, but no message; every right on names includes it
+Permissions:
+  watch      see settings, counts and consumers, but no messages; implied by any permission on a name
   publish    publish messages
   consume    receive and settle messages; on an exchange, bind a queue to it
-  peek       read messages and dead letters without taking them
+  peek       read messages and dead letters without consuming them
   configure  create, change and delete queues, exchanges and bindings
   operate    purge, pause, end leases, redrive, set labels, manage consumer groups
-  redrive    of operate, only: redrive dead letters, and stop or undo that
-  pause      of operate, only: pause, resume, end leases
-  admin      everything in the cluster, also users, namespaces, nodes and backups; takes no pattern
-  backup     of admin, only: make backups; takes no pattern
-  audit      of admin, only: read the audit log and the refusals; takes no pattern
+  redrive    part of operate: redrive dead letters, and stop or undo that
+  pause      part of operate: pause, resume, end leases
+  admin      everything in the cluster, including users, namespaces, nodes and backups; no pattern
+  backup     part of admin: create backups; no pattern
+  audit      part of admin: read the audit log and the refusals; no pattern
 
 Examples:
   ticketrail user allow billing publish 'orders*'
@@ -44,7 +44,7 @@ Examples:
 const APPLY_EXAMPLE: &str = r#"Example:
   ticketrail user apply users.toml --dry-run
 
-The file has no secrets. Without `namespace`, a permission is for the namespace of the command or its context:
+The file contains no credentials. Without `namespace`, a permission applies to the namespace of the command or its context:
 
   [users.billing]
   description = "the billing service"
@@ -74,29 +74,29 @@ pub(crate) enum User {
     /// List the users
     #[command(alias = "ls")]
     List,
-    /// Show a user's rights and secrets, and when each secret was last used
+    /// Show a user's permissions and credentials, and when each credential was last used
     ///
-    /// For `anonymous` it shows who still comes without a login, and the next step of closing the cluster.
+    /// For `anonymous` it shows which clients still connect without credentials, and the next step towards requiring authentication.
     #[command(after_help = "Example:\n  ticketrail user show anonymous")]
     Show {
         /// The user
         name: String,
     },
-    /// Give a user rights on queues and exchanges
+    /// Grant a user permissions on queues and exchanges
     #[command(alias = "grant", after_help = ALLOW_HELP)]
     Allow(Permissions),
-    /// Take rights from a user. Open streams that need them end within a second
+    /// Revoke permissions from a user. Subscriptions and other streaming calls that need them end within a second
     ///
-    /// It removes permissions as `user allow` gave them: there are no rules that forbid. Without a pattern it removes every
-    /// permission of these rights: in all namespaces, unless --namespace is given. `all` means every right.
+    /// It removes permissions as `user allow` granted them: there are no deny rules. Without a pattern it removes every grant of these
+    /// permissions, in all namespaces unless --namespace is given. `all` means every permission.
     #[command(alias = "revoke", after_help = DISALLOW_EXAMPLES)]
     Disallow(Permissions),
-    /// Say whether a user has a right, and by which permission
+    /// Show whether a user has a permission, and which grant provides it
     #[command(after_help = "Example:\n  ticketrail user explain billing consume orders")]
     Explain {
         /// The user
         name: String,
-        /// The right
+        /// The permission
         #[arg(value_parser = parse_right)]
         right: Right,
         /// The queue or exchange. `admin`, `backup` and `audit` need none
@@ -105,24 +105,24 @@ pub(crate) enum User {
         #[arg(long)]
         group: Option<String>,
     },
-    /// Change a user's description or limit of connections
+    /// Change a user's description or connection limit
     Update {
         /// The user
         name: String,
         #[command(flatten)]
         settings: UserSettings,
     },
-    /// Stop a user from logging in. It keeps its rights and secrets
+    /// Prevent a user from authenticating. It keeps its permissions and credentials
     Disable {
         /// The user
         name: String,
     },
-    /// Let a disabled user log in again
+    /// Let a disabled user authenticate again
     Enable {
         /// The user
         name: String,
     },
-    /// Delete a user with its rights and secrets. `anonymous` stays, and loses all its rights
+    /// Delete a user with its permissions and credentials. `anonymous` stays, and loses all its permissions
     #[command(alias = "rm")]
     Delete {
         /// The user
@@ -132,15 +132,15 @@ pub(crate) enum User {
         yes: bool,
     },
     Rotate(Rotate),
-    /// Give a user a new password, and end the old ones
+    /// Set a new password for a user, and revoke the old ones
     ///
-    /// It asks twice at a terminal, and otherwise reads one line of standard input. Users who are no administrators may change
-    /// their own password. They give the current one first.
+    /// It asks twice at a terminal, and otherwise reads one line of standard input. Users who are not administrators may change their own
+    /// password. They enter the current one first.
     Password {
         /// The user
         name: String,
     },
-    /// Let client certificates with a certain name log in as a user
+    /// Let client certificates with a certain name authenticate as a user
     #[command(after_help = "Example:\n  ticketrail user certificate shipping shipping.example.com")]
     Certificate {
         /// The user
@@ -149,25 +149,26 @@ pub(crate) enum User {
         #[arg(value_name = "CERTNAME")]
         certificate_name: String,
     },
-    /// End a token, a password or a certificate name. Open streams that use it end with it
+    /// Revoke a credential: a token, a password or a certificate name. Subscriptions and other streaming calls that use it end too
     #[command(
         after_help = "Example:\n  ticketrail user end-secret billing 5f0c2e9a41d7b368 --after 1d"
     )]
     EndSecret {
         /// The user
         name: String,
-        /// The id of the secret, as `user show` lists it
+        /// The id of the credential, as `user show` lists it
         id: String,
-        /// End it after this time, in place of the end that it has [default: at once]
+        /// Let it expire after this time, replacing its current expiry [default: immediately]
         #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
         after: Option<Duration>,
     },
-    /// Print the users and their rights as a file for `apply`, without secrets
+    /// Print the users and their permissions as a file for `apply`, without credentials
     #[command(after_help = "Example:\n  ticketrail user export > users.toml")]
     Export,
-    /// Create users, and change their rights to match a file
+    /// Create users, and change their permissions to match a file
     ///
-    /// Each user of the file gets exactly the rights that it lists. Users that it does not name are kept. A new user has no secret.
+    /// Each user in the file gets exactly the permissions that it lists. Users that it does not name are kept. A new user has no
+    /// credentials.
     #[command(after_help = APPLY_EXAMPLE)]
     Apply {
         /// The file, in TOML. `-` is standard input
@@ -180,32 +181,32 @@ pub(crate) enum User {
 
 /// Create a user. By default it gets a token, which is printed once
 ///
-/// The token stands alone on standard output. A new user has no rights: give it some with `ticketrail user allow`.
+/// The token is the only thing printed to standard output. A new user has no permissions: grant them with `ticketrail user allow`.
 #[derive(Debug, Args)]
 #[command(after_help = CREATE_EXAMPLES)]
 pub(crate) struct CreateUser {
     /// The name
     pub(crate) name: String,
-    /// Give it a password instead: asked twice at a terminal, or else one line of standard input
+    /// Set a password instead. It is prompted for twice at a terminal, or read as one line of standard input
     #[arg(long, group = "secret")]
     pub(crate) password: bool,
-    /// Let it log in with client certificates of this name instead
+    /// Let it authenticate with client certificates of this name instead
     #[arg(long, value_name = "CERTNAME", group = "secret")]
     pub(crate) certificate: Option<String>,
-    /// Give it no secret yet
+    /// Create the user without credentials
     #[arg(long, group = "secret")]
     pub(crate) no_secret: bool,
     /// Write the token to a new file that only you can read, and do not print it
     #[arg(long, value_name = "FILE", group = "secret")]
     pub(crate) write_token: Option<PathBuf>,
-    /// End the secret after this time [default: never]
+    /// Let the credential expire after this time [default: never]
     #[arg(long, value_parser = parse_duration, value_name = "DURATION", conflicts_with = "no_secret")]
     pub(crate) valid_for: Option<Duration>,
     #[command(flatten)]
     pub(crate) settings: UserSettings,
 }
 
-/// Give a user another token. The earlier ones go on working until they are ended
+/// Issue a new token for a user. Earlier tokens keep working until they expire or are revoked
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  ticketrail user rotate billing --write-token billing.token --end-old 7d"
@@ -213,23 +214,23 @@ pub(crate) struct CreateUser {
 pub(crate) struct Rotate {
     /// The user
     pub(crate) name: String,
-    /// End the earlier tokens after this time, or at once with 0s
+    /// Let the earlier tokens expire after this time, or immediately with 0s
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) end_old: Option<Duration>,
-    /// Write the token to this file, and do not print it. A token that is there is replaced in one step
+    /// Write the token to this file, and do not print it. An existing token in the file is replaced atomically
     #[arg(long, value_name = "FILE")]
     pub(crate) write_token: Option<PathBuf>,
-    /// End the new token after this time [default: never]
+    /// Let the new token expire after this time [default: never]
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) valid_for: Option<Duration>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct UserSettings {
-    /// Text for people: who or what this user is
+    /// A description of who or what this user is
     #[arg(long, value_name = "TEXT")]
     pub(crate) description: Option<String>,
-    /// The most connections that it may have on each node, or 0 for no limit of its own
+    /// The maximum number of connections per node, or 0 for no per-user limit
     #[arg(long, value_name = "N")]
     pub(crate) max_connections: Option<u32>,
 }
@@ -239,10 +240,10 @@ pub(crate) struct UserSettings {
 pub(crate) struct Permissions {
     /// The user
     pub(crate) name: String,
-    /// The rights, separated by commas: watch, publish, consume, peek, configure, operate, redrive, pause, admin, backup, audit
+    /// The permissions, separated by commas: watch, publish, consume, peek, configure, operate, redrive, pause, admin, backup, audit
     #[arg(value_parser = parse_rights)]
     pub(crate) rights: Rights,
-    /// Names of queues and exchanges, or their beginnings followed by `*`. Quote a `*` for the shell. --namespace takes a pattern, too
+    /// Names of queues and exchanges, or prefixes followed by `*`. Quote a `*` for the shell. --namespace accepts a pattern, too
     #[arg(value_name = "PATTERN")]
     pub(crate) patterns: Vec<String>,
     /// For consume, operate, redrive and pause: only in the consumer groups that match this pattern
@@ -275,7 +276,7 @@ pub(crate) fn parse_right(word: &str) -> Result<Right, String> {
         let meant = meant.or_else(|| nearest_name(word, words.iter().copied()));
         let meant = meant.map(|meant| format!("did you mean `{meant}`? "));
         format!(
-            "there is no right `{word}`: {}The rights are {}",
+            "there is no permission `{word}`: {}The permissions are {}",
             meant.unwrap_or_default(),
             words.join(", ")
         )

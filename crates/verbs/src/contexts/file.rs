@@ -103,7 +103,7 @@ impl ContextsFile {
     pub(crate) fn write(&self) -> Result {
         let path = self.path.as_deref().ok_or_else(|| {
             Failure::Local(format!(
-                "contexts are stored in the home folder, and there is none: set HOME or {FILE_VARIABLE}"
+                "contexts are stored in the home directory, and there is none: set HOME or {FILE_VARIABLE}"
             ))
         })?;
         let text = toml::to_string(self).expect("it has only texts, booleans and tables");
@@ -129,7 +129,7 @@ fn replace(path: &Path, text: &str) -> io::Result<()> {
     // Resolve symlinks, so that the link's target is replaced and not the link itself.
     let path = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
     if path.exists() && !path.is_file() {
-        let sentence = format!("it is no regular file: set {FILE_VARIABLE} to one");
+        let sentence = format!("it is not a regular file: set {FILE_VARIABLE} to one");
         return Err(io::Error::other(sentence));
     }
     if let Some(folder) = path.parent() {
@@ -183,7 +183,7 @@ mod tests {
         let again = ContextsFile::read_at(real).unwrap();
         assert_eq!(again.current.as_deref(), Some("prod"));
         let error = replace(folder.path(), "").unwrap_err();
-        assert!(error.to_string().contains("no regular file"), "{error}");
+        assert!(error.to_string().contains("not a regular file"), "{error}");
     }
 
     #[test]

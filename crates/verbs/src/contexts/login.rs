@@ -50,7 +50,7 @@ impl Token {
         match Self::is_one(text) {
             true => Ok(Self(text.to_owned())),
             false => Err(Failure::Usage(format!(
-                "{source} has no token: a token is one word that begins with `{}`, as `ticketrail user create` prints it",
+                "{source} does not contain a token: a token is one word that begins with `{}`, as `ticketrail user create` prints it",
                 Self::PREFIX
             ))),
         }
@@ -140,7 +140,7 @@ fn reaches(global: &Global, stored: &Stored) -> bool {
 fn check_path(path: &Path) -> Result {
     match path.to_str().is_some_and(Token::is_one) && !path.exists() {
         true => Err(Failure::Usage(
-            "--token-file takes the name of a file, and this is a token: put it into a file, or into TICKETRAIL_TOKEN".to_owned(),
+            "--token-file expects a file name, but this is a token: put it in a file, or in TICKETRAIL_TOKEN".to_owned(),
         )),
         false => Ok(()),
     }

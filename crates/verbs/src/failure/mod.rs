@@ -301,7 +301,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         return Some(match effect {
             Effect::Incomplete => return None,
             Effect::LookFirst | Effect::Partly => {
-                "the outcome is unknown: it may or may not have been done; look before you repeat it"
+                "the outcome is unknown: it may or may not have been done; check before you repeat it"
             }
             Effect::Repeatable => {
                 "the outcome is unknown; run the same command again: repeating it does no harm"
@@ -312,7 +312,8 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
     let is_of_quota = error.metadata("quota").is_some();
     match error.reason() {
         "QUEUE_FULL" if is_of_quota => Some(
-            "the namespace has room again when messages are acknowledged or purged, or its streams keep less; a longer --timeout waits for that",
+            "the namespace has space again when messages are acknowledged or purged, or its streams retain less; a longer --timeout waits \
+             for that",
         ),
         "NO_LEADER" if effect == Effect::Partly => {
             Some("`ticketrail cluster status` shows which nodes are up, and what they wait for")
@@ -330,7 +331,7 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             "the queue accepts messages again when consumers have acknowledged some: try again, or wait longer with --timeout",
         ),
         "TOO_MANY_KEYS" => Some(
-            "a key is free again when its messages are done; see those that wait: `ticketrail queue keys QUEUE`",
+            "an ordering key is released when its messages are done; list the waiting keys: `ticketrail queue keys QUEUE`",
         ),
         "TOO_MANY_DEDUPLICATION_IDS" => Some(
             "shorten the window with `ticketrail queue update QUEUE --deduplication-window DURATION`, or wait longer with --timeout",
@@ -339,10 +340,11 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             "see its limits with `ticketrail queue show`, raise them with `ticketrail queue update`",
         ),
         "QUEUE_IS_EXCLUSIVE" => Some(
-            "look at its messages with `ticketrail queue peek`; for a copy of what an exchange sends it, bind a queue of your own: `ticketrail binding create`",
+            "browse its messages with `ticketrail queue peek`; for a copy of what an exchange sends it, bind a queue of your own: \
+             `ticketrail binding create`",
         ),
         "TOO_MANY_PRODUCERS" => Some(
-            "delete names that nobody needs any more: `ticketrail producer list`, `ticketrail producer delete NAME`",
+            "delete names that are no longer needed: `ticketrail producer list`, `ticketrail producer delete NAME`",
         ),
         "DEAD_LETTER_NOT_FOUND" => Some(
             "it was redriven or deleted meanwhile, or a consumer has leased it: see `ticketrail lease list`",
@@ -351,10 +353,10 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
             Some("see the jobs, and what they did: ticketrail dead jobs")
         }
         "TOO_MANY_JOBS" => Some(
-            "wait until one has ended, or end one: `ticketrail dead jobs`, `ticketrail dead cancel JOB`",
+            "wait until one has finished, or cancel one: `ticketrail dead jobs`, `ticketrail dead cancel JOB`",
         ),
         "UNIMPLEMENTED" => Some(
-            "is this a Ticketrail server, of a version that fits this program? It may also be the port for nodes (7500), not that for clients (7400)",
+            "is this a Ticketrail server, of a compatible version? It may also be the port for nodes (7500), not the one for clients (7400)",
         ),
         _ => tls_advice(error).or_else(|| login::advice(error)),
     }
@@ -402,11 +404,11 @@ mod tests {
                 "the deadline passed",
             ),
             (
-                "job 7 has ended; take a redrive back with UndoRedrive",
+                "job 7 has ended; undo a redrive with UndoRedrive",
                 "job 7 has ended",
             ),
             (
-                "no message was ever stored under the producer name `till`; ListProducers shows the names that there are",
+                "no message was ever stored under the producer name `till`; ListProducers shows the existing names",
                 "no message was ever stored under the producer name `till`",
             ),
             (

@@ -9,13 +9,13 @@ pub(crate) fn advice(error: &Error) -> Option<&'static str> {
             "give the cluster's CA with --ca FILE, or store it once: `ticketrail context add NAME --endpoints LIST --ca FILE`"
         }
         ("TLS_FAILED", Some("name")) => {
-            "write one of the certificate's names in --endpoints, or give it with --server-name NAME"
+            "use one of the certificate's names in --endpoints, or give it with --server-name NAME"
         }
         ("TLS_FAILED", Some("date")) => {
-            "`ticketrail certificate renew FILE` renews a certificate that Ticketrail made"
+            "`ticketrail certificate renew FILE` renews a certificate that Ticketrail created"
         }
         ("TLS_FAILED", Some("not_tls")) => {
-            "for a cluster without TLS write --endpoints http://HOST:PORT, without --ca, --server-name and their variables"
+            "for a cluster without TLS use --endpoints http://HOST:PORT, without --ca, --server-name and their variables"
         }
         ("TLS_FAILED", Some("client_certificate")) => return None,
         ("TLS_FAILED", _) if error.message().contains("its certificate") => {

@@ -10,11 +10,11 @@ use crate::show;
 pub(crate) async fn to_delete(context: &Context, what: String) -> Result<bool> {
     if !can_ask() {
         return Err(Failure::Usage(format!(
-            "{}{what} would be deleted for good: say --yes",
+            "{}{what} would be deleted permanently: add --yes",
             place(context)
         )));
     }
-    ask(context, format!("delete {what} for good?")).await
+    ask(context, format!("delete {what} permanently?")).await
 }
 
 /// Whether the user can be prompted: both standard input and standard error are terminals.

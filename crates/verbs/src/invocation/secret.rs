@@ -25,7 +25,7 @@ pub(crate) fn check_private(client: &Client) -> Result {
     let exposed = client.endpoints().find(|endpoint| !is_private(endpoint));
     exposed.map_or(Ok(()), |endpoint| {
         Err(Failure::Usage(format!(
-            "the connection to {endpoint} is not encrypted, so no secret is sent: give the cluster's CA with --ca FILE, or run the \
+            "the connection to {endpoint} is not encrypted, so no credentials are sent: give the cluster's CA with --ca FILE, or run the \
              command on a node's machine with its loopback address"
         )))
     })
@@ -67,7 +67,7 @@ pub(crate) async fn read(what: &str) -> Result<String> {
 /// Reads a new secret. A terminal asks twice, since a typo is invisible.
 pub(crate) async fn read_new(what: &str) -> Result<String> {
     let first = read(what).await?;
-    if io::stdin().is_terminal() && read("the same again").await? != first {
+    if io::stdin().is_terminal() && read("the password again").await? != first {
         let sentence = "the two passwords differ: nothing was changed";
         return Err(Failure::Refused(sentence.to_owned()));
     }
@@ -122,7 +122,7 @@ impl TokenFile {
     pub(crate) fn new(path: &Path) -> Result<Self> {
         if is_there(path) {
             return Err(Failure::Refused(format!(
-                "`{}` is there already, and nothing was done: remove it, or name another file",
+                "`{}` already exists, and nothing was done: remove it, or name another file",
                 path.display()
             )));
         }
@@ -133,7 +133,7 @@ impl TokenFile {
     pub(crate) fn replacing(path: &Path) -> Result<Self> {
         if is_there(path) && !(path.is_file() && Token::of_file(path).is_ok()) {
             return Err(Failure::Refused(format!(
-                "`{}` is no file with a token, so it is not replaced, and nothing was done: name another file",
+                "`{}` is not a token file, so it is not replaced, and nothing was done: name another file",
                 path.display()
             )));
         }
@@ -172,7 +172,8 @@ impl TokenFile {
         written.and_then(|()| files.write()).map_err(|failure| {
             let why = failure.lines().join("\n");
             Failure::Local(format!(
-                "{}\n  the cluster made a token, but it is not in {}, and lost: make another with `ticketrail user rotate`",
+                "{}\n  \
+                 the cluster issued a token, but it could not be written to {} and is lost: create another with `ticketrail user rotate`",
                 why.trim_start_matches("error: "),
                 quoted_path(&self.0)
             ))

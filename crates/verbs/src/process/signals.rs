@@ -77,7 +77,7 @@ fn watch_for(
             let moment = Instant::now() + one_request;
             while Instant::now() < moment && timeout_at(moment, signals.next()).await.is_ok() {}
             signals.next().await;
-            tracing::warn!(target: "ticketrail::signals", "asked to stop again: ending at once");
+            tracing::warn!(target: "ticketrail::signals", "asked to stop again: exiting immediately");
             last();
             std::process::exit(EXIT_AT_ONCE.into());
         });

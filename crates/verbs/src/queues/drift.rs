@@ -24,7 +24,7 @@ pub(crate) fn json(tuned: &[SettingChange]) -> Value {
 pub(crate) fn advise(context: &Context, source: &Source, tuned: &[SettingChange]) {
     if !tuned.is_empty() && !context.show.is_json() {
         let text = format!(
-            "the operator's values stay; change them with `{}`",
+            "the operator's values are kept; change them with `{}`",
             source.command("update")
         );
         context.remark(&text);

@@ -59,9 +59,12 @@ fn describe(source: &Source, fate: &Fate, until: Option<&str>) -> Option<String>
             parked(source, Some(&format!("`{target}` takes it")))
         }
         (FateKind::Parked | FateKind::Forwarded, _) => parked(source, until),
-        (FateKind::Held, _) => format!("parked, and its key is held: {}", list_held_keys(source)),
+        (FateKind::Held, _) => format!(
+            "parked, and its ordering key is blocked: {}",
+            list_held_keys(source)
+        ),
         (FateKind::Dropped, _) => format!("dropped, as {source} has no dead-letter queue"),
-        (FateKind::Cut, _) => "gone, as the stream has cut it".to_owned(),
+        (FateKind::Cut, _) => "gone, because retention has deleted it".to_owned(),
     })
 }
 

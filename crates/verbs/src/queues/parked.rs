@@ -40,7 +40,7 @@ pub(crate) async fn why(context: &Context, source: &Source) -> Option<String> {
     if found.settings.as_ref().is_some_and(holds) {
         let (name, keys) = (source.with_noun(), source.typed());
         return Some(format!(
-            "a parked message with a key holds that key in {name}: ticketrail queue keys {keys} --held"
+            "a parked message with an ordering key blocks that key in {name}: ticketrail queue keys {keys} --held"
         ));
     }
     let until = until(context, &found).await;
@@ -54,7 +54,7 @@ fn reason(source: &Source, target: Option<Target<'_>>, until: Option<&str>) -> S
         (Some(_), Some(until)) => format!("they move on when {until}"),
         (Some(target), None) => format!("they are on the way to {target}"),
     };
-    format!("messages that {source} gave up on are parked in it: {why}")
+    format!("messages that failed permanently are parked in {source}: {why}")
 }
 
 /// One line for many queues: their names, and how many messages are parked in each.
@@ -78,8 +78,8 @@ pub(crate) fn summary<'a>(queues: impl Iterator<Item = (&'a str, u64)>) -> Optio
 fn tell_held(context: &Context, source: &Source, stats: &QueueStats) {
     let are = match stats.held_keys {
         0 => return,
-        1 => "key is held by a parked message",
-        _ => "keys are held by parked messages",
+        1 => "key is blocked by a parked message",
+        _ => "keys are blocked by parked messages",
     };
     let (count, name) = (show_count(stats.held_keys), source.typed());
     let text = format!("{count} {are}: ticketrail queue keys {name} --held");
@@ -93,7 +93,8 @@ mod tests {
     #[test]
     fn what_is_parked_says_what_it_waits_for() {
         let reason = |target, until| reason(&"jobs".into(), target, until);
-        let text = "messages that `jobs` gave up on are parked in it: it has no dead-letter target";
+        let text =
+            "messages that failed permanently are parked in `jobs`: it has no dead-letter target";
         assert_eq!(reason(None, None), text);
         let late = Some(Target::Queue("late"));
         let waits = reason(late, Some("`late` is no longer full"));

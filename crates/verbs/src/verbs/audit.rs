@@ -71,8 +71,8 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
     }
     if entries.is_empty() && !context.show.is_json() {
         show::remark(match args.action {
-            Some(_) => "no entry fits; an action is the name of a call, such as PurgeQueue",
-            None => "no entry fits",
+            Some(_) => "no entry matches; an action is the name of a call, such as PurgeQueue",
+            None => "no entry matches",
         });
     }
     if !args.follow {
@@ -211,7 +211,7 @@ async fn refusals(context: &Context, args: &Audit, filter: &ListAuditEntriesRequ
         } else if is_first && totals.is_empty() {
             let since = access::complete_since(&activity);
             show::remark(&format!(
-                "no refusal fits; a node forgets them when it restarts, and the last start was at {since}"
+                "no refusal matches; a node forgets them when it restarts, and the last start was at {since}"
             ));
         } else {
             print_table(

@@ -31,7 +31,7 @@ fn declared(options: &BindingOptions) -> Result<proto::Binding> {
     let mut keys = options.headers.iter().map(|(key, _)| key.as_str());
     if let Some(again) = keys.find(|key| !seen.insert(*key)) {
         return Err(Failure::Usage(format!(
-            "a binding wants one value of each header, and `{again}` has several: make one binding for each value"
+            "a binding matches one value of each header, and `{again}` has several: create one binding for each value"
         )));
     }
     let (exchange, to) = (options.exchange.as_str(), options.to.as_str());
@@ -55,7 +55,7 @@ fn declared(options: &BindingOptions) -> Result<proto::Binding> {
 async fn create(context: &Context, options: &BindingOptions, labels: Labels) -> Result {
     if options.headers.iter().any(|(key, _)| key == X_MATCH) {
         return Err(Failure::Usage(format!(
-            "`{X_MATCH}` is an option here: say --match any, or nothing for all"
+            "`{X_MATCH}` is an option here: use --match any, or nothing for all"
         )));
     }
     let also = labels::also_set(&labels);
@@ -81,7 +81,7 @@ async fn create(context: &Context, options: &BindingOptions, labels: Labels) -> 
 async fn warn_of_key(context: &Context, options: &BindingOptions) {
     let remark = match &options.key {
         None if options.headers.is_empty() => {
-            "without --key this takes only messages with an empty key"
+            "without --key this binding matches only messages with an empty routing key"
         }
         Some(key) if looks_like_pattern(key) => {
             "* and # are ordinary characters there; patterns need a topic exchange"
@@ -141,7 +141,7 @@ async fn delete(context: &Context, options: &BindingOptions) -> Result {
     }
     deleted.map_err(|error| match error.reason() {
         "BINDING_NOT_FOUND" => Failure::from(error).hint(format!(
-            "see those that are there with: ticketrail binding list --exchange {}",
+            "list the existing bindings with: ticketrail binding list --exchange {}",
             quoted(&options.exchange)
         )),
         _ => error.into(),
@@ -180,7 +180,7 @@ mod tests {
     fn a_header_has_one_value() {
         let twice = declared(&options("events orders -H land=de -H size -H land=fr"));
         let text = twice.unwrap_err().lines().remove(0);
-        assert!(text.contains("`land` has several: make one"), "{text}");
+        assert!(text.contains("`land` has several: create one"), "{text}");
     }
 
     #[test]

@@ -26,9 +26,7 @@ const SOUGHT_MAX: usize = 1_000;
 pub(super) async fn run(context: &Context, args: Cancel) -> Result {
     let wanted = Ids::each(&args.ids, CANCELLED_MAX).ok_or_else(|| {
         let most = show_count(CANCELLED_MAX);
-        Failure::Usage(format!(
-            "these are more than {most} messages, the most that one command cancels"
-        ))
+        Failure::Usage(format!("one command can cancel at most {most} messages"))
     })?;
     let count = wanted.len();
     let queue = args.queue.as_deref();

@@ -139,7 +139,7 @@ fn add(
     show.done(&sentence, &object)?;
     if loses_login {
         show::remark(
-            "its login is removed, because these may be the nodes of another cluster: `ticketrail login` adds one",
+            "its credentials were removed, because these may be the nodes of another cluster: `ticketrail login` adds new ones",
         );
     }
     if is_current {
@@ -252,7 +252,7 @@ fn remark_variables() {
     let variables = contexts::overriding_variables();
     if !variables.is_empty() {
         show::remark(&format!(
-            "variables of this shell win over the current context; to end that: unset {}",
+            "environment variables override the current context; to use the context: unset {}",
             variables.join(" ")
         ));
     }

@@ -67,7 +67,7 @@ fn differs(name: &str, error: &Error) -> String {
     let mut settings = error.metadata("differs").unwrap_or_default().split(',');
     match settings.any(|setting| setting == "type") {
         true => format!(
-            "take another name, or delete it first: ticketrail exchange delete {name} --with-bindings"
+            "choose another name, or delete it first: ticketrail exchange delete {name} --with-bindings"
         ),
         false => format!(
             "see it with `ticketrail exchange show {name}`, change it with `ticketrail exchange update {name}`"

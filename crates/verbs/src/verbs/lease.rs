@@ -187,7 +187,7 @@ fn holder(holders: &[LeaseHolder], wanted: &str, source: &Source) -> Result<(Str
         [found] if found.0 == wanted || has_random_id(found.1) => found,
         [] => {
             return Err(Failure::Refused(format!(
-                "nobody of that id holds messages of {source}\n  see who does: ticketrail lease list {}",
+                "no consumer with that id holds messages of {source}\n  see who does: ticketrail lease list {}",
                 source.typed()
             )));
         }
@@ -197,7 +197,7 @@ fn holder(holders: &[LeaseHolder], wanted: &str, source: &Source) -> Result<(Str
                 format!("\n  {}: {who}, holds {messages}", show::name(id))
             });
             let listed: String = listed.collect();
-            let text = format!("`{wanted}` is only the beginning of an id: give all of it{listed}");
+            let text = format!("`{wanted}` is only a prefix of an id: give the full id{listed}");
             return Err(Failure::Usage(text));
         }
     };

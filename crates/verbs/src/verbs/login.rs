@@ -21,8 +21,7 @@ const SESSION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 pub(super) async fn log_in(context: &Context, args: LogIn) -> Result {
     if args.user.as_deref().is_some_and(Token::is_one) {
-        let text =
-            "this is a token, and no user: give it on standard input to `ticketrail login --token`";
+        let text = "this is a token, not a user name: give it on standard input to `ticketrail login --token`";
         return Err(Failure::Usage(text.to_owned()));
     }
     secret::check_private(&context.client)?;
@@ -82,18 +81,18 @@ fn keeping_context(context: &Context) -> Result<&str> {
     match global.context.as_deref() {
         Some(name) if global.login.reaches_context => Ok(name),
         Some(name) => Err(Failure::Usage(format!(
-            "the options or variables lead to other nodes or another CA than those of the context `{name}`, so its login is left alone: \
-             leave them out"
+            "the options or variables select other nodes or another CA than those of the context `{name}`, so its credentials were not \
+             changed: remove those options or variables"
         ))),
         None if global.given.endpoints == By::Variable => Err(Failure::Usage(
-            "a login is kept in a context, and TICKETRAIL_ENDPOINTS overrides the current one: `unset TICKETRAIL_ENDPOINTS`, or name one \
-             with --context NAME. To add one: `ticketrail context add NAME --endpoints LIST --ca FILE --use`. Without a context: \
+            "credentials are stored in a context, and TICKETRAIL_ENDPOINTS overrides the current one: `unset TICKETRAIL_ENDPOINTS`, or \
+             name one with --context NAME. To add one: `ticketrail context add NAME --endpoints LIST --ca FILE --use`. Without a context: \
              `ticketrail login USER --write-token FILE`"
                 .to_owned(),
         )),
         None => Err(Failure::Usage(
-            "a login is kept in a context, and this command uses none: name one with --context NAME, or add one with \
-             `ticketrail context add NAME --endpoints LIST --ca FILE`. Without a context: `ticketrail login USER --write-token FILE`"
+            "credentials are stored in a context, and this command uses none: name one with --context NAME, or add one with `ticketrail \
+             context add NAME --endpoints LIST --ca FILE`. Without a context: `ticketrail login USER --write-token FILE`"
                 .to_owned(),
         )),
     }
@@ -189,11 +188,11 @@ pub(super) async fn log_out(context: &Context) -> Result {
             store(context_name, None)?;
             if !old.is_session {
                 show::remark(
-                    "its token was given to the context, and still works elsewhere: `ticketrail user end-secret` ends one",
+                    "its token was given to the context, and still works elsewhere: `ticketrail user end-secret` revokes it",
                 );
             } else if let Err(error) = end_session(context, &old.token).await {
                 show::remark(&format!(
-                    "warning: its token was not ended, and works until its 30 days are over: {error}"
+                    "warning: its token was not revoked, and works until its 30 days are over: {error}"
                 ));
             } else {
                 is_ended = true;
@@ -212,7 +211,7 @@ fn remark_variables() {
     let variables = login_variables().join(" ");
     if !variables.is_empty() {
         show::remark(&format!(
-            "the login of this shell's variables wins over that of a context; to end that: unset {variables}"
+            "credentials in environment variables override those of a context; to use the context's: unset {variables}"
         ));
     }
 }

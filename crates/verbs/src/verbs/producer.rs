@@ -26,7 +26,7 @@ async fn list(context: &Context, prefix: &str) -> Result {
             "" => format!(
                 "nothing was published under a name in namespace `{namespace}`: `ticketrail publish --idempotent NAME` does it"
             ),
-            _ => format!("no name of a producer begins with `{prefix}` in namespace `{namespace}`"),
+            _ => format!("no producer name begins with `{prefix}` in namespace `{namespace}`"),
         });
         return Ok(());
     }

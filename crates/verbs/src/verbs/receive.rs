@@ -60,7 +60,7 @@ async fn why_nothing(context: &Context, source: &Source) -> String {
 /// A receipt as `receive` prints it.
 pub(super) fn receipt(text: &str) -> Result<Receipt> {
     message::parse_receipt(text)
-        .ok_or_else(|| Failure::Usage(format!("`{text}` is not a receipt of `receive`")))
+        .ok_or_else(|| Failure::Usage(format!("`{text}` is not a receipt from `receive`")))
 }
 
 fn printed(context: &Context, args: &Receive, delivery: &Delivery) -> Vec<u8> {
@@ -158,7 +158,7 @@ async fn report_given_up(context: &Context, args: &Settle, answers: &[Settled]) 
     for fate in answers.iter().filter_map(|answer| answer.fate.as_ref()) {
         let place = match fate.kind() {
             FateKind::Held => Some(format!(
-                "one with a key is parked, and holds its key: {}",
+                "one with an ordering key is parked, and blocks its key: {}",
                 list_held_keys(&source)
             )),
             _ => whereabouts.of(&source, fate).await,
@@ -179,7 +179,7 @@ async fn report_given_up(context: &Context, args: &Settle, answers: &[Settled]) 
     let how = if args.how.reject {
         "rejected"
     } else {
-        "given up"
+        "failed permanently"
     };
     for (place, count) in counts {
         show::remark(&format!("{} {how}: {place}", count_of(count, "message")));
@@ -196,7 +196,7 @@ fn all_settled(outcomes: &[SettleOutcome]) -> Result {
         return Ok(());
     }
     Err(Failure::Refused(format!(
-        "{lost} of {} could not be settled: the lease had ended, and the message may be delivered again",
+        "{lost} of {} could not be settled: the lease had ended, and the message may be redelivered",
         outcomes.len()
     )))
 }

@@ -64,7 +64,8 @@ async fn ways_out(
     if args.exchange.is_empty() {
         if args.key.is_empty() {
             return vec![
-                "the default exchange looks for the queue that the key names: name one".to_owned(),
+                "the default exchange looks for the queue that the routing key names: name one"
+                    .to_owned(),
             ];
         }
         let hint = missing_queue(context, &args.key, "", true).await;
@@ -84,11 +85,11 @@ fn in_words(first: &str, end: &DeadEnd, nearest: Option<&Binding>) -> Vec<String
     let mut lines = Vec::new();
     if end.lacks_headers {
         lines.push(format!(
-            "`{}` looks at headers, and this message has none: say them with --header KEY=VALUE",
+            "`{}` routes by headers, and this message has none: give them with --header KEY=VALUE",
             show::name(&end.exchange)
         ));
         lines.push(format!(
-            "see which are wanted: ticketrail binding list --exchange {}",
+            "see which are required: ticketrail binding list --exchange {}",
             quoted(&end.exchange)
         ));
     }
@@ -100,8 +101,8 @@ fn in_words(first: &str, end: &DeadEnd, nearest: Option<&Binding>) -> Vec<String
     }
     if let Some((kind, missing)) = &end.missing {
         let purpose = match nearest {
-            Some(_) => "let it through as it is",
-            None => "let a queue have it",
+            Some(_) => "add a matching binding",
+            None => "bind a queue",
         };
         lines.push(format!("{purpose}: {}", command_for(*kind, missing)));
     }
@@ -124,7 +125,7 @@ fn in_words(first: &str, end: &DeadEnd, nearest: Option<&Binding>) -> Vec<String
 
 fn nearest_in_words(nearest: &Binding, meant: Option<&str>) -> String {
     let meant = match meant {
-        Some(key) => format!(": did you mean the key `{}`?", show::name(key)),
+        Some(key) => format!(": did you mean the routing key `{}`?", show::name(key)),
         None => String::new(),
     };
     let nearest = binding::text(nearest);
@@ -197,7 +198,7 @@ mod tests {
     fn the_nearest_binding_says_which_key_it_takes() {
         let errors = NewBinding::to_queue("logs", "errors").key("*.error").into();
         let text = "the closest match is the binding from logs to queue errors (*.error): \
-                    did you mean the key `kern.error`?";
+                    did you mean the routing key `kern.error`?";
         assert_eq!(nearest_in_words(&errors, Some("kern.error")), text);
     }
 }

@@ -112,7 +112,7 @@ fn group_required(error: &Error, with_group: &str) -> Option<String> {
         _ => with_group.replace("NAME", &name),
     };
     Some(format!(
-        "{way}\n  or only look: ticketrail stream read {name}"
+        "{way}\n  or read without a group: ticketrail stream read {name}"
     ))
 }
 
@@ -224,7 +224,7 @@ fn quota(error: &Error) -> Option<String> {
     let option = error.metadata("quota")?.replace('_', "-");
     let namespace = quoted(error.metadata("namespace")?);
     Some(format!(
-        "see what it holds: ticketrail namespace quota {namespace}\n  an administrator raises the limit by the same command with --{option}"
+        "see its usage: ticketrail namespace quota {namespace}\n  an administrator raises the limit with the same command with --{option}"
     ))
 }
 
@@ -268,23 +268,23 @@ pub(super) fn with_origin(failure: Failure, global: &Global) -> Failure {
     let context = global.context.as_deref().unwrap_or_default();
     let hint = match (error.reason(), global.login.origin) {
         ("CONNECT_FAILED", Origin::AdminSocket) => {
-            "the admin socket is admin.sock in a running node's data folder; only the user who runs the node, and root, can open it".to_owned()
+            "the admin socket is admin.sock in a running node's data directory; only the user who runs the node, and root, can open it".to_owned()
         }
-        ("NOT_LOGGED_IN", Origin::Flag) => "the login was the token of --token-file".to_owned(),
+        ("NOT_LOGGED_IN", Origin::Flag) => "the credentials came from --token-file".to_owned(),
         ("NOT_LOGGED_IN", Origin::Variables) => {
-            format!("the login came from {}", login_variables().join(" and "))
+            format!("the credentials came from {}", login_variables().join(" and "))
         }
         ("NOT_LOGGED_IN", Origin::Context) => format!(
-            "the login was that of the context `{context}`, and may have ended: `ticketrail login` replaces it"
+            "the credentials came from the context `{context}`, and may have expired or been revoked: `ticketrail login` replaces them"
         ),
         ("NOT_LOGGED_IN", Origin::Withheld) => format!(
-            "the login of the context `{context}` was not sent: it goes only to that context's nodes, with its CA and server name"
+            "the credentials of the context `{context}` were not sent: they go only to that context's nodes, with its CA and server name"
         ),
         ("NOT_LOGGED_IN", Origin::Nowhere) if is_in_a_command() => {
-            "this command got no login from its parent: start that with `ticketrail consume --exec-login`, or with --token-file".to_owned()
+            "this command got no credentials from its parent: start that with `ticketrail consume --exec-login`, or with --token-file".to_owned()
         }
         ("NOT_LOGGED_IN", Origin::Nowhere) => {
-            "this command had no login: give --token-file FILE, or keep one in a context with `ticketrail login`".to_owned()
+            "this command had no credentials: give --token-file FILE, or store them in a context with `ticketrail login`".to_owned()
         }
         _ => return failure,
     };
@@ -320,7 +320,7 @@ mod tests {
             "no queue `oders`, the nearest is `orders`",
             "orders"
         ));
-        assert!(!is_told("no queue takes `oders`", "orders"));
+        assert!(!is_told("no queue matches `oders`", "orders"));
     }
 
     #[test]

@@ -120,5 +120,5 @@ fn read<T: DeserializeOwned>(value: Value) -> Result<Option<T>, String> {
 fn duration(seconds: f64) -> Result<prost_types::Duration, String> {
     let duration = std::time::Duration::try_from_secs_f64(seconds).ok();
     let duration = duration.and_then(|duration| duration.try_into().ok());
-    duration.ok_or_else(|| format!("{seconds} are no seconds"))
+    duration.ok_or_else(|| format!("{seconds} is not a valid number of seconds"))
 }

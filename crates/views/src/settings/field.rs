@@ -99,7 +99,7 @@ impl Word {
         let found = words.iter().find(|word| word.name == name);
         found.map(|word| word.number).ok_or_else(|| {
             let known: Vec<&str> = words.iter().map(|word| word.name).collect();
-            format!("`{name}` is none of {}", known.join(", "))
+            format!("`{name}` is not one of {}", known.join(", "))
         })
     }
 }
@@ -108,7 +108,7 @@ impl Word {
 pub fn parse_speed(text: &str) -> Result<f64, String> {
     let number = text.parse().ok();
     let number = number.filter(|number: &f64| number.is_finite());
-    number.ok_or_else(|| "write how many messages a second, such as 100 or 0.5".to_owned())
+    number.ok_or_else(|| "write a number of messages per second, such as 100 or 0.5".to_owned())
 }
 
 pub(super) fn parse_count(text: &str) -> Result<u64, String> {

@@ -12,14 +12,14 @@ use crate::text::units::{parse_bytes, parse_duration};
 /// Where messages go that a queue gives up on.
 #[derive(Debug, Clone, Default, Args)]
 pub(super) struct TargetOptions {
-    /// The dead-letter queue, which gets the messages that this queue gives up on. Without one, messages are parked after too
+    /// The dead-letter queue, which gets the messages that fail permanently in this queue. Without one, messages are parked after too
     /// many failures, and dropped when expired or rejected (see --on-reject)
     #[arg(long, value_name = "QUEUE")]
     dead_letter: Option<String>,
     /// Send dead letters to this exchange instead. Its bindings decide which queues get them
     #[arg(long, value_name = "NAME", conflicts_with = "dead_letter", value_parser = NonEmptyStringValueParser::new())]
     dead_letter_exchange: Option<String>,
-    /// The routing key for --dead-letter-exchange [default: the key of each message]
+    /// The routing key for --dead-letter-exchange [default: the routing key of each message]
     #[arg(
         long,
         visible_alias = "dead-letter-routing-key",
@@ -44,21 +44,21 @@ impl TargetOptions {
 /// How long failed messages wait before they are ready again. Each part is a setting of its own.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct RetryOptions {
-    /// The wait before a failed message is ready again: a duration, none or default. The wait grows with each failure [default
+    /// The delay before a failed message is retried: a duration, none or default. The delay grows with each failure [default
     /// for a new queue: 1s]
     #[arg(long, value_parser = parse_wait, value_name = "DURATION")]
     pub(crate) retry_backoff: Option<Wait>,
-    /// The factor by which each further wait grows [default for a new queue: 2]
+    /// The factor by which each further delay grows [default for a new queue: 2]
     #[arg(long, value_name = "FACTOR")]
     pub(crate) retry_backoff_factor: Option<f64>,
-    /// The longest wait [default for a new queue: 1m]
+    /// The maximum delay [default for a new queue: 1m]
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) retry_backoff_max: Option<Duration>,
-    /// The largest share by which a wait is shortened, so that failed messages are not all retried at once [default for a new
+    /// The largest share by which a delay is randomly shortened, so that failed messages are not all retried at once [default for a new
     /// queue: 25]
     #[arg(long, value_name = "PERCENT", value_parser = clap::value_parser!(u32).range(0..=100))]
     pub(crate) retry_backoff_jitter: Option<u32>,
-    /// Whether the first retry happens without a wait [default for a new queue: true]
+    /// Whether the first retry happens without a delay [default for a new queue: true]
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(crate) retry_backoff_first_at_once: Option<bool>,
 }
@@ -113,13 +113,13 @@ pub(crate) fn parse_wait(text: &str) -> Result<Wait, String> {
 /// What a stream keeps, besides `--keep-age`.
 #[derive(Debug, Args)]
 pub(super) struct RetentionOptions {
-    /// A stream keeps at most this size, such as 10GiB, or none. The disk of each node may hold twice this and 1 GiB
+    /// A stream keeps at most this size, such as 10GiB, or none. The disk of each node may hold twice this plus 1 GiB
     #[arg(long, value_parser = |text: &str| or_none(text, parse_bytes).and_then(not_zero), value_name = "SIZE")]
     pub(super) keep_bytes: Option<Limit>,
     /// A stream keeps at most N messages, or none
     #[arg(long, value_parser = |text: &str| or_none(text, parse_count).and_then(not_zero), value_name = "N")]
     pub(super) keep_messages: Option<Limit>,
-    /// A stream without a limit must say so
+    /// Keep all messages. Required for a stream without a retention limit
     #[arg(long = "keep", value_enum, value_name = "HOW LONG", conflicts_with_all = ["max_age", "keep_bytes", "keep_messages"])]
     pub(super) keep_forever: Option<Keep>,
 }
@@ -130,7 +130,7 @@ type Limit = Option<u64>;
 /// Retention without a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(super) enum Keep {
-    /// No message is ever cut
+    /// Retention never deletes a message
     Forever,
 }
 

@@ -31,12 +31,12 @@ impl ValueEnum for ExchangeType {
     fn to_possible_value(&self) -> Option<PossibleValue> {
         let help = match self.0 {
             proto::ExchangeType::Unspecified => return None,
-            proto::ExchangeType::Direct => "Those with the message's routing key",
-            proto::ExchangeType::Fanout => "All of them",
+            proto::ExchangeType::Direct => "Bindings whose key equals the routing key",
+            proto::ExchangeType::Fanout => "All bindings",
             proto::ExchangeType::Topic => {
-                "Those whose pattern fits the routing key, such as '*.error'"
+                "Bindings whose pattern matches the routing key, such as '*.error'"
             }
-            proto::ExchangeType::Headers => "Those whose headers the message has",
+            proto::ExchangeType::Headers => "Bindings whose headers the message has",
         };
         Some(PossibleValue::new(self.0.word()).help(help))
     }

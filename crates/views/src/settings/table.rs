@@ -24,14 +24,15 @@ pub static SETTINGS: &[Setting] = &[
     Setting {
         name: "lease_duration", flag: "--lease", owners: &[Queue, Group], field: Duration(access!(lease_duration)),
         help: "The time that a consumer has to settle or extend a delivery [default for a new queue: 30s]",
-        form: form(4, "Lease", "30", "how long a consumer may stay silent about a message"),
+        form: form(4, "Lease", "30", "how long a consumer has to settle or extend a delivery"),
         ..BLANK
     },
     Setting {
         name: "max_deliveries", flag: "--max-deliveries", owners: &[Queue, Group], field: CountOrNever(access!(max_deliveries)),
-        help: "Give up on a message after N failed deliveries: a number, never or default. With 1, a consumer's crash gives up on all \
-               its unsettled messages, so use a prefetch of 1 [default for a new queue: 10 with a dead-letter queue, else never]",
-        form: form(2, "Deliveries until it is given up", "", "0 is never"),
+        help: "Stop retrying a message after N failed deliveries: a number, never or default. 0 is the same as never: the message is \
+               retried without limit. With 1, a consumer's crash exhausts the retries of all its unsettled messages, so use a prefetch of \
+               1 [default for a new queue: 10 with a dead-letter queue, else never]",
+        form: form(2, "Delivery limit", "", "0 means no limit"),
         ..BLANK
     },
     Setting {
@@ -49,13 +50,14 @@ pub static SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "on_key_failure", flag: "--on-key-failure", owners: &[Queue, Group], field: Choice(access!(on_key_failure), "WHAT", ON_KEY_FAILURE),
-        help: "What happens to a key when its message is rejected or given up: see `publish --group-key` [default for a new queue: go-on]",
-        form: form(14, "The key of a message that is given up", "", ""),
+        help: "What happens to an ordering key when its message is rejected or out of retries: see `publish --group-key` [default for a \
+            new queue: go-on]",
+        form: form(14, "After a permanent failure, the ordering key", "", ""),
         ..BLANK
     },
     Setting {
         name: "deduplication", flag: "--deduplication", owners: &[Queue], field: Choice(access!(deduplication), "HOW LONG", DEDUPLICATION),
-        help: "For how long the queue remembers the id of `publish --deduplication-id` [default for a new queue: window]",
+        help: "How long the queue remembers the id of `publish --deduplication-id` [default for a new queue: window]",
         form: form(15, "A deduplication id is remembered", "", ""),
         ..BLANK
     },
@@ -75,13 +77,13 @@ pub static SETTINGS: &[Setting] = &[
     Setting {
         name: "max_messages", flag: "--max-messages", owners: &[Queue, Stream], field: Count(access!(max_messages)),
         help: "The maximum number of messages in the queue, including those in flight, or none [default for a new queue: none]",
-        form: form(7, "Most messages", "any number", ""),
+        form: form(7, "Maximum messages", "no limit", ""),
         ..BLANK
     },
     Setting {
         name: "max_bytes", flag: "--max-bytes", owners: &[Queue, Stream], field: Size(access!(max_bytes)),
         help: "The maximum size of all messages in the queue, such as 1GiB, or none [default for a new queue: none]",
-        form: form(8, "Most bytes", "any number", ""),
+        form: form(8, "Maximum bytes", "no limit", ""),
         ..BLANK
     },
     Setting {
@@ -96,7 +98,7 @@ pub static SETTINGS: &[Setting] = &[
                consumers [default for a new queue: none]",
         shown: Some(("delivers", "at most {} messages a second")),
         listed: Some("{}/s"),
-        form: form(11, "Deliveries a second", "any number", ""),
+        form: form(11, "Deliveries per second", "no limit", ""),
         ..BLANK
     },
     Setting {
@@ -119,7 +121,7 @@ pub static SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "retry_backoff", flag: "--retry-backoff", owners: &[Queue, Group], field: Backoff,
-        form: form(17, "Wait before a retry", "", ""),
+        form: form(17, "Retry backoff", "", ""),
         ..BLANK
     },
     Setting {
@@ -129,14 +131,14 @@ pub static SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "max_age", flag: "--keep-age", owners: &[Stream], field: DurationOrNone(access!(max_age)),
-        help: "A stream keeps each message for this long, such as 7d, or none. It cuts its oldest messages as soon as one limit is \
-               passed, whether its groups have read them or not",
-        form: form(6, "Keeps messages for", "any time", "a day has 86,400, a week 604,800"),
+        help: "A stream keeps each message for this long, such as 7d, or none. Retention deletes its oldest messages as soon as one limit \
+               is exceeded, whether its groups have read them or not",
+        form: form(6, "Keeps messages for", "no limit", "a day has 86,400, a week 604,800"),
         ..BLANK
     },
     Setting {
         name: "keep_forever", flag: "--keep forever", owners: &[Stream], field: Switch(access!(keep_forever)),
-        form: form(9, "Keeps all messages for ever", "", ""),
+        form: form(9, "Keeps all messages forever", "", ""),
         ..BLANK
     },
 ];
@@ -151,10 +153,11 @@ const ON_REJECT: &[Word] = &[
 
 #[rustfmt::skip]
 const ON_KEY_FAILURE: &[Word] = &[
-    Word { number: KeyFailurePolicy::GoOn as i32, name: "go_on", argument: "go-on", label: "goes on with its next message",
-           help: "The message goes where any other would go, and the next one of its key is delivered" },
-    Word { number: KeyFailurePolicy::Hold as i32, name: "hold", argument: "hold", label: "is held until somebody acts",
-           help: "The message is parked in its place. Its key waits until you redrive, edit or delete it: see `ticketrail queue keys`" },
+    Word { number: KeyFailurePolicy::GoOn as i32, name: "go_on", argument: "go-on", label: "continues with its next message",
+           help: "The message is handled like one without an ordering key, and the next message of its key is delivered" },
+    Word { number: KeyFailurePolicy::Hold as i32, name: "hold", argument: "hold", label: "is blocked until an operator intervenes",
+           help: "The message is parked in its place. Its ordering key is blocked until you redrive, edit or delete it: see `ticketrail \
+               queue keys`" },
 ];
 
 #[rustfmt::skip]
@@ -171,7 +174,7 @@ const OVERFLOW: &[Word] = &[
            help: "New messages are refused. Producers wait until the queue is no longer full" },
     Word { number: OverflowPolicy::DropHead as i32, name: "drop_head", argument: "drop-head", label: "it drops the oldest",
            help: "The oldest messages are dropped and counted" },
-    Word { number: OverflowPolicy::DeadLetterHead as i32, name: "dead_letter_head", argument: "dead-letter-head", label: "the oldest are dead letters",
+    Word { number: OverflowPolicy::DeadLetterHead as i32, name: "dead_letter_head", argument: "dead-letter-head", label: "it dead-letters the oldest",
            help: "The oldest messages become dead letters" },
 ];
 

@@ -45,7 +45,8 @@ impl RawQueue {
 
 impl RawGroup {
     pub(super) fn declared(self, name: String) -> Result<proto::DeclaredGroup, String> {
-        let missing = "where does this group begin? add from = \"earliest\" or from = \"latest\"";
+        let missing =
+            "this group needs a start position: add from = \"earliest\" or from = \"latest\"";
         Ok(proto::DeclaredGroup {
             name,
             start: Some(self.0.from.ok_or(missing)?.into()),

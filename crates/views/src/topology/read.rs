@@ -13,7 +13,7 @@ use super::mistake::Lines;
 use super::queue::RawQueue;
 use crate::settings::{ExchangeType, HeadersMatch, X_MATCH, written_name};
 
-const LABELS_MUST: &str = "labels must be texts in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
+const LABELS_MUST: &str = "labels must be strings in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
 
 /// A parsed topology file, with the line number of each declaration.
 #[derive(Debug, Default)]
@@ -215,11 +215,11 @@ impl RawBinding {
             (Some(queue), None) => Binding::to_queue(self.exchange, queue),
             (None, Some(other)) => Binding::to_exchange(self.exchange, other),
             (Some(_), Some(_)) => {
-                let text = "a binding leads to one place: write a second one, for `queue` or for `to_exchange`";
+                let text = "a binding has one destination: write a second one, for `queue` or for `to_exchange`";
                 return Err(text.to_owned());
             }
             (None, None) => {
-                let text = "where does this binding lead? add `queue` or `to_exchange`";
+                let text = "this binding needs a destination: add `queue` or `to_exchange`";
                 return Err(text.to_owned());
             }
         };

@@ -287,11 +287,11 @@ fn a_mistake_is_told_with_its_line_and_the_way_out() {
         ),
         (
             "[[bindings]]\nexchange = \"logs\"",
-            "line 1: where does this binding lead?",
+            "line 1: this binding needs a destination:",
         ),
         (
             "[[bindings]]\nexchange = \"a\"\nqueue = \"b\"\nto_exchange = \"c\"",
-            "line 1: a binding leads to one place",
+            "line 1: a binding has one destination",
         ),
         (
             "[[bindings]]\nexchange = \"a\"\nqueue = \"b\"\nheaders = { a = [1] }",
@@ -301,10 +301,7 @@ fn a_mistake_is_told_with_its_line_and_the_way_out() {
             "[[bindings]]\nexchange = \"a\"\nqueue = \"b\"\nheaders = { x-match = \"any\" }",
             "line 1: `x-match` is a setting here: write match = \"any\"",
         ),
-        (
-            "[queues.a]\n[queues.a]",
-            "line 2: this is here for the second time",
-        ),
+        ("[queues.a]\n[queues.a]", "line 2: this appears twice"),
     ] {
         let error = Declared::read(text).unwrap_err();
         assert!(error.starts_with(told), "{text}: {error}");

@@ -22,7 +22,7 @@ async fn a_node_dies_and_nothing_is_missing(browser: &Browser, dev: &mut Dev) {
         )
     };
     browser.is(&format!("{} > 50", figure(1))).await;
-    let leader = browser.ask("[...document.querySelectorAll('tr')].find((row) => row.innerText.includes('leader'))?.querySelector('button.danger')?.getAttribute('aria-label')");
+    let leader = browser.ask("[...document.querySelectorAll('tr')].find((row) => row.querySelector('.standing')?.textContent === 'leader')?.querySelector('button.danger')?.getAttribute('aria-label')");
     let leader = leader.await.as_str().unwrap().to_owned();
     browser.click(&leader).await;
     browser.click("Kill it").await;
@@ -46,7 +46,7 @@ async fn without_a_majority_nothing_looks_well(browser: &Browser, dev: &mut Dev)
     dev.press("k 1").await;
     dev.press("k 2").await;
     for (page, words, well) in [
-        ("/cluster", "nobody leads", ".standing.well"),
+        ("/cluster", "there is no leader", ".standing.well"),
         ("/", "node 3", ".nodes li:not(.down, .unwell)"),
     ] {
         browser.go(page).await;
@@ -55,7 +55,7 @@ async fn without_a_majority_nothing_looks_well(browser: &Browser, dev: &mut Dev)
         let is_well = format!("document.querySelector('{well}') !== null");
         assert_eq!(browser.ask(&is_well).await, false, "{page}");
         let text = browser.text().await;
-        for untrue in ["nothing was done", "All is well"] {
+        for untrue in ["nothing was done", "Everything is healthy"] {
             assert!(!text.contains(untrue), "{page}: {text}");
         }
     }

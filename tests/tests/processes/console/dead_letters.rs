@@ -38,12 +38,12 @@ async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client)
     picture(browser, "overview").await;
     browser.is("[...document.querySelectorAll('.needs li')].some((one) => one.textContent.includes('late has 3'))").await;
     browser.ask("[...document.querySelectorAll('.needs li')].find((one) => one.textContent.includes('late has 3')).querySelector('a').click()").await;
-    browser.says("failed as often").await;
+    browser.says("retries exhausted").await;
     browser.click("Bern (2)").await;
     browser.says("2 dead letters.").await;
-    browser.click("Send back all 2").await;
+    browser.click("Redrive all 2").await;
     ready(client, "payments", 2).await;
-    browser.says("2 letters sent back; done").await;
+    browser.says("2 messages redriven; done").await;
     browser.click("Undo").await;
     ready(client, "payments", 0).await;
 
@@ -52,7 +52,9 @@ async fn what_failed_is_found_and_sent_again(browser: &Browser, client: &Client)
     browser.click("Basel (1)").await;
     browser.says("1 dead letter.").await;
     browser.click("message ").await;
-    browser.says("given up by payments: failed as often").await;
+    browser
+        .says("dead-lettered by payments: retries exhausted")
+        .await;
     browser.write("Body", r#"{"to":"Zug"}"#).await;
     browser.click("Send it again").await;
     browser.says("It was corrected and sent as").await;
@@ -94,9 +96,9 @@ async fn one_copy_is_deleted_and_the_other_corrected(browser: &Browser, client: 
     browser
         .ask("document.querySelector('.messages input').click()")
         .await;
-    browser.click("Delete 1 chosen letter").await;
+    browser.click("Delete 1 selected message").await;
     browser.click("Delete them").await;
-    browser.says("1 letter deleted; done").await;
+    browser.says("1 message deleted; done").await;
 
     for (service, label, text, expected) in [
         ("shipping", "tries", "2", sale("a\r\nb\rc\n", 2)),
@@ -109,7 +111,7 @@ async fn one_copy_is_deleted_and_the_other_corrected(browser: &Browser, client: 
             browser.says("choose one").await;
             browser.click(&format!("message {id}")).await;
         }
-        browser.says(&format!("given up by {service}")).await;
+        browser.says(&format!("dead-lettered by {service}")).await;
         browser.write(label, text).await;
         browser.click("Send it again").await;
         browser.says("It was corrected and sent as").await;

@@ -86,13 +86,17 @@ async fn bindings_of(client: &Client, exchange: &str) -> Vec<proto::Binding> {
 async fn a_topology_is_made_without_the_command_line(browser: &Browser, client: &Client) {
     browser.go(TOPOLOGY).await;
     browser.click("Create a queue").await;
-    browser.says("A message that fails is tried again for ever. One that is rejected or expires is dropped.").await;
+    browser
+        .says(
+            "A message that fails is retried forever. One that is rejected or expires is dropped.",
+        )
+        .await;
     enter(browser, "Name of the queue", &format!("billing{ENTER}")).await;
-    browser.says("The queue billing is created.").await;
+    browser.says("The queue billing was created.").await;
     browser.click("Its settings").await;
-    enter(browser, "Most messages", "100").await;
+    enter(browser, "Maximum messages", "100").await;
     enter(browser, "Name of the queue", &format!("stock{ENTER}")).await;
-    browser.says("The queue stock is created.").await;
+    browser.says("The queue stock was created.").await;
     let stock = client.get_queue("stock").await.unwrap().settings.unwrap();
     assert_eq!(stock.max_messages, Some(100));
 
@@ -101,7 +105,7 @@ async fn a_topology_is_made_without_the_command_line(browser: &Browser, client: 
         choose(browser, "Type", kind).await;
         enter(browser, "Name of the exchange", &format!("{name}{ENTER}")).await;
         browser
-            .says(&format!("The exchange {name} is created."))
+            .says(&format!("The exchange {name} was created."))
             .await;
     }
     let events = client.get_exchange("events").await.unwrap().settings;
@@ -114,14 +118,15 @@ async fn a_topology_is_made_without_the_command_line(browser: &Browser, client: 
         ("queue", "stock", "order.#"),
         ("exchange", "serials", "serial.*"),
     ] {
-        choose(browser, "It leads to", kind).await;
-        enter(browser, "With the name", name).await;
+        choose(browser, "Destination type", kind).await;
+        enter(browser, "Destination name", name).await;
         enter(browser, "Key or pattern", pattern).await;
-        let effect =
-            format!("each message to events whose key fits {pattern} goes to the {kind} {name}.");
+        let effect = format!(
+            "each message to events whose key matches {pattern} goes to the {kind} {name}."
+        );
         browser.says(&effect).await;
         browser.press(ENTER).await;
-        browser.says("The binding is there.").await;
+        browser.says("The binding was created.").await;
     }
     let expected = [
         Binding::to_queue("events", "billing").key("*.paid"),
@@ -146,7 +151,7 @@ async fn bindings_and_labels_are_changed_where_they_are_shown(browser: &Browser,
     enter(browser, "Name", "serial").await;
     choose(browser, "Type", "integer").await;
     enter(browser, "Value", &format!("9007199254740993{ENTER}")).await;
-    browser.says("The binding is there.").await;
+    browser.says("The binding was created.").await;
     let added = "the binding from serials to billing serial=9007199254740993";
 
     browser.click(&format!("Labels of {added}")).await;
@@ -154,7 +159,7 @@ async fn bindings_and_labels_are_changed_where_they_are_shown(browser: &Browser,
         .ask("document.querySelector('dialog summary').click()")
         .await;
     enter(browser, "Label", "owner").await;
-    enter(browser, "Its text", &format!("ada{ENTER}")).await;
+    enter(browser, "Value", &format!("ada{ENTER}")).await;
     browser.says("owner=ada").await;
     press(browser, "Close").await;
     assert_eq!(
@@ -178,7 +183,7 @@ async fn bindings_and_labels_are_changed_where_they_are_shown(browser: &Browser,
     let labels = async || client.get_queue("billing").await.unwrap().labels;
     browser.click("Set a label").await;
     enter(browser, "Label", "team").await;
-    enter(browser, "Its text", &format!("money{ENTER}")).await;
+    enter(browser, "Value", &format!("money{ENTER}")).await;
     browser.says("team=money").await;
     assert_eq!(labels().await["team"], "money");
     browser.click("Remove the label team").await;

@@ -32,7 +32,7 @@ pub(super) async fn all(kit: &Kit) {
     let browser = Browser::open(kit, &dev.console()).await;
     browser.says("salaries").await;
     admin.delete_user(ANONYMOUS).await.unwrap();
-    browser.says("shows nothing without a login").await;
+    browser.says("requires authentication").await;
     a_user_sees_and_does_what_she_may(&browser, &admin).await;
     an_administrator_sees_users_and_what_they_did(&browser, &token).await;
     pages_begin_in_the_users_namespace_and_claim_nothing_while_they_load(&browser, &admin).await;
@@ -87,8 +87,8 @@ async fn a_user_sees_and_does_what_she_may(browser: &Browser, admin: &Client) {
     assert_eq!(browser.ask("document.cookie").await, "");
 
     browser.go("/queues/default/orders").await;
-    browser.says("needs the right operate on orders").await;
-    browser.says("needs the right peek on orders").await;
+    browser.says("needs the permission operate on orders").await;
+    browser.says("needs the permission peek on orders").await;
     assert_eq!(browser.ask(MAY_PURGE).await, false);
     let more = UpdateUserRequest {
         name: "alice".to_owned(),
@@ -118,7 +118,7 @@ async fn an_administrator_sees_users_and_what_they_did(browser: &Browser, token:
     browser.is_accessible("the audit log").await;
     browser.write("By the user", "alice").await;
     browser.click("Show the entries").await;
-    browser.says("No entry fits.").await;
+    browser.says("No entry matches.").await;
 }
 
 fn on(right: Right, name: &str) -> Permission {

@@ -97,14 +97,14 @@ async fn why_they_failed_is_at_the_top_and_a_group_is_sent_back(
     lists(browser, 7).await;
     let address = browser.ask("location.pathname + location.search").await;
     browser.back().await;
-    browser.click("Send back 14").await;
+    browser.click("Redrive 14").await;
     browser.says("56 dead letters.").await;
     ready(client, "invoices", 14).await;
     browser.go(address.as_str().unwrap()).await;
     browser.says("7 dead letters.").await;
     browser.click("Show all").await;
     browser.click("Delete 7").await;
-    browser.says("Delete 7 dead letters for good?").await;
+    browser.says("Permanently delete 7 dead letters?").await;
     browser.click("Delete them").await;
     browser.says("49 dead letters.").await;
     ready(client, "invoices.failed", 49).await;
@@ -113,7 +113,7 @@ async fn why_they_failed_is_at_the_top_and_a_group_is_sent_back(
 async fn an_order_is_found_as_people_ask_for_it(browser: &Browser, client: &Client) {
     search(browser, "order 884713").await;
     browser.says("so this is the search for “884713”").await;
-    browser.says("1 found. Looked at").await;
+    browser.says("1 found. Searched").await;
     browser.says("in invoices.failed dead letter").await;
     browser
         .says("failed once: “customer 1 has no address”")
@@ -125,7 +125,7 @@ async fn an_order_is_found_as_people_ask_for_it(browser: &Browser, client: &Clie
     browser.click("message ").await;
     browser.says("Correct it and send it again").await;
     browser.back().await;
-    browser.says("1 found. Looked at").await;
+    browser.says("1 found. Searched").await;
 
     let fanout = ExchangeSettings {
         r#type: ExchangeType::Fanout.into(),
@@ -143,7 +143,7 @@ async fn an_order_is_found_as_people_ask_for_it(browser: &Browser, client: &Clie
     client.publish(many).await.unwrap();
     search(browser, "fragile").await;
     browser.says("found so far").await;
-    browser.click("Look further").await;
+    browser.click("Search further").await;
     lists(browser, 100).await;
     client.purge_queue("parcels.later", false).await.unwrap();
 
@@ -161,7 +161,7 @@ async fn a_search_ends_with_its_page(browser: &Browser) {
     search(browser, "far").await;
     browser.ask("steps[0]()").await;
     browser
-        .says("Looked at 1,000 messages; about 5,000 more in 1 queue are left")
+        .says("Searched 1,000 messages; about 5,000 more in 1 queue are left")
         .await;
     browser.is("steps.length === 2").await;
     browser.back().await;
@@ -179,7 +179,7 @@ async fn a_message_tells_its_tries_also_after_it_has_left(browser: &Browser, cli
 
     browser.go("/queues/default/parcels").await;
     lists(browser, 2).await;
-    browser.write("With", &format!("Zug{ENTER}")).await;
+    browser.write("Containing", &format!("Zug{ENTER}")).await;
     lists(browser, 1).await;
     browser.is("location.search.includes('text=Zug')").await;
     browser.go("/queues/default/parcels?failed=1").await;
@@ -189,19 +189,21 @@ async fn a_message_tells_its_tries_also_after_it_has_left(browser: &Browser, cli
     browser
         .says("It failed 2 times: “the road is closed”")
         .await;
-    browser.says("try 1, delivered to clerk at 127.0.0.1").await;
+    browser
+        .says("attempt 1, delivered to clerk at 127.0.0.1")
+        .await;
     browser.says("sent a nack: “the van is full”").await;
-    browser.says("remembers what happened since").await;
+    browser.says("has recorded events since").await;
     browser.is_accessible("a message").await;
     picture(browser, "message").await;
 
     settle(client, "parcels", Settlement::Ack, &["", ""]).await;
-    browser.click("Look again").await;
+    browser.click("Refresh").await;
     browser.says("It is in no queue.").await;
     search(browser, &id.to_string()).await;
-    browser.click("See what happened to it").await;
+    browser.click("See its history").await;
     browser.says("in parcels: acknowledged.").await;
-    browser.says("try 3, delivered to clerk").await;
+    browser.says("attempt 3, delivered to clerk").await;
     browser.says("“the van is full”").await;
 }
 
@@ -259,7 +261,7 @@ async fn a_message_is_taken_from_its_consumer_moved_and_deleted(
     ready(client, "parcels.later", 1).await;
     browser.click(&format!("message {id}")).await;
     browser.click("Delete it").await;
-    browser.click("Delete for good").await;
+    browser.click("Delete permanently").await;
     browser.says("It was deleted.").await;
     browser.says("moved to parcels.later by an operator").await;
     ready(client, "parcels.later", 0).await;

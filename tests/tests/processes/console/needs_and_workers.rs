@@ -142,7 +142,7 @@ async fn of_ten_queues_the_one_that_grows_is_found(browser: &Browser) {
     picture(browser, "needs").await;
     browser.size(1_200, 900).await;
 
-    browser.click("See who works on it").await;
+    browser.click("See its consumers").await;
     let worker = "document.querySelector('table.workers tbody')?.innerText ?? ''";
     let script = format!(r"/thumbnails[^]*\/s[^]*127\.0\.0\.1:\d+[^]*Receive/.test({worker})");
     browser.is(&script).await;
@@ -154,7 +154,7 @@ async fn of_ten_queues_the_one_that_grows_is_found(browser: &Browser) {
     browser.go("/queues?filter=l&trouble=1").await;
     let rows = "[...document.querySelectorAll('tbody tr')].map((row) => row.innerText).join()";
     browser
-        .is(&format!(r"/slow[^,]*grows[^]*thumbnails/.test({rows})"))
+        .is(&format!(r"/slow[^,]*growing[^]*thumbnails/.test({rows})"))
         .await;
     let shown = browser.ask(rows).await.to_string();
     assert!(!shown.contains("billing"), "{shown}");
@@ -167,9 +167,9 @@ async fn of_ten_queues_the_one_that_grows_is_found(browser: &Browser) {
 
 async fn a_line_is_put_aside_and_taken_back(browser: &Browser, client: &Client) {
     browser.go("/").await;
-    browser.click("Put aside: slow, grows").await;
+    browser.click("Snooze: slow, growing").await;
     browser.is_accessible("the dialog that puts aside").await;
-    browser.write("Why it may wait", "fills until 6:00").await;
+    browser.write("Reason", "fills until 6:00").await;
     browser.press("\u{e007}").await;
     line_says(browser, ".needs.aside li", "06:00:00: “fills until 6:00”").await;
     let labels = client.get_queue("slow").await.unwrap().labels;
@@ -186,30 +186,31 @@ async fn a_line_is_put_aside_and_taken_back(browser: &Browser, client: &Client) 
     let archive = Labelled::Queue("archive".to_owned());
     client.update_labels(archive, set, vec![]).await.unwrap();
     line_says(browser, ".needs.aside li", "read once a year").await;
-    browser.click("Take it back: archive, no worker").await;
+    browser.click("Unsnooze: archive, no worker").await;
     line_says(browser, ".needs li.minor", "archive has had no worker yet").await;
     assert!(client.get_queue("archive").await.unwrap().labels.is_empty());
 }
 
 async fn a_queue_tells_who_worked_on_it_last(browser: &Browser) {
-    let lost = "mail has lost its workers: 3 messages wait, and the last worker was mailer, until";
+    let lost =
+        "mail has lost its workers: 3 messages are waiting, and the last worker was mailer, until";
     line_says(browser, ".needs li.grave", lost).await;
     let first = browser.ask(&format!("{}[0]", lines(".needs li"))).await;
     assert!(first.as_str().unwrap().contains(lost), "{first}");
     browser.go("/queues/works/mail").await;
     browser
-        .says("Nobody. The last one to leave was mailer")
+        .says("None. The last consumer to disconnect was mailer")
         .await;
-    browser.says("It got 1 message.").await;
+    browser.says("It received 1 message.").await;
 }
 
 async fn what_fails_for_ever_is_shown_with_its_reason(browser: &Browser, id: u64) {
     browser.go("/queues/works/orders").await;
     browser
-        .says("The queue never gives such a message up")
+        .says("The queue retries such a message forever")
         .await;
     browser.go("/").await;
-    let told = format!("message {id} failed 2 times, last with “no such <customer>”");
+    let told = format!("message {id} failed 2 times, most recently with “no such <customer>”");
     line_says(browser, ".needs li.grave", &told).await;
     browser.click("See the message").await;
     browser.says("order 4711").await;
@@ -254,7 +255,7 @@ async fn the_map_shows_all_ways_and_what_is_lost(browser: &Browser, client: &Cli
     for title in [
         "sales sends eu.# to europe",
         "europe sends eu.paid to stock",
-        "sales sends what no binding takes to unmatched",
+        "sales sends unroutable messages to unmatched",
         "stock sends its dead letters to sales",
         "billing sends its dead letters to dead",
         "topic exchange sales: 1 message reached no queue",
@@ -274,8 +275,8 @@ async fn the_map_shows_all_ways_and_what_is_lost(browser: &Browser, client: &Cli
 
     let lost = "The exchange sales lost 1 message that reached no queue, the last at";
     line_says(browser, ".needs li.grave", lost).await;
-    browser.click("Put aside: sales, loses messages").await;
-    browser.click("Put it aside").await;
+    browser.click("Snooze: sales, losing messages").await;
+    browser.click("Snooze it").await;
     line_says(browser, ".needs.aside li", "until it loses another").await;
     lose().await;
     line_says(browser, ".needs li.grave", "sales lost 2 messages").await;
@@ -310,10 +311,17 @@ async fn a_held_key_is_shown_and_freed(browser: &Browser, client: &Client) {
     reject_next(client, "accounts", "").await;
 
     browser.go("/").await;
-    line_says(browser, ".needs li.grave", "accounts holds a key").await;
-    browser.click("See the keys, and free them").await;
+    line_says(
+        browser,
+        ".needs li.grave",
+        "accounts has a blocked ordering key",
+    )
+    .await;
+    browser.click("See and unblock the keys").await;
     browser
-        .says(&format!("message {first} was given up, and holds the key"))
+        .says(&format!(
+            "message {first} failed permanently and blocks the key"
+        ))
         .await;
     let cells = "document.querySelector('table.keys tbody tr').cells";
     let row = browser
@@ -322,12 +330,12 @@ async fn a_held_key_is_shown_and_freed(browser: &Browser, client: &Client) {
         ))
         .await;
     assert_eq!(row, json!([MARKUP, "2", 0]));
-    browser.says("stays here, parked, and holds its key").await;
+    browser.says("stays here, parked, and blocks its key").await;
     browser.is_accessible("a queue with a held key").await;
 
-    click_in_keys(browser, "Try it again").await;
+    click_in_keys(browser, "Retry it").await;
     browser
-        .says(&format!("message {first} waits for a worker"))
+        .says(&format!("message {first} is waiting for a worker"))
         .await;
     assert_eq!(reject_next(client, "accounts", "").await, first);
     click_in_keys(browser, "Correct or move it").await;
@@ -336,7 +344,7 @@ async fn a_held_key_is_shown_and_freed(browser: &Browser, client: &Client) {
         .await;
     browser.back().await;
     click_in_keys(browser, "Delete it…").await;
-    browser.click("Go on without it").await;
+    browser.click("Continue without it").await;
     assert_eq!(reject_next(client, "accounts", "").await, first + 1);
     client.delete_queue("accounts").await.unwrap();
 }
@@ -354,7 +362,7 @@ async fn a_group_skips_what_holds_its_key(browser: &Browser, client: &Client) {
     line_says(
         browser,
         ".needs li.grave",
-        "Group audit of ledger holds a key",
+        "Group audit of ledger has a blocked ordering key",
     )
     .await;
     let link = "document.querySelector('.needs a[href$=\"audit#keys\"]')";
@@ -362,7 +370,7 @@ async fn a_group_skips_what_holds_its_key(browser: &Browser, client: &Client) {
         .is(&format!("({link}?.click(), location.hash === '#keys')"))
         .await;
     click_in_keys(browser, "Skip it…").await;
-    browser.click("Go on without it").await;
+    browser.click("Continue without it").await;
     assert_eq!(reject_next(client, "ledger", "audit").await, first + 1);
     client.delete_queue("ledger").await.unwrap();
 }

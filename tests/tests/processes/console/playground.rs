@@ -56,7 +56,7 @@ async fn it_shows_how_an_exchange_routes(browser: &Browser) {
         browser.write(label, &format!("{own}{ENTER}")).await;
         browser.says(way).await;
         browser.write(label, &format!("other{ENTER}")).await;
-        browser.says("other fits no binding").await;
+        browser.says("other matches no binding").await;
     }
     for (width, height) in [(400, 800), (1_200, 800)] {
         browser.size(width, height).await;

@@ -22,14 +22,14 @@ pub(super) async fn all(browser: &Browser, client: &Client) {
 /// Light and dark, wide and narrow.
 async fn everybody_can_read_each_page(browser: &Browser) {
     let pages = [
-        ("/", "What needs you"),
+        ("/", "Needs attention"),
         ("/queues", "demo.orders"),
         ("/queues/default/demo.orders", "acknowledged"),
         ("/dead-letters", "late"),
-        ("/dead-letters/default/late", "failed as often"),
+        ("/dead-letters/default/late", "retries exhausted"),
         ("/topology", "Export"),
         ("/search?q=Bern", "late"),
-        ("/cluster", "leads, in term"),
+        ("/cluster", "is the leader in term"),
         ("/playground?exchange=headers", "worker 1"),
     ];
     for (scheme, width) in [("light", 1_200), ("dark", 360)] {
@@ -106,7 +106,7 @@ async fn a_chart_tells_its_values(browser: &Browser) {
     browser.is("location.search.includes('span=6h')").await;
     let address = browser.ask("location.pathname + location.search").await;
     browser.go(address.as_str().unwrap()).await;
-    browser.says("Known since").await;
+    browser.says("Recorded since").await;
     let chosen = "document.querySelector('.span [aria-pressed=true]').textContent";
     assert_eq!(browser.ask(chosen).await, "6 h");
     browser.click("5 min").await;

@@ -70,7 +70,7 @@ async fn a_link_from_another_site_leads_to_its_view(kit: &Kit, dev: &Dev) {
     };
 
     follow("/cluster").await;
-    browser.says("it has the token in it").await;
+    browser.says("it contains the token").await;
     assert_eq!(
         browser
             .wait_for("fetch('/api/console').then((answer) => answer.status)")
@@ -88,7 +88,7 @@ async fn a_link_from_another_site_leads_to_its_view(kit: &Kit, dev: &Dev) {
     assert_eq!(browser.ask("isSecureContext").await, false);
 
     follow("/cluster").await;
-    browser.says("leads, in term").await;
+    browser.says("is the leader in term").await;
     browser.is_live().await;
     assert!(!browser.text().await.contains("token"));
 
@@ -116,7 +116,7 @@ async fn a_link_from_another_site_leads_to_its_view(kit: &Kit, dev: &Dev) {
     console.kill().await.unwrap();
     let (_console, _) = start(dev, &format!("0.0.0.0:{port}")).await;
     browser
-        .says("The console no longer knows this browser")
+        .says("The console no longer recognizes this browser")
         .await;
     browser.close().await;
 }

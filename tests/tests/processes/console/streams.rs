@@ -53,10 +53,10 @@ async fn a_stream_and_a_group_are_created(browser: &Browser, client: &Client) {
     browser.click("Create a stream").await;
     browser.write("Name of the stream", "clicks").await;
     browser.says("Give it a limit").await;
-    browser.write("Most messages", "100").await;
+    browser.write("Maximum messages", "100").await;
     browser.says("when it has more than 100 messages").await;
     browser.click("Create the stream").await;
-    browser.says("The stream clicks is created.").await;
+    browser.says("The stream clicks was created.").await;
     for number in 0..60 {
         let body = format!("click {number}");
         client.publish_to("clicks", body).await.unwrap();
@@ -68,7 +68,7 @@ async fn a_stream_and_a_group_are_created(browser: &Browser, client: &Client) {
     browser.click("Create a group").await;
     browser.write("Name of the group", "billing").await;
     browser.click("Create the group").await;
-    browser.says("billing is created, at offset 0.").await;
+    browser.says("billing was created, at offset 0.").await;
     settle(client, "billing", 40, Settlement::Ack).await;
     for (name, start) in [("search", 60), ("audit", 10)] {
         let start = StreamPosition::Offset(start);
@@ -96,7 +96,7 @@ async fn a_group_is_moved_and_moved_back(browser: &Browser, client: &Client) {
         .is("document.querySelector('.foreseen .bad')?.textContent.includes('61') ?? false")
         .await;
     browser.write("Offset", "15").await;
-    browser.says("25 messages come again.").await;
+    browser.says("25 messages are redelivered.").await;
     browser.is_accessible("a group").await;
     lag(client, "billing", 20).await;
     browser.click("Move the group").await;
@@ -112,18 +112,18 @@ async fn a_group_is_moved_and_moved_back(browser: &Browser, client: &Client) {
     settle(client, "billing", 5, Settlement::Ack).await;
     browser.write("Offset", "43").await;
     browser
-        .says("3 messages come again. 1 message is skipped.")
+        .says("3 messages are redelivered. 1 message is skipped.")
         .await;
     browser.click("Move the group").await;
     browser.says("To keep them, move it to offset 40.").await;
     browser.says("cannot be undone").await;
     browser.click("Move it now").await;
-    browser.says("It goes on at offset 43").await;
+    browser.says("It continues at offset 43").await;
     assert!(!browser.text().await.contains("Move it back"));
 
     browser.click("Pause deliveries").await;
     browser.says("Group billing of clicks is paused").await;
-    click_below(browser, "See and change them").await;
+    click_below(browser, "Edit settings").await;
     browser.write("Lease, in seconds", "45").await;
     click_below(browser, "What would change?").await;
     click_below(browser, "Change it").await;
@@ -133,7 +133,7 @@ async fn a_group_is_moved_and_moved_back(browser: &Browser, client: &Client) {
     assert_eq!(lease.unwrap().seconds, 45);
     browser.click("Delete the group").await;
     browser.click("Delete it").await;
-    browser.says("Its groups").await;
+    browser.says("Consumer groups").await;
     assert_eq!(client.list_groups("clicks").await.unwrap().len(), 2);
 }
 
@@ -147,7 +147,7 @@ async fn what_a_group_parked_goes_back_to_it_alone(browser: &Browser, client: &C
     browser
         .says(&format!("Dead letters in group {MARKUP} of clicks"))
         .await;
-    browser.click("Send back the letter").await;
+    browser.click("Redrive the message").await;
     lag(client, MARKUP, 1).await;
     lag(client, "search", 0).await;
     browser.is("window.broken === undefined").await;
@@ -160,24 +160,22 @@ async fn what_retention_took_needs_somebody(browser: &Browser, client: &Client) 
     browser.go("/streams/default/clicks").await;
     // This sentence comes later than the button beside it, and may move it.
     browser.says("It keeps 61 messages").await;
-    click_below(browser, "Change what it keeps").await;
-    browser.write("Most messages", "10").await;
+    click_below(browser, "Change retention").await;
+    browser.write("Maximum messages", "10").await;
     click_below(browser, "What would change?").await;
     browser.says("This deletes 51 messages from clicks").await;
-    browser
-        .says("Group search has none of them left to do")
-        .await;
+    browser.says("Group search has finished all of them").await;
     browser.click("Purge").await;
     browser.says("Remove all 61 messages from clicks").await;
     browser
         .says("Group search has not finished 1 of them")
         .await;
     browser.click("Remove them").await;
-    let cut = "retention has cut 1 message that it was not done with";
+    let cut = "retention has deleted 1 message that it had not finished";
     browser.says(cut).await;
-    browser.click("Put aside").await;
-    browser.click("Put it aside").await;
-    browser.says("Put aside until it loses another").await;
+    browser.click("Snooze").await;
+    browser.click("Snooze it").await;
+    browser.says("Snoozed until it loses another message").await;
     browser.go("/?map=clicks").await;
     browser.is("document.querySelector('.map a.group')?.ariaLabel.startsWith('group search of clicks: lag 0') ?? false").await;
 }
@@ -190,7 +188,7 @@ async fn the_playground_replays_one_group(browser: &Browser) {
     browser.is(&format!("{done} > 12")).await;
     browser.click("Replay billing from the start").await;
     browser
-        .is("/[1-9]\\d* messages? comes? again, for this group alone/.test(document.body.innerText)")
+        .is("/[1-9]\\d* messages? (is|are) redelivered, for this group alone/.test(document.body.innerText)")
         .await;
     browser.go("/").await;
 }

@@ -90,10 +90,14 @@ async fn playgrounds_leave_connections_free(browser: &Browser, windows: &[Window
     }
     each_is_live(browser, &windows[6..8]).await;
     browser.switch_to(&windows[0]).await;
-    browser.says("3 other tabs of this browser play").await;
+    browser
+        .says("3 other tabs of this browser are running a playground")
+        .await;
     browser.click("Play here").await;
     browser.switch_to(&windows[4]).await;
-    browser.says("3 other tabs of this browser play").await;
+    browser
+        .says("3 other tabs of this browser are running a playground")
+        .await;
 }
 
 async fn without_a_shared_worker_only_tabs_in_sight_ask(browser: &Browser) {
@@ -138,7 +142,9 @@ async fn the_ninth_playground_says_why_and_waits(browser: &Browser, dev: &Dev) {
         );
     }
     browser.go("/playground?rate=10").await;
-    browser.says("8 pages play on this console already").await;
+    browser
+        .says("8 playgrounds are already running on this console")
+        .await;
     drop(others);
     // The console may notice their end only after the first click.
     browser

@@ -58,7 +58,7 @@ async fn markup_stays_text(browser: &Browser, client: &Client) {
     }
     let name = encoded(MARKUP);
     browser.go(&format!("/exchanges/default/{name}")).await;
-    browser.write("Key", "kern.error").await;
+    browser.write("Routing key", "kern.error").await;
     browser.says("It would go to <img").await;
 
     browser.go(&format!("/queues/default/{name}")).await;

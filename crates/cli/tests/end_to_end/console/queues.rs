@@ -65,7 +65,7 @@ async fn console_of_the_program(dev: &Dev) -> Served {
 /// The default of `max_deliveries` follows the dead-letter target, and the cluster does not tell a default from the same number.
 async fn a_preview_tells_the_deliveries_in_force(shop: &Shop) {
     let late = || json!({ "exchange": "", "routing_key": "late" });
-    let never = "never given up";
+    let never = "no limit";
     for (chosen, had_target, wanted, told, in_force) in [
         (
             None,

@@ -51,7 +51,7 @@ pub(super) fn the_new_token_is_in_its_file_before_the_old_ones_end(shell: &Shell
     // It ends the token with which it has logged in, too.
     shell.says(
         &format!("{own} first.token user rotate ops --write-token ops.token --end-old 0s"),
-        &["has ended"],
+        &["is no longer valid"],
     );
     for old in ["first", "second"] {
         shell.fails(&format!("{own} {old}.token whoami"), 1, &["NOT_LOGGED_IN"]);
@@ -112,7 +112,7 @@ pub(super) fn a_context_keeps_a_login_for_its_own_nodes(shell: &Shell) {
     shell.fails(
         &format!("{IN_CONTEXT} --endpoints {other} queue list"),
         1,
-        &["was not sent"],
+        &["were not sent"],
     );
     let shown = shell.ok(
         "ticketrail context show; ticketrail context show -o json; ticketrail context list -o json",

@@ -39,7 +39,8 @@ impl LetterFilter {
         let reason = reason.as_deref().map(reason_of).transpose()?;
         let kind = self.kind.as_deref().map(kind_of).transpose()?;
         let before = self.before.map(|time| time.parse()).transpose();
-        let before = before.map_err(|_| Refused::field("before", "`before` is no time"))?;
+        let before =
+            before.map_err(|_| Refused::field("before", "`before` is not a valid time"))?;
         let filter = MessageFilter {
             message_ids: self.ids.into_iter().map(u64::from).collect(),
             offsets: self.offsets.into_iter().map(u64::from).collect(),
@@ -61,11 +62,11 @@ impl LetterFilter {
 fn reason_of(word: &str) -> Result<DeathReason, Refused> {
     let mut reasons = (1..).map_while(|number| DeathReason::try_from(number).ok());
     let found = reasons.find(|reason| message::reason(*reason) == word);
-    found.ok_or_else(|| Refused::field("reason", &format!("nothing dies of `{word}`")))
+    found.ok_or_else(|| Refused::field("reason", &format!("`{word}` is not a dead-letter reason")))
 }
 
 fn kind_of(word: &str) -> Result<FailureKind, Refused> {
-    let text = "`kind` is nacked, rejected, lease_expired, consumer_lost or unknown";
+    let text = "`kind` must be nacked, rejected, lease_expired, consumer_lost or unknown";
     message::failure_kind_of(word).ok_or_else(|| Refused::field("kind", text))
 }
 

@@ -48,7 +48,7 @@ impl MessageRef {
             RemovalOutcome::NotFound => (
                 StatusCode::NOT_FOUND,
                 "MESSAGE_NOT_FOUND",
-                format!("message {id} is not at its place in {queue} any more"),
+                format!("message {id} is no longer at that offset in {queue}"),
             ),
             RemovalOutcome::InFlight => (
                 StatusCode::CONFLICT,
@@ -63,7 +63,9 @@ impl MessageRef {
             RemovalOutcome::Unspecified => (
                 StatusCode::BAD_GATEWAY,
                 "OUTCOME_UNKNOWN",
-                format!("this console does not know the cluster's answer: look at {queue} again"),
+                format!(
+                    "this console does not recognize the cluster's answer: check {queue} again"
+                ),
             ),
         };
         Err(Refused::new(code, reason, &text))

@@ -16,7 +16,8 @@ impl TryFrom<Value> for Exact {
 
     fn try_from(given: Value) -> Result<Self, String> {
         let number = given.as_u64().or_else(|| given.as_str()?.parse().ok());
-        let wrong = || format!("an id or an offset is a whole number from 0, and {given} is none");
+        let wrong =
+            || format!("an id or an offset must be a whole number from 0, and {given} is not");
         number.map(Self).ok_or_else(wrong)
     }
 }

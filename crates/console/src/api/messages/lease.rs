@@ -103,7 +103,7 @@ async fn end(shared: UserState, Json(wanted): Json<End>) -> Answer {
     let found = find(&client, &of, id.0, Some(offset.0)).await?;
     let holders = Holders::of(&client, &of, &found).await?;
     let Some(holders) = holders.filter(|holders| holders.client == wanted.client) else {
-        let text = "that lease has ended meanwhile: look at the message again";
+        let text = "that lease has already ended: refresh the message";
         return Err(Refused::new(StatusCode::CONFLICT, "LEASE_ENDED", text));
     };
     let mut ended = 0;

@@ -98,7 +98,7 @@ impl Loss {
         let settings = self.exchange.settings.as_ref();
         let alternate = settings.and_then(ticketrail_views::json::exchange::alternate);
         let sentence = match alternate {
-            Some(name) => sentence.says("; what no binding takes goes to ").name(name),
+            Some(name) => sentence.says("; unroutable messages go to ").name(name),
             None => sentence,
         };
         // An alternate exchange usually fixes the problem, so downgrade the alert sooner, unless messages are still being lost.

@@ -45,16 +45,17 @@ impl GroupMemory {
         if cut > 0 {
             let lost = count_of(cut, "message");
             let (weight, words) = match is_losing {
-                true => (Weight::Grave, "is losing messages: retention has cut"),
-                false => (Weight::Notable, "has lost messages: retention has cut"),
+                true => (Weight::Grave, "is losing messages: retention has deleted"),
+                false => (Weight::Notable, "has lost messages: retention has deleted"),
             };
-            let words = format!(" {words} {lost} that it was not done with");
+            let words = format!(" {words} {lost} that it had not finished");
             needs.push(need(stream, Kind::Cut, weight, cut, words));
         }
         if !is_losing && self.near_ms.is_some_and(|ms| ms >= NEAR_CUT_MS) {
             let behind = count_of(group.lag, "message");
-            let words =
-                format!(" is {behind} behind: retention will soon cut what it is not done with");
+            let words = format!(
+                " is {behind} behind: retention will soon delete messages that it has not finished"
+            );
             needs.push(need(stream, Kind::NearCut, Weight::Grave, group.lag, words));
         }
         for need in &mut needs {
@@ -155,12 +156,12 @@ mod tests {
         stream.settings.max_messages = Some(100);
         let mut memory = GroupMemory::default();
         assert_eq!(memory.note(&group, &stream, 0, 0), []);
-        let soon = "Group `billing` of `events` is 80 messages behind: retention will soon cut what it is not done with";
+        let soon = "Group `billing` of `events` is 80 messages behind: retention will soon delete messages that it has not finished";
         let needs = memory.note(&group, &stream, 5_000, 5_000);
         assert_eq!(sentences(&needs), [soon]);
 
         group.row.stats.cut = 7;
-        let now = "Group `billing` of `events` is losing messages: retention has cut 7 messages that it was not done with";
+        let now = "Group `billing` of `events` is losing messages: retention has deleted 7 messages that it had not finished";
         let needs = memory.note(&group, &stream, 6_000, 1_000);
         assert_eq!(sentences(&needs), [now]);
 

@@ -11,7 +11,9 @@ pub(in crate::live) fn of_nodes(seen: &Overview) -> Vec<Need> {
     let (up, all) = (seen.nodes_up(), seen.nodes.len());
     let no_leader = (all > 0 && seen.leader_node_id.is_none()).then(|| {
         let answer = if up == 1 { "answers" } else { "answer" };
-        let words = format!(" has no leader, so no message moves: {up} of {all} nodes {answer}");
+        let words = format!(
+            " has no leader, so nothing can be published or delivered: {up} of {all} nodes {answer}"
+        );
         Sentence::about("The cluster").says(words)
     });
     let refused = (seen.publishes_refused.as_ref()).map(|refused| {
@@ -36,15 +38,15 @@ fn of_openness(openness: &Openness) -> Option<Sentence> {
         false => rights.join(", "),
     };
     Some(Sentence::about("The cluster").says(format!(
-        " is open: whoever reaches it may {what} without a login. \
-         Give each program a user, then close it: ticketrail user delete anonymous"
+        " allows anonymous access: anyone who can reach it may {what} without credentials. Give each application a user, then require \
+         authentication: ticketrail user delete anonymous"
     )))
 }
 
 fn of_node(node: &NodeRow) -> Option<Sentence> {
     let words = match (&node.state, &node.why_not_well) {
-        (NodeState::NotAsked, None) => " cannot be asked at its address".to_owned(),
-        (state, Some(why)) if state.is_up() => format!(" is not well: {why}"),
+        (NodeState::NotAsked, None) => " cannot be queried at its address".to_owned(),
+        (state, Some(why)) if state.is_up() => format!(" is unhealthy: {why}"),
         (state, None) if state.is_up() => return None,
         _ => " does not answer".to_owned(),
     };
@@ -66,7 +68,10 @@ mod tests {
         };
         assert_eq!((told(&["admin"], false), told(&[], true)), (None, None));
         let all = told(&["watch", "admin"], true).unwrap();
-        assert!(all.contains("may do everything without a login"), "{all}");
+        assert!(
+            all.contains("may do everything without credentials"),
+            "{all}"
+        );
         let some = told(&["watch", "publish"], true).unwrap();
         assert!(some.contains("may watch, publish without"), "{some}");
     }

@@ -201,19 +201,20 @@ impl<'a> QueueState<'a> {
     fn held_keys(&self) -> Need {
         let held = self.row.stats.held_keys;
         let words = match held {
-            1 => " holds a key: its message was given up, and the later ones wait until somebody acts".to_owned(),
-            _ => format!(" holds {} keys: a message of each was given up, and the later ones wait until somebody acts", show_count(held)),
+            1 => " has a blocked ordering key: its message failed permanently, and later ones wait until an operator intervenes".to_owned(),
+            _ => format!(" has {} blocked ordering keys: a message of each failed permanently, and later ones wait until an operator \
+                intervenes", show_count(held)),
         };
         self.need(Kind::HeldKeys, Weight::Grave, held, self.sentence(words))
     }
 
     fn grows(&self, speed: Speed) -> Need {
         let (growth, done, unit) = speed.in_whole_numbers();
-        let workers = self.its_workers("does", "do");
+        let workers = self.its_workers("finishes", "finish");
         let [growth, done, came] = [growth, done, growth + done].map(show_count);
         let why = match self.row.settings.messages_per_second {
             Some(limit) if speed.done >= NEAR_LIMIT * limit => {
-                ", as its delivery rate allows no more"
+                ", because of its delivery rate limit"
             }
             _ => "",
         };
@@ -234,14 +235,16 @@ impl<'a> QueueState<'a> {
             _ => format!("{} messages that fail", show_count(failing)),
         };
         let times = count_of(failures.count.into(), "time");
-        let words = format!(" has {which} again and again: message {id} failed {times}");
+        let words = format!(" has {which} repeatedly: message {id} failed {times}");
         let sentence = self.sentence(words);
         let sentence = match failures.kind() {
-            _ if !failures.reason.is_empty() => {
-                sentence.says(", last with ").quote(&failures.reason)
+            _ if !failures.reason.is_empty() => sentence
+                .says(", most recently with ")
+                .quote(&failures.reason),
+            FailureKind::LeaseExpired => sentence.says(", most recently because its lease expired"),
+            FailureKind::ConsumerLost => {
+                sentence.says(", most recently because its worker was lost")
             }
-            FailureKind::LeaseExpired => sentence.says(", last because its lease ran out"),
-            FailureKind::ConsumerLost => sentence.says(", last because its worker was lost"),
             FailureKind::Nacked | FailureKind::Rejected | FailureKind::Unspecified => sentence,
         };
         let offset = first.offset;
@@ -264,7 +267,7 @@ impl<'a> QueueState<'a> {
 
     fn dead_letters(&self) -> Need {
         let letters = count_of(self.letters, "dead letter");
-        let sentence = self.sentence(format!(" has {letters}: messages that were given up"));
+        let sentence = self.sentence(format!(" has {letters}: messages that failed permanently"));
         self.need(Kind::DeadLetters, Weight::Notable, self.letters, sentence)
     }
 

@@ -52,7 +52,7 @@ fn of_bytes(used: u64, max: u64, mean_bytes: u64) -> Option<(Weight, String)> {
 
 fn of_count(used: u64, max: u64, things: &str) -> Option<(Weight, String)> {
     let words = format!(
-        " has filled its quota of {things} ({}): no more can be created",
+        " has reached its quota of {things} ({}): no more can be created",
         show_count(max)
     );
     (max > 0 && used >= max).then_some((Weight::Minor, words))

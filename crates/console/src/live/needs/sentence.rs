@@ -75,6 +75,6 @@ impl Sentence {
 
 /// Formats a count of waiting messages: `1 message waits`, `2,700 messages wait`.
 pub(super) fn waits(messages: u64) -> String {
-    let verb = if messages == 1 { "waits" } else { "wait" };
-    format!("{} {verb}", count_of(messages, "message"))
+    let verb = if messages == 1 { "is" } else { "are" };
+    format!("{} {verb} waiting", count_of(messages, "message"))
 }

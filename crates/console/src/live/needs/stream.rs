@@ -43,8 +43,9 @@ impl StreamMemory {
             return None;
         }
         let hours = count_of((free / per_second / 3_600.0).ceil().max(1.0) as u64, "hour");
-        let words =
-            format!(" fills a disk within {hours} if it goes on growing: then nobody can publish");
+        let words = format!(
+            " will fill a disk within {hours} if it keeps growing: then nobody can publish"
+        );
         let sentence = Sentence::about(&row.name).says(words);
         let kind = Kind::FillsDisk;
         Some(Need {
@@ -100,8 +101,7 @@ mod tests {
 
     #[test]
     fn a_stream_fills_the_disk_unless_a_limit_comes_first_or_it_stops_growing() {
-        let fills =
-            "`events` fills a disk within 10 hours if it goes on growing: then nobody can publish";
+        let fills = "`events` will fill a disk within 10 hours if it keeps growing: then nobody can publish";
         let limited = |hours: u64, max_bytes, max_messages| QueueSettings {
             max_age: Duration::from_secs(3_600 * hours).try_into().ok(),
             max_bytes: Some(max_bytes),

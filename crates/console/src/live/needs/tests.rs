@@ -82,10 +82,10 @@ fn sentences(needs: &[Need]) -> Vec<String> {
 fn a_queue_that_grows_says_how_fast_and_what_its_workers_do() {
     let mut slow = Story::of("slow", 1);
     assert_eq!(slow.after(60, 10, 10), NONE);
-    let told = "`slow` grows by 20 a second: its worker does 10 of 30";
+    let told = "`slow` grows by 20 a second: its worker finishes 10 of 30";
     assert_eq!(slow.after(15, 30, 10), [told]);
     (slow.row.consumers, slow.row.settings.messages_per_second) = (4, Some(10.0));
-    let told = "`slow` grows by 20 a second: its 4 workers do 10 of 30, as its delivery rate allows no more";
+    let told = "`slow` grows by 20 a second: its 4 workers finish 10 of 30, because of its delivery rate limit";
     assert_eq!(slow.after(1, 30, 10), [told]);
     assert_eq!(slow.after(10, 30, 40), NONE);
 }
@@ -94,14 +94,14 @@ fn a_queue_that_grows_says_how_fast_and_what_its_workers_do() {
 fn a_queue_that_lost_its_workers_is_worse_than_one_that_never_had_any() {
     let mut new = Story::of("archive", 0);
     assert_eq!(new.after(4, 1_000, 0), NONE);
-    let told = "`archive` has had no worker yet: 5,000 messages wait";
+    let told = "`archive` has had no worker yet: 5,000 messages are waiting";
     assert_eq!(new.after(1, 1_000, 0), [told]);
 
     let mut left = Story::of("mail", 1);
     left.after(100, 1, 1);
     left.workers_leave("mailer");
     assert_eq!(left.after(50, 0, 0), NONE, "nothing waits");
-    let told = "`mail` has lost its workers: 5 messages wait, and the last worker was `mailer`, until @100";
+    let told = "`mail` has lost its workers: 5 messages are waiting, and the last worker was `mailer`, until @100";
     assert_eq!(left.after(5, 1, 0), [told]);
 
     let needs = Needs::of(new.needs.iter().chain(&left.needs));
@@ -128,7 +128,7 @@ fn deliveries_show_a_worker_where_the_cluster_cannot_tell() {
     old.row.oldest_ready_age = Some(Duration::from_secs(600));
     assert_eq!(old.after(1, 17, 17), NONE);
     assert_eq!(old.after(60, 17, 17), NONE);
-    let told = "`old` has lost its workers: 900 messages wait";
+    let told = "`old` has lost its workers: 900 messages are waiting";
     assert_eq!(old.after(30, 0, 0), [told]);
 }
 
@@ -137,7 +137,8 @@ fn workers_that_finish_nothing_are_stuck_unless_they_are_always_slow() {
     let mut video = Story::of("video", 2);
     video.row.ready = 50;
     assert_eq!(video.after(20, 0, 0), NONE);
-    let told = "`video` is stuck: 50 messages wait, and its 2 workers have finished none for 1..";
+    let told =
+        "`video` is stuck: 50 messages are waiting, and its 2 workers have finished none for 1..";
     assert_eq!(video.after(40, 0, 0), [told]);
     for _ in 0..3 {
         assert_eq!(video.after(1, 0, 1), NONE);
@@ -150,7 +151,7 @@ fn workers_that_finish_nothing_are_stuck_unless_they_are_always_slow() {
 fn a_pause_explains_why_messages_wait() {
     let mut mail = Story::of("mail", 1);
     mail.row.paused = true;
-    let told = "`mail` is paused: 1,800 messages wait";
+    let told = "`mail` is paused: 1,800 messages are waiting";
     assert_eq!(mail.after(60, 30, 0), [told]);
 }
 
@@ -182,14 +183,14 @@ fn a_message_that_fails_for_ever_is_named_with_its_reason() {
     orders.row.stats.failing = 1;
     orders.row.first_failing = Some(first(FailureKind::Nacked, "no such customer"));
     assert_eq!(orders.after(5, 0, 0), NONE, "it may be bad luck");
-    let told = "`orders` has a message that fails again and again: message 4711 failed 6 times, last with \"no such customer\"";
+    let told = "`orders` has a message that fails repeatedly: message 4711 failed 6 times, most recently with \"no such customer\"";
     assert_eq!(orders.after(1, 0, 0), [told]);
     let link = json!({ "id": 4_711, "offset": 3 });
     assert_eq!(json!(orders.needs[0])["message"], link);
 
     orders.row.stats.failing = 2;
     orders.row.first_failing = Some(first(FailureKind::LeaseExpired, ""));
-    let told = "`orders` has 2 messages that fail again and again: message 4711 failed 6 times, last because its lease ran out";
+    let told = "`orders` has 2 messages that fail repeatedly: message 4711 failed 6 times, most recently because its lease expired";
     assert_eq!(orders.after(1, 0, 0), [told]);
     (orders.row.stats.failing, orders.row.first_failing) = (0, None);
     assert_eq!(orders.after(1, 0, 0), NONE);
@@ -216,7 +217,7 @@ fn a_queue_that_drops_much_says_so_and_one_that_drops_little_does_not() {
 fn dead_letters_do_not_wait_for_a_worker_and_are_work_where_there_is_one() {
     let mut late = Story::of("late", 0);
     (late.row.ready, late.row.stats.dead_lettered_in) = (3, 3);
-    let told = "`late` has 3 dead letters: messages that were given up";
+    let told = "`late` has 3 dead letters: messages that failed permanently";
     assert_eq!(late.after(60, 0, 0), [told]);
     late.row.consumers = 1;
     assert_eq!(late.after(1, 0, 0), NONE);
@@ -323,7 +324,7 @@ fn a_cluster_without_a_leader_comes_before_its_nodes() {
     assert_eq!(
         sentences(&needs.lines),
         [
-            "`The cluster` has no leader, so no message moves: 1 of 3 nodes answers",
+            "`The cluster` has no leader, so nothing can be published or delivered: 1 of 3 nodes answers",
             "`node 1` does not answer",
             "`node 3` does not answer",
         ]
@@ -361,7 +362,6 @@ fn a_held_key_is_one_line_and_its_idle_workers_are_not_stuck() {
     let mut story = Story::of("jobs", 2);
     (story.row.ready, story.row.stats.waiting_for_key) = (5, 5);
     (story.row.parked, story.row.stats.held_keys) = (1, 1);
-    let held =
-        "`jobs` holds a key: its message was given up, and the later ones wait until somebody acts";
+    let held = "`jobs` has a blocked ordering key: its message failed permanently, and later ones wait until an operator intervenes";
     assert_eq!(story.after(60, 0, 0), [held]);
 }

@@ -290,7 +290,7 @@ pub(crate) fn tell_cut(groups: &[Group]) {
         ),
     };
     show::remark(&format!(
-        "{who} missed {}, which retention or a purge cut first",
+        "{who} missed {}, which retention or a purge deleted first",
         count_of(count, "message")
     ));
 }

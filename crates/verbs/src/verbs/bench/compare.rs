@@ -82,7 +82,7 @@ pub(super) fn run(show: Show, a: &Path, b: &Path) -> Result {
     let (first, second) = (read(a)?, read(b)?);
     if first["mode"] != second["mode"] {
         return Err(Failure::Refused(format!(
-            "{} measured {}, {} measured {}: not to be compared",
+            "{} measured {}, {} measured {}: they cannot be compared",
             a.display(),
             first["mode"],
             b.display(),
@@ -123,7 +123,7 @@ fn read(path: &Path) -> Result<Value> {
     match serde_json::from_str::<Value>(&text) {
         Ok(result) if result["format"] == FORMAT => Ok(result),
         _ => {
-            let text = "this is no result that `ticketrail bench --save` wrote";
+            let text = "this is not a result that `ticketrail bench --save` wrote";
             Err(Failure::local(path.display(), text))
         }
     }

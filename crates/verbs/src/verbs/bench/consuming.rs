@@ -55,7 +55,7 @@ impl Consuming {
                 // Closing completes the pending settlements. Its error is ignored in favour of the failure below.
                 let _ = consumer.close().await;
                 return Err(Failure::Refused(format!(
-                    "message {id} of queue `{queue}` is not of this run: somebody else publishes to it"
+                    "message {id} of queue `{queue}` is not from this run: another client publishes to it"
                 )));
             };
             counts.record(&counts.deliver, self.place, at);

@@ -220,7 +220,7 @@ impl<'a> LoadRun<'a> {
                 self.producers.shutdown().await;
                 self.consumers.shutdown().await;
                 Err(Failure::Refused(
-                    "producers or consumers did not end in time: see `ticketrail cluster status`"
+                    "producers or consumers did not finish in time: see `ticketrail cluster status`"
                         .to_owned(),
                 ))
             }
@@ -362,12 +362,12 @@ fn share(done: u64, of: u64) -> f64 {
 }
 
 fn ended_well(ended: std::result::Result<Result, tokio::task::JoinError>) -> Result {
-    ended.map_err(|error| Failure::local("a task of the load", error))?
+    ended.map_err(|error| Failure::local("a load task", error))?
 }
 
 fn stalled() -> Failure {
     Failure::Refused(format!(
-        "nothing moved for {}s: see `ticketrail cluster status` and `ticketrail queue list`",
+        "no progress for {}s: see `ticketrail cluster status` and `ticketrail queue list`",
         STALLED_AFTER.as_secs()
     ))
 }

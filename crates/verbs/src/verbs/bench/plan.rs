@@ -82,7 +82,7 @@ impl Plan {
             Bench::Publish(args) | Bench::E2e(args) | Bench::Fanout(args)
                 if args.duration > DURATION_MAX || args.warmup > DURATION_MAX =>
             {
-                return Err(usage("a run lasts for 24h at most"));
+                return Err(usage("a run can last at most 24h"));
             }
             Bench::Publish(args) | Bench::E2e(args) | Bench::Fanout(args)
                 if args.count.is_none() && args.duration.is_zero() =>
@@ -129,7 +129,7 @@ impl Plan {
             && !parent.as_os_str().is_empty()
             && !parent.is_dir()
         {
-            let text = format!("--save: there is no folder {}", parent.display());
+            let text = format!("--save: there is no directory {}", parent.display());
             return Err(usage(&text));
         }
         let prefix = &load.queue_prefix;

@@ -82,8 +82,8 @@ impl Queues {
             }
             if unfinished(&stats) > 0 || stats.consumers > 0 {
                 return Err(Failure::Refused(format!(
-                    "queue `{name}` is in use: --reuse takes empty queues without consumers, because it \
-                     acknowledges all that it gets"
+                    "queue `{name}` is in use: --reuse accepts only empty queues without consumers, because it acknowledges every message \
+                     that it receives"
                 )));
             }
             self.before.push(stats);
@@ -193,7 +193,7 @@ fn patience(error: &Error) -> Duration {
 
 fn exists(name: &str) -> Failure {
     Failure::Refused(format!(
-        "queue `{name}` exists: choose another --queue-prefix, say --reuse if it is yours to empty, or: \
-         ticketrail queue delete --force {name}"
+        "queue `{name}` exists: choose another --queue-prefix, use --reuse if it is yours to empty, or: ticketrail queue delete --force \
+         {name}"
     ))
 }

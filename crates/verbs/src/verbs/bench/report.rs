@@ -87,7 +87,7 @@ pub(super) fn lost(counts: &Counts) -> Result {
     match counts.lost.load(Relaxed) {
         0 => Ok(()),
         lost => Err(Failure::Refused(format!(
-            "{} came after the lease was over: a lower --prefetch or --rate keeps up",
+            "{} arrived after the lease had expired: lower --prefetch or --rate",
             count_of(lost, "acknowledgement")
         ))),
     }

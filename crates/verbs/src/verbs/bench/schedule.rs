@@ -53,7 +53,7 @@ impl Turns {
         let thread = std::thread::Builder::new().name("pace".to_owned());
         thread
             .spawn(wait)
-            .map_err(|error| Failure::local("a thread that keeps the pace", error))?;
+            .map_err(|error| Failure::local("the pacing thread", error))?;
         Ok(Self {
             open,
             _until_dropped: until_dropped,

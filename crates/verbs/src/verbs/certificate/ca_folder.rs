@@ -191,8 +191,8 @@ impl CaFolder {
     pub(in crate::verbs) fn tell_if_new(&self) {
         if let Some(ca) = self.current.as_ref().filter(|_| self.is_new) {
             show::remark(&format!(
-                "{}: a new CA, valid until {}; every client needs this file\n\
-                 {}: its key, which renews and adds nodes; keep it secret, keep a copy, and put it on no node",
+                "{}: a new CA, valid until {}; every client needs this file\n{}: its private key, needed to renew certificates and add \
+                 nodes; keep it secret, keep a copy, and do not put it on a node",
                 quoted_path(&self.bundle_file()),
                 time_text(ca.certificate().not_after),
                 quoted_path(&self.key_file())
@@ -202,8 +202,8 @@ impl CaFolder {
 
     fn lacks_key(&self) -> Failure {
         Failure::Refused(format!(
-            "the key of the CA is not in `{}`: put it there, or name its folder with --ca-dir. If it is lost, make a new CA with \
-             `ticketrail certificate replace-ca`. If the CA is your company's, get the certificates from its own tools",
+            "the private key of the CA is not in `{}`: put it there, or name its directory with --ca-dir. If it is lost, create a new CA \
+             with `ticketrail certificate replace-ca`. If the CA is your company's, get the certificates from its own tools",
             self.key_file().display()
         ))
     }

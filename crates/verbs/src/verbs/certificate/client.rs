@@ -9,12 +9,12 @@ use crate::show::{self, Show, quoted};
 pub(super) fn run(show: Show, args: &ClientCertificate) -> Result {
     let name = &args.name;
     if name.is_empty() || name.starts_with('.') || name.contains('/') {
-        let text = "the name is also that of the files, so it cannot be empty, begin with `.` or contain `/`";
+        let text = "the name is also used for the files, so it cannot be empty, begin with `.` or contain `/`";
         return Err(Failure::Usage(text.to_owned()));
     }
     let Some(folder) = CaFolder::read(&args.ca_dir)? else {
         return Err(Failure::Refused(format!(
-            "{}: name the folder of the cluster's CA with --ca-dir. If the CA is your company's, get the certificate from its own tools",
+            "{}: name the directory of the cluster's CA with --ca-dir. If the CA is your company's, get the certificate from its own tools",
             CaFolder::absent(&args.ca_dir)
         )));
     };
@@ -45,8 +45,8 @@ pub(super) fn run(show: Show, args: &ClientCertificate) -> Result {
     if !show.is_json() {
         let name = quoted(name);
         show::remark(&format!(
-            "a user needs that name as a secret: ticketrail user create USER --certificate {name}\n\
-             a program then logs in with TICKETRAIL_CERTIFICATE={pem_shown} TICKETRAIL_KEY={key_shown}"
+            "a user needs that name as a credential: ticketrail user create USER --certificate {name}\na client then authenticates with \
+             TICKETRAIL_CERTIFICATE={pem_shown} TICKETRAIL_KEY={key_shown}"
         ));
     }
     warn_of_end(ca, [&certificate]);

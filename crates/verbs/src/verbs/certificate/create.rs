@@ -52,8 +52,8 @@ pub(super) async fn run(
         let file = in_folder(&args.to, &format!("ticketrail-{}.pem", node.id));
         if is_there(&file) {
             return Err(Failure::Refused(format!(
-                "`{}` is there already, and is left as it is: renew it with `ticketrail certificate renew`, \
-                 or name only the nodes that have no file, as in --nodes ID=HOST",
+                "`{}` already exists, and was not changed: renew it with `ticketrail certificate renew`, or name only the nodes that have \
+                 no file, as in --nodes ID=HOST",
                 file.display()
             )));
         }
@@ -104,7 +104,7 @@ async fn members(context: &Context) -> Result<(Vec<Node>, InUse)> {
     let nodes = nodes.collect::<Result<Vec<Node>>>()?;
     if nodes.is_empty() {
         return Err(Failure::Refused(
-            "the node that answered belongs to no cluster yet: name the nodes with --nodes"
+            "the node that answered does not belong to a cluster yet: name the nodes with --nodes"
                 .to_owned(),
         ));
     }
@@ -164,14 +164,14 @@ fn settings(certificate: PathBuf, ca: PathBuf) -> Vec<String> {
 
 fn tell_the_rest(nodes: &[Node], folder: &CaFolder) {
     show::remark(&match nodes.iter().all(|node| is_here(&node.host)) {
-        true => "then add those lines at the end of each node's settings".to_owned(),
+        true => "then add those lines at the end of each node's configuration".to_owned(),
         false => format!(
-            "then add these lines at the end of each node's settings:\n  {}",
+            "then add these lines at the end of each node's configuration:\n  {}",
             settings_of_the_service().join("\n  ")
         ),
     });
     show::remark(
-        "restart one node after the other, each after `ticketrail cluster can-stop ID --wait`; clients without TLS still work",
+        "restart the nodes one at a time, each after `ticketrail cluster can-stop ID --wait`; clients without TLS still work",
     );
     let address = |node: &Node| format!("{}:{}", node.host, node.port);
     let addresses: Vec<String> = nodes.iter().map(address).collect();

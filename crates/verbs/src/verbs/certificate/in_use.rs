@@ -93,7 +93,7 @@ impl InUse {
 fn of_another_ca(id: u64, shown: &CertificateInUse, instead: &str, otherwise: &str) -> Failure {
     Failure::Refused(format!(
         "the certificate of node {id} was issued by `{}`, {instead}\n  \
-         if Ticketrail made that CA: name its folder with --ca-dir\n  \
+         if Ticketrail created that CA: name its directory with --ca-dir\n  \
          if it is your company's: {otherwise}",
         shown.issuer
     ))

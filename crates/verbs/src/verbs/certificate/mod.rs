@@ -105,8 +105,8 @@ pub(super) fn warn_of_end<'a>(ca: &Ca, issued: impl IntoIterator<Item = &'a Cert
     let last = own.map(|one| one.not_after).max();
     if let Some(last) = last.filter(|last| *last > ca.not_after) {
         crate::show::remark(&format!(
-            "warning: the CA `{}` is valid only until {}, and the new certificates until {}. They end with the CA: \
-             replace it in time, with `ticketrail certificate replace-ca`",
+            "warning: the CA `{}` is valid only until {}, and the new certificates until {}. They expire with the CA: replace it in time, \
+             with `ticketrail certificate replace-ca`",
             ca.subject,
             time_text(ca.not_after),
             time_text(last)

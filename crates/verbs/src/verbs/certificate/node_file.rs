@@ -82,7 +82,7 @@ impl NodeFile {
                 let beside = path.with_extension("pem");
                 let instead = match beside.is_file() {
                     true => format!("name `{}` instead, which is beside it", beside.display()),
-                    false => "name the file that has the node's certificate, or make one with `ticketrail certificate create`".to_owned(),
+                    false => "name the file that has the node's certificate, or create one with `ticketrail certificate create`".to_owned(),
                 };
                 return Err(Failure::Refused(format!(
                     "`{}` has no `certificate` under `[tls]`: {instead}",
@@ -120,7 +120,8 @@ impl Pair {
         let key = self.key.pem(files)?;
         if blocks::find(key.as_str(), Kind::Key).is_empty() {
             return Err(Failure::Refused(format!(
-                "{} has no private key, and a new certificate comes with a new key: name the node's settings, which say where both are",
+                "{} has no private key, and a new certificate comes with a new key: name the node's configuration file, which says where \
+                 both are",
                 key.origin()
             )));
         }

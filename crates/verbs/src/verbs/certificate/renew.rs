@@ -125,14 +125,15 @@ pub(super) fn tell(
     }
     if replaces_settings {
         show::remark(
-            "these commands replace all settings of a node: if you have changed some on its machine, change them in the file here first",
+            "these commands replace a node's whole configuration: if you have changed it on its machine, make the same changes in the \
+             file here first",
         );
     }
     for key in nodes.iter().map(|node| &node.file.own.key.file) {
         if fs::metadata(key).is_ok_and(|file| file.mode() & 0o004 != 0) {
             let key = quoted_path(key);
             show::remark(&format!(
-                "warning: {key} has a node's key, and every user may read it: chmod o-r {key}"
+                "warning: {key} contains a node's private key, and every user may read it: chmod o-r {key}"
             ));
         }
     }
@@ -194,7 +195,7 @@ impl Node {
             match pair.leaf(files) {
                 Ok((_, old)) if is_own(&old.issuer) => drop(renew(pair, &old, files)?),
                 _ => show::remark(&format!(
-                    "{}: `tls.certificate` is left as it is: it is of another CA, or cannot be read here",
+                    "{}: `tls.certificate` is left as it is: it is from another CA, or cannot be read here",
                     quoted_path(&self.file.path)
                 )),
             }
@@ -235,7 +236,7 @@ impl Node {
     fn of_another_ca(&self, instead: &str) -> Failure {
         Failure::Refused(format!(
             "the certificate of `{}` was issued by `{}`, {instead}\n  \
-             if Ticketrail made that CA: name its folder with --ca-dir\n  \
+             if Ticketrail created that CA: name its directory with --ca-dir\n  \
              if it is your company's: renew the certificate with that CA's own tools; a running node uses the new files without a restart",
             self.file.path.display(),
             self.certificate.issuer

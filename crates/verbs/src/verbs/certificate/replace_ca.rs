@@ -80,8 +80,8 @@ pub(super) async fn run(
     renew::tell(show, &nodes, &folder, what, install)?;
     if step == CaStep::Trust && issuer.is_none() {
         show::remark(
-            "warning: without the old key the certificates stay the same. So repeating `trust` cannot take `issue` back: before that \
-             step, be sure that every client has both CAs",
+            "warning: without the old key the certificates stay the same. So repeating `trust` cannot undo `issue`: before that step, be \
+             sure that every client has both CAs",
         );
     }
     if step == CaStep::Trust && nodes.iter().any(|node| !node.file.is_settings) {
@@ -117,7 +117,8 @@ async fn check_members(context: &Context, nodes: &[Node], next: &Ca) -> Result {
     let answers = ask_members(context).await;
     if answers.newest().is_none() {
         let failure = no_answer(&answers);
-        let why = "this step asks the cluster whether each node has its file of the step before";
+        let why =
+            "this step asks the cluster whether each node has its file from the previous step";
         return Err(failure.hint(format!("{why}; {OFFLINE}")));
     }
     let all = answers.nodes();
@@ -129,7 +130,7 @@ async fn check_members(context: &Context, nodes: &[Node], next: &Ca) -> Result {
     match behind.collect::<String>() {
         behind if behind.is_empty() => Ok(()),
         behind => Err(Failure::Refused(format!(
-            "not every node has its file of the step before, so after this step the nodes could refuse each other{behind}\n  \
+            "not every node has its file from the previous step, so after this step the nodes could refuse each other{behind}\n  \
              install the files, and name those of all nodes; {OFFLINE}"
         ))),
     }
@@ -165,7 +166,7 @@ fn what_lacks(tls: &NodeTls, of_files: &[&Certificate], new_ca: &str) -> Option<
         (false, false) => Some("uses a certificate that is in none of these files"),
         (false, true) => Some("still has its previous file"),
         (true, _) if lacks_ca => {
-            Some("does not trust the new CA: it still has its previous settings, or file of CAs")
+            Some("does not trust the new CA: it still has its previous configuration or CA file")
         }
         (true, _) => None,
     }

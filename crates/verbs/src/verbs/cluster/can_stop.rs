@@ -69,7 +69,7 @@ pub(super) async fn run(context: &Context, node: u64, wait: bool, ignore_files: 
                 let members: Vec<String> = members.iter().map(u64::to_string).collect();
                 let members = members.join(", ");
                 return Err(Failure::Refused(format!(
-                    "node {node} is no member of this cluster; its members are {members}"
+                    "node {node} is not a member of this cluster; its members are {members}"
                 )));
             }
             Verdict::No(why) if !wait || Instant::now() >= until => return no(context, node, why),

@@ -135,10 +135,10 @@ async fn caught_up(context: &Context, node: u64) -> Result {
         if Instant::now() >= until {
             let behind = match lag {
                 Some(lag) => format!("node {node} is still {} entries behind", show_count(lag)),
-                None => format!("the leader does not say how far node {node} is"),
+                None => format!("the leader does not report the progress of node {node}"),
             };
             return Err(Failure::Refused(format!(
-                "{behind}; it goes on: look again with `ticketrail cluster status`, or wait longer with --timeout"
+                "{behind}; it is still catching up: check again with `ticketrail cluster status`, or wait longer with --timeout"
             )));
         }
         if lag.is_some() && lag != told {
@@ -154,7 +154,7 @@ async fn caught_up(context: &Context, node: u64) -> Result {
 fn with_hint(error: Error, node: u64) -> Failure {
     let hint = match error.reason() {
         "NODE_LAGS" => &format!("wait for it with: ticketrail cluster promote {node} --wait"),
-        "NO_MAJORITY" => "see who belongs to it, and who is up: ticketrail cluster status",
+        "NO_MAJORITY" => "see the members and their state: ticketrail cluster status",
         "CHANGE_IN_PROGRESS" | "TRANSFER_FAILED" => "run the same command again in a moment",
         _ => return error.into(),
     };

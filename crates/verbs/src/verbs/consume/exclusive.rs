@@ -16,7 +16,7 @@ pub(super) fn watch(
     show::remark(&match context.show.is_json() {
         true => serde_json::json!({ "queue": queue.name(), "exclusive": true }).to_string(),
         false => format!(
-            "queue `{}` created for this consumer; it is deleted with its messages when the consumer ends",
+            "queue `{}` created for this consumer; it is deleted with its messages when the consumer exits",
             name(&queue.name())
         ),
     });
@@ -44,7 +44,7 @@ pub(super) fn lost(queue: &str) -> Failure {
 pub(super) fn refused(queue: &str, error: Error) -> Failure {
     match error.is(Reason::AlreadyExists) {
         true => Failure::from(error)
-            .hint("--exclusive creates a queue: take another name, or leave the name out")
+            .hint("--exclusive creates a queue: choose another name, or leave the name out")
             .hint(format!(
                 "for one consumer at a time on this queue: ticketrail queue update {} --single-active-consumer",
                 quoted(queue)

@@ -136,7 +136,7 @@ impl Exec {
                 let running = self.progress().running;
                 if running > 0 {
                     remark(&format!(
-                        "stopping: {running} command{} may end first; a second Ctrl-C or SIGTERM kills what runs",
+                        "stopping: {running} command{} may finish first; a second Ctrl-C or SIGTERM kills running commands",
                         plural(running)
                     ));
                 }
@@ -235,16 +235,14 @@ impl Exec {
             return format!("{what}; its lease had already ended");
         }
         if let Some(delay) = not_now.map(show_duration) {
-            return format!(
-                "{what}; it is delivered again in {delay}, without using up a delivery"
-            );
+            return format!("{what}; it is redelivered in {delay}, without using up a delivery");
         }
         let fate = settled.fate.clone().unwrap_or_default();
         let place = self.whereabouts.of(self.source.wait().await, &fate).await;
         match (ended, place) {
             (Ended::Code(EXIT_REJECT), Some(place)) => format!("{what}; rejected: {place}"),
             (Ended::Code(EXIT_REJECT), None) => format!("{what}; rejected"),
-            (_, Some(place)) => format!("{what}; given up: {place}"),
+            (_, Some(place)) => format!("{what}; failed permanently: {place}"),
             (_, None) if fate.kind() == FateKind::Retried => format!("{what}; will be retried"),
             (_, None) => what,
         }

@@ -204,7 +204,7 @@ fn all_in_time(lost: u64) -> Result {
     match lost {
         0 => Ok(()),
         lost => Err(Failure::Refused(format!(
-            "{} could not be settled: the lease had ended, and they may be delivered again",
+            "{} could not be settled: the lease had ended, and they may be redelivered",
             count_of(lost, "message")
         ))),
     }

@@ -55,7 +55,7 @@ pub(super) async fn one(
         ];
         let named: String = named.into_iter().flatten().collect();
         Failure::Refused(format!(
-            "{source} has no dead letter{named}\n  see which it has: ticketrail dead list {name}"
+            "{source} has no dead letter{named}\n  list its dead letters: ticketrail dead list {name}"
         ))
     })
 }

@@ -39,7 +39,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
             draft = Some(file);
             if body.is_none() {
                 let text =
-                    "nothing was changed, or sent; to change line ends alone, give --body-file";
+                    "nothing was changed or sent; to change only line endings, give --body-file";
                 return Err(Failure::Refused(text.to_owned()));
             }
             body
@@ -57,7 +57,7 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
         // Keeps the draft, so that the user need not write it again.
         Some(draft) => {
             let kept = draft.kept();
-            Failure::from(error).hint(format!("what you wrote is in {}", kept.display()))
+            Failure::from(error).hint(format!("your edits are saved in {}", kept.display()))
         }
         None => error.into(),
     })?;
@@ -82,12 +82,10 @@ pub(super) async fn run(context: &Context, args: &Edit) -> Result {
 
 fn effect_in_group(source: &Source, in_place: bool) -> String {
     match in_place {
-        true => {
-            "the stream keeps the original; a seek of this group discards a correction that waits"
-                .to_owned()
-        }
+        true => "the stream keeps the original; a seek of this group discards a pending correction"
+            .to_owned(),
         false => format!(
-            "{source} goes on without it, and so does its key; without --to a correction keeps its place"
+            "{source} continues without it, and so does its key; without --to a correction keeps its place"
         ),
     }
 }
@@ -130,12 +128,11 @@ fn read(path: &Path) -> Result<Bytes> {
 /// Opens the body in an editor. Returns the draft file and the new body, which is `None` if unchanged.
 async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
     if !consent::can_ask() {
-        let text =
-            "what is to be changed? give --body, --body-file, --header, --remove-header or --to";
+        let text = "nothing to change: give --body, --body-file, --header, --remove-header or --to";
         return Err(Failure::Usage(text.to_owned()));
     }
     let Ok(before) = str::from_utf8(body) else {
-        let text = "the body is no text for an editor: give the new one with --body-file";
+        let text = "the body is not text, so it cannot be opened in an editor: give the new one with --body-file";
         return Err(Failure::Usage(text.to_owned()));
     };
     let file = Draft::new(body).map_err(|error| Failure::local("a file for the editor", error))?;
@@ -151,7 +148,7 @@ async fn edited(body: &[u8]) -> Result<(Draft, Option<Bytes>)> {
     match ended {
         Ok(status) if status.success() => {}
         Ok(status) => {
-            let text = format!("`{editor}` ended with {status}: nothing was sent");
+            let text = format!("`{editor}` exited with {status}: nothing was sent");
             return Err(Failure::Local(text));
         }
         Err(error) => return Err(Failure::local(editor, error)),

@@ -42,7 +42,7 @@ fn without_ages(filter: &LetterFilter) -> Result<MessageFilter> {
         Ids::each(ids, IDS_MAX).ok_or_else(|| {
             let most = show_count(IDS_MAX);
             Failure::Usage(format!(
-                "{option} names more than {most} dead letters, the most at a time"
+                "{option} names more than {most} dead letters, the limit for one command"
             ))
         })
     };

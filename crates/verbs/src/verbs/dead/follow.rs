@@ -35,7 +35,7 @@ pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
         Ok(Ok(ended)) => ended,
         Ok(Err(error)) if error.reason() == "JOB_NOT_FOUND" => return Err(error.into()),
         Ok(Err(error)) => {
-            let goes_on = format!("the job goes on: ticketrail dead follow {job_id}");
+            let goes_on = format!("the job continues: ticketrail dead follow {job_id}");
             let failure = Failure::from(error).with_effect(Effect::Incomplete);
             return Err(failure.hint(goes_on));
         }
@@ -47,7 +47,7 @@ pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
             let why = progress.wait.map(|wait| wait.text).unwrap_or_default();
             let patience = show_duration(context.global.timeout);
             let text = format!(
-                "nothing moved for {patience} (--timeout): job {job_id} {why}\n  {}",
+                "no progress for {patience} (--timeout): job {job_id} {why}\n  {}",
                 goes_on(job_id)
             );
             return Err(Failure::Refused(text));
@@ -62,10 +62,10 @@ pub(super) async fn to_its_end(context: &Context, job_id: u64) -> Result {
 /// The remark that a job continues unattended, and what can be done with it.
 fn goes_on(job_id: u64) -> String {
     format!(
-        "job {job_id} goes on without you\n  \
-         see how far it is:  ticketrail dead follow {job_id}\n  \
-         stop it for now:    ticketrail dead pause {job_id}\n  \
-         end it:             ticketrail dead cancel {job_id}"
+        "job {job_id} continues in the background\n  \
+         follow it:  ticketrail dead follow {job_id}\n  \
+         pause it:   ticketrail dead pause {job_id}\n  \
+         cancel it:  ticketrail dead cancel {job_id}"
     )
 }
 
@@ -124,7 +124,7 @@ fn left(ended: &Job, count: u64) -> String {
     let name = source.typed();
     match ended.kind() {
         JobKind::Undo => {
-            format!("{letters} could not be taken back: delivered or removed since")
+            format!("{letters} could not be moved back: delivered or removed since")
         }
         JobKind::Delete => format!(
             "{letters} left in {source}, because consumers have leased them: ticketrail lease list {name}"
@@ -133,7 +133,7 @@ fn left(ended: &Job, count: u64) -> String {
             let exchange = ended.to.as_ref().map_or("", |to| to.exchange.as_str());
             let (why, first_hint) = match exchange {
                 "" => (
-                    "consumers have leased them, they have no target, or their stream has cut them or has only their originals"
+                    "consumers have leased them, they have no target, or their stream has deleted them or has only their originals"
                         .to_owned(),
                     String::new(),
                 ),
@@ -142,7 +142,7 @@ fn left(ended: &Job, count: u64) -> String {
                         "exchange `{exchange}` has no queue for them, or consumers have leased them"
                     ),
                     format!(
-                        "see what it sends where: ticketrail binding list --exchange {}\n  ",
+                        "see its bindings: ticketrail binding list --exchange {}\n  ",
                         quoted(exchange)
                     ),
                 ),

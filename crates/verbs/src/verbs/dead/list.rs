@@ -69,14 +69,14 @@ pub(super) async fn list(
         |(id, offset)| format!("{id} --offset {offset}"),
     );
     let hints = format!(
-        "  see one whole:  ticketrail dead show {name} {id}\n  \
-         send back:      ticketrail dead redrive {name}{typed}\n  \
-         delete:         ticketrail dead delete {name}{typed}"
+        "  show one:  ticketrail dead show {name} {id}\n  \
+         redrive:   ticketrail dead redrive {name}{typed}\n  \
+         delete:    ticketrail dead delete {name}{typed}"
     );
     context.remark(&hints);
     if failures.len() > 1 {
         show::remark(
-            "  choose by the failure: add --failure TEXT, --failure-pattern PATTERN or --failure-kind KIND",
+            "  filter by failure: add --failure TEXT, --failure-pattern PATTERN or --failure-kind KIND",
         );
     }
     Ok(())
@@ -88,8 +88,8 @@ pub(super) async fn show(context: &Context, source: &Source, which: &OneLetter) 
     context.done(&text, &dead_letter::json(&letter))?;
     let (name, id, offset) = (source.typed(), letter.message_id, letter.offset);
     let hints = format!(
-        "send it back: ticketrail dead redrive {name} --id {id} --offset {offset}; \
-             changed: ticketrail dead edit {name} {id} --offset {offset}"
+        "redrive it: ticketrail dead redrive {name} --id {id} --offset {offset}; edit it first: ticketrail dead edit {name} {id} --offset \
+             {offset}"
     );
     context.advise(&hints);
     Ok(())
@@ -160,7 +160,7 @@ pub(super) async fn tell_none(context: &Context, source: &Source, filter: &Lette
     if !filter::typed(filter).is_empty() {
         let all = counted(context, source, None).await?;
         if all.count() > 0 {
-            context.remark(&format!("no dead letter in {source} fits"));
+            context.remark(&format!("no dead letter in {source} matches"));
             tell(context, source, &all);
             return Ok(());
         }

@@ -88,7 +88,7 @@ async fn check_target(context: &Context, args: &Redrive) -> Result {
             error.is(Reason::QueueNotFound) && context.client.get_exchange(queue).await.is_ok();
         if is_exchange {
             return Err(Failure::Refused(format!(
-                "`{queue}` is an exchange, and no queue: say --to-exchange {}",
+                "`{queue}` is an exchange, not a queue: use --to-exchange {}",
                 quoted(queue)
             )));
         }
@@ -98,7 +98,7 @@ async fn check_target(context: &Context, args: &Redrive) -> Result {
         && leads_nowhere(context, exchange, key).await?
     {
         return Err(Failure::Refused(format!(
-            "exchange `{exchange}` has no queue for the key `{key}`: nothing was sent\n  \
+            "exchange `{exchange}` has no queue for the routing key `{key}`: nothing was sent\n  \
              see why: ticketrail route explain {} {}",
             quoted(exchange),
             quoted(key)
@@ -156,7 +156,7 @@ pub(super) async fn delete(
         tell(context, source, summary);
     }
     if !yes {
-        let which = count.map_or_else(|| "all dead letters that fit".to_owned(), letters);
+        let which = count.map_or_else(|| "all dead letters that match".to_owned(), letters);
         let what = format!("{which} in {source}");
         if !consent::to_delete(context, what).await? {
             return Err(Failure::Refused("nothing was deleted".to_owned()));
@@ -177,7 +177,7 @@ pub(super) async fn undo(context: &Context, job_id: u64) -> Result {
     let redrive = context.client.job(job_id).await?;
     let never = match redrive.kind() {
         JobKind::Delete => "deleted dead letters, which cannot be undone",
-        JobKind::Undo => "took dead letters back: redrive them again",
+        JobKind::Undo => "undid a redrive: redrive the dead letters again",
         JobKind::Redrive | JobKind::Unspecified => "",
     };
     if !never.is_empty() {

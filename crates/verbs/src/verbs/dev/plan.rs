@@ -179,8 +179,7 @@ impl Plan {
         match TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             Ok(_) => Ok(()),
             Err(error) if error.kind() == ErrorKind::AddrInUse => Err(Failure::Local(format!(
-                "port {port} is taken: does `ticketrail dev` run already? choose others with --base-port \
-                 (and another --data-dir)"
+                "port {port} is in use: is `ticketrail dev` already running? choose others with --base-port (and another --data-dir)"
             ))),
             Err(error) => Err(Failure::local(format!("port {port}"), error)),
         }
@@ -229,8 +228,7 @@ impl Plan {
             (false, false) => "",
         };
         Err(Failure::Usage(format!(
-            "{} holds a cluster of --nodes {nodes} --base-port {base_port}{secure}: say the same, or choose another \
-             --data-dir",
+            "{} holds a cluster of --nodes {nodes} --base-port {base_port}{secure}: use the same options, or choose another --data-dir",
             self.data_dir.display()
         )))
     }
@@ -287,7 +285,7 @@ mod tests {
         let port = free_port(6_500);
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).unwrap();
         let failure = make(&args(folder.path(), 1, port)).unwrap_err();
-        assert!(failure.lines()[0].contains(&format!("port {port} is taken")));
+        assert!(failure.lines()[0].contains(&format!("port {port} is in use")));
         drop(listener);
         // After the failed attempt, the same folder can still be used with other ports.
         make(&args(folder.path(), 2, port)).unwrap();

@@ -235,7 +235,7 @@ async fn delete(context: &Context, source: &Source, consent: Consent) -> Result 
     loss::tell(context, &losses);
     let create = format!("{} --from {offset}", source.command("create"));
     let advice = match offset == group.next_offset && parked == 0 {
-        true => format!("to go on where it was, add its settings to: {create}"),
+        true => format!("to continue where it was, add its settings to: {create}"),
         false => format!(
             "a new group would get every message from offset {offset} on, also those that this one had finished, and no earlier one: {create}"
         ),

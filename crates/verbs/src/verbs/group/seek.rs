@@ -77,14 +77,15 @@ fn warn(group: &Group, seek: &SeekGroupResponse) {
     let waiting = group.stats.map_or(0, |stats| stats.waiting_for_key);
     if seek.skipped > 0 && waiting > 0 {
         show::remark(
-            "warning: messages that wait for a skipped one of their key are delivered without it",
+            "warning: messages that wait for a skipped one with the same ordering key are delivered without it",
         );
     }
     let held = group.stats.map_or(0, |stats| stats.held_keys);
     if held > 0 {
         show::remark(&format!(
-            "warning: this seek frees {}: a parked message before offset {} stays parked, and the later messages of its key are delivered without it",
-            count_of(held, "held key"),
+            "warning: this seek unblocks {}: a parked message before offset {} stays parked, and the later messages of its key are \
+             delivered without it",
+            count_of(held, "ordering key"),
             show_count(seek.offset)
         ));
     }

@@ -44,7 +44,7 @@ impl Cluster {
         };
         if newest.next_node_id == 0 {
             return Err(Failure::Refused(
-                "the nodes of this cluster are older than this program and do not tell which numbers are free: upgrade them first, or \
+                "the nodes of this cluster are older than this binary and do not report which node ids are free: upgrade them first, or \
                  start the new one with `ticketrail serve --node-id ID --join`"
                     .to_owned(),
             ));
@@ -85,7 +85,8 @@ impl Cluster {
             )
         });
         Err(Failure::Refused(format!(
-            "this cluster is closed (`anonymous` lacks `admin`), so a node without a certificate cannot join by itself; nothing was written\n  \
+            "this cluster requires authentication (`anonymous` lacks `admin`), so a node without a certificate cannot join by itself; \
+             nothing was written\n  \
              turn TLS on if it is off (docs/tls.md), and add --secure\n  \
              or start each node with `cluster_id` in place of `join`, then add and promote it as an administrator:{}",
             steps.collect::<String>()

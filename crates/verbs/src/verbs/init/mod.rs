@@ -159,7 +159,7 @@ fn tell_the_rest(
     {
         show::remark(&format!(
             "warning: node {} is not the only one on {}, and the package has one service: its commands would replace the other node's \
-             settings. Give it a file and a copy of the service under other names",
+             configuration. Give it a file and a copy of the service under other names",
             node.id, node.host
         ));
     }
@@ -220,7 +220,7 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
     let usage = |text: String| Failure::Usage(format!("--nodes: {text}"));
     if args.nodes.len() > NODES_MAX {
         return Err(usage(format!(
-            "{} are too many to begin with: name up to {NODES_MAX}, and add the others with `ticketrail serve --join`",
+            "{} are too many for a new cluster: name up to {NODES_MAX}, and add the others with `ticketrail serve --join`",
             args.nodes.len()
         )));
     }
@@ -246,7 +246,7 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
             .find(|node| node.host == host && node.port == port)
         {
             return Err(usage(format!(
-                "`{written}` is node {} already: name each machine once, or give nodes on one machine other ports",
+                "`{written}` is already node {}: name each machine once, or give nodes on one machine other ports",
                 same.id
             )));
         }

@@ -43,8 +43,8 @@ impl Secure {
         // Do not reuse an existing CA implicitly: two clusters that share a CA would accept each other's nodes.
         if let (None, Some(there)) = (&args.ca_dir, CaFolder::file_in(&args.to)) {
             return Err(Failure::Refused(format!(
-                "`{}` is there already, and each cluster should have a CA of its own: name another folder with --to. To use this CA \
-                 all the same, as for a backup that you restore, name its folder with --ca-dir",
+                "`{}` already exists, and each cluster should have a CA of its own: name another directory with --to. To use this CA \
+                 anyway, as for a backup that you restore, name its directory with --ca-dir",
                 there.display()
             )));
         }
@@ -102,7 +102,7 @@ impl Secure {
                 && error.failure() == HandshakeFailure::Untrusted
             {
                 return Err(Failure::Refused(format!(
-                    "a new node would not accept node {} at {}: {error}. Name the folder of this cluster's CA with --ca-dir, or renew \
+                    "a new node would not accept node {} at {}: {error}. Name the directory of this cluster's CA with --ca-dir, or renew \
                      that node's certificate",
                     member.id, member.endpoint
                 )));
@@ -160,7 +160,8 @@ pub(super) fn check_plain_join(cluster: &Cluster) -> Result {
     match cluster.tls.policy() {
         TlsPolicy::Require | TlsPolicy::RequireForClients => Err(Failure::Refused(format!(
             "this cluster requires TLS, so a new node needs a certificate\n  \
-             if Ticketrail made the cluster's CA: add --secure, and run the command in the CA's folder or name that with --ca-dir\n  \
+             if Ticketrail created the cluster's CA: add --secure, and run the command in the CA's directory or name that with \
+             --ca-dir\n  \
              if it is your company's: {}",
             by_hand(cluster)
         ))),
@@ -176,7 +177,7 @@ pub(super) fn plain_warning(in_use: Option<&InUse>) -> &'static str {
              encrypted, and the cluster cannot require TLS"
         }
         false => {
-            "warning: without --secure nothing is encrypted. Whoever reaches these nodes can read, publish and delete all messages, \
+            "warning: without --secure nothing is encrypted. Anyone who can reach these nodes can read, publish and delete all messages, \
              and can act as a node"
         }
     }
@@ -193,8 +194,8 @@ fn issue(ca: &Ca, nodes: &[Node]) -> Result<Vec<NodeCertificate>> {
 fn by_hand(cluster: &Cluster) -> String {
     format!(
         "get a certificate from that CA, for the node's host and for the members' `tls.node_name` (by default `{NODE_NAME}`). Copy a \
-         member's settings, and give the copy that certificate, the node's addresses, `node_id = {}`, and `join = \"{}\"` in place of \
-         `bootstrap` and `cluster_id`",
+         member's configuration, and give the copy that certificate, the node's addresses, `node_id = {}`, and `join = \"{}\"` in place \
+         of `bootstrap` and `cluster_id`",
         cluster.next_id,
         cluster.through()
     )

@@ -41,9 +41,9 @@ async fn events(context: &Context, id: u64) -> Result {
     let since = since.map_or_else(String::new, |time| format!(" since {time}"));
     let text = match answer.events.is_empty() {
         true => format!(
-            "node {node} knows no event of message {id}{since}; it may still be waiting: ticketrail message search {id}"
+            "node {node} has no events for message {id}{since}; it may still be waiting: ticketrail message search {id}"
         ),
-        false => format!("node {node} knows the events{since}"),
+        false => format!("node {node} has recorded events{since}"),
     };
     context.remark(&text);
     Ok(())

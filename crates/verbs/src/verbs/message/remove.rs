@@ -103,9 +103,7 @@ async fn choose(
 ) -> Result<Selection> {
     let too_many = || {
         let most = show_count(MESSAGES_MAX.into());
-        Failure::Usage(format!(
-            "these are more than {most} messages, the most at a time"
-        ))
+        Failure::Usage(format!("at most {most} messages can be selected at a time"))
     };
     let ids = Ids::each(&which.ids, MESSAGES_MAX.into()).ok_or_else(too_many)?;
     let offsets = Ids::each(&which.offsets, MESSAGES_MAX.into()).ok_or_else(too_many)?;

@@ -56,8 +56,7 @@ pub(super) async fn run(context: &Context, args: &Search) -> Result {
     }
     if progress.found == 0 && args.text.parse::<u64>().is_ok_and(|id| id > 0) {
         let id = &args.text;
-        let text =
-            format!("if that is an id, see what became of it: ticketrail message events {id}");
+        let text = format!("if that is an id, see its history: ticketrail message events {id}");
         context.remark(&text);
     }
     Ok(())

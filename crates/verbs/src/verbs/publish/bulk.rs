@@ -270,7 +270,7 @@ impl Seen {
         if stored != self.stored {
             bar.set_message("");
         } else if full != self.full {
-            bar.set_message("   waits, as the queue is full or its namespace at its quota");
+            bar.set_message("   waiting, because the queue is full or its namespace at its quota");
         }
         *self = Self { stored, full };
     }

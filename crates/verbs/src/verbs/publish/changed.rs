@@ -54,7 +54,7 @@ impl ProducerState<'_> {
             .hint(format!("stored: {}", shown(&part)))
             .hint(format!("now:    {now}"))
             .hint(format!(
-                "{stays} is not removed: a consumer gets it, or has got it"
+                "{stays} is not removed: a consumer will receive it, or already has"
             ))
             .hint(self.way(
                 "publish it whole, and continue after it",
@@ -94,7 +94,7 @@ impl ProducerState<'_> {
             show_count(found.saturating_sub(self.args.skip))
         ));
         refusal
-            .hint("if it is still being written or copied, run the same command again when it is whole")
+            .hint("if it is still being written or copied, run the same command again when it is complete")
             .hint("if it is another input, give it another --idempotent name")
     }
 

@@ -34,7 +34,7 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
     let split = split(&args);
     if split != Split::Whole {
         if args.body.as_ref().is_some_and(|body| body != "-") {
-            let text = "--lines, --whole-lines, --stanzas and --separator cut a file or standard input, not a BODY";
+            let text = "--lines, --whole-lines, --stanzas and --separator split a file or standard input, not a BODY";
             return Err(Failure::Usage(text.to_owned()));
         }
         if args.keys.deduplication_id.is_some() {
@@ -45,7 +45,8 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
         return bulk::publish(context, &args, records).await;
     }
     if args.skip > 0 {
-        let text = "--skip leaves out messages of many: give --lines, --stanzas or --separator";
+        let text =
+            "--skip needs an input with several messages: give --lines, --stanzas or --separator";
         return Err(Failure::Usage(text.to_owned()));
     }
     let body = whole(&args)?;
@@ -92,7 +93,7 @@ async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
     let answer = tokio::select! {
         answer = context.client.publish([publication(args, body)]) => answer,
         by = signals::stop_signal() => {
-            let unsure = "stopped; the message may or may not be stored: look before you publish it again";
+            let unsure = "stopped; the message may or may not be stored: check before you publish it again";
             let text = format!("{unsure}\n  {SAFE_WITH_NAME}");
             return Err(Failure::Stopped { by, text });
         }
@@ -225,7 +226,7 @@ fn open(args: &Publish) -> Result<Box<dyn BufRead + Send>> {
         named => {
             let asked = named.is_some() || args.body.is_some();
             if !asked && io::stdin().is_terminal() {
-                let text = "what should be published? give a BODY, --file FILE, or `-` to type it";
+                let text = "nothing to publish: give a BODY, --file FILE, or `-` to type it";
                 return Err(Failure::Usage(format!("{text}{}", with_key(args))));
             }
             Ok(Box::new(BufReader::with_capacity(256 * 1024, io::stdin())))

@@ -30,7 +30,7 @@ pub(super) fn refused(args: &Publish, place: InputPosition, error: Error) -> Fai
     };
     let failure = match &args.idempotent {
         Some(name) if is_fenced => {
-            failure.hint(format!("another process publishes as `{name}` now"))
+            failure.hint(format!("another process is now publishing as `{name}`"))
         }
         Some(name) if is_deleted => failure.hint(format!(
             "somebody deleted the name `{name}`: the same command would publish all of it again"
@@ -39,9 +39,9 @@ pub(super) fn refused(args: &Publish, place: InputPosition, error: Error) -> Fai
         Some(_) if is_wrong => failure.hint(
             "correct that message in the input, and run the same command again: nothing is stored twice",
         ),
-        _ if is_wrong => failure.hint("correct that message: no server takes it as it is"),
+        _ if is_wrong => failure.hint("correct that message: no server accepts it as it is"),
         Some(_) if is_unknown => failure.with_effect(Effect::Repeatable),
-        Some(_) => failure.hint("run the same command again to go on: nothing is stored twice"),
+        Some(_) => failure.hint("run the same command again to continue: nothing is stored twice"),
         None if is_unknown => failure.hint(SAFE_WITH_NAME),
         None => failure,
     };
@@ -92,11 +92,11 @@ pub(super) fn left_out(args: &Publish, place: InputPosition) -> String {
     };
     // --whole-lines alone implies --lines, without which the whole input would be one message.
     let finished = match split(args) == Split::Lines && !args.split.lines {
-        true => "with --lines in the place of --whole-lines",
+        true => "with --lines instead of --whole-lines",
         false => "without --whole-lines",
     };
     format!(
-        "{} has no end yet and is left out: run the same command{skip} later, or {finished} if the input is finished",
+        "{} is incomplete and was skipped: run the same command{skip} later, or {finished} if the input is finished",
         place.in_words(args)
     )
 }
@@ -119,7 +119,9 @@ pub(super) fn stopped(args: &Publish, by: SignalKind, tally: &Tally) -> Failure 
         count => format!("; {} more may or may not be stored", show_count(count)),
     };
     let go_on = match (&args.idempotent, tally.last) {
-        (Some(_), _) => "run the same command again to go on: nothing is stored twice".to_owned(),
+        (Some(_), _) => {
+            "run the same command again to continue: nothing is stored twice".to_owned()
+        }
         (None, Some(last)) => format!(
             "to continue after that, run the same command with --skip {}; {SAFE_WITH_NAME}",
             last.number

@@ -33,9 +33,9 @@ pub(super) async fn open(context: &Context, args: &Publish) -> Result<OpenedProd
     opened.map_err(|error| {
         let way_out = match error.reason() {
             "PRODUCER_EXISTS" => {
-                Some("take another name, or leave out --name-must-be to continue after them")
+                Some("choose another name, or leave out --name-must-be to continue after them")
             }
-            "PRODUCER_NOT_FOUND" => Some("see the names that there are: ticketrail producer list"),
+            "PRODUCER_NOT_FOUND" => Some("list the existing names: ticketrail producer list"),
             _ => None,
         };
         Failure::before_change(error).hints(way_out)

@@ -145,7 +145,7 @@ fn is_exchange(queue: &str, target: &str) -> String {
 /// The warning about a target. `names` has the names of all queues.
 fn in_words<'a>(queue: &str, target: &str, names: impl Iterator<Item = &'a str>) -> String {
     if target == queue {
-        return format!("messages that `{queue}` gives up on return to `{queue}`, again and again");
+        return format!("dead letters of `{queue}` return to `{queue}`, in an endless loop");
     }
     let nearest = nearest_name(target, names.filter(|name| *name != queue));
     let meant = nearest.map(|name| format!(" (did you mean `{}`?)", show::name(name)));
@@ -192,7 +192,7 @@ mod tests {
         let told = |(queue, target)| in_words(queue, target, names.iter().copied());
         let text = "there is no queue `k.daed` yet (did you mean `k.dead`?): ";
         assert!(told(odd[0]).starts_with(text), "{}", told(odd[0]));
-        assert!(told(odd[1]).ends_with("again and again"));
+        assert!(told(odd[1]).ends_with("in an endless loop"));
         // A queue is never suggested as its own target.
         assert!(!told(("k.dead", "k.daed")).contains("did you mean"));
     }

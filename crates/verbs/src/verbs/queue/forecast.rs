@@ -48,7 +48,7 @@ pub(super) async fn tell(context: &Context, settings: &QueueSettings, held_bytes
         if let Some(bytes) = settings.max_bytes {
             let disk = show_bytes(on_disk(bytes));
             show::remark(&format!(
-                "the disk of each node may hold {disk} for it: twice --keep-bytes, and 1 GiB"
+                "the disk of each node may hold {disk} for it: twice --keep-bytes, plus 1 GiB"
             ));
         }
         show::remark(&week(settings, traffic.as_ref()));
@@ -59,7 +59,8 @@ pub(super) async fn tell(context: &Context, settings: &QueueSettings, held_bytes
         && needed > free.saturating_add(held_bytes)
     {
         show::remark(&format!(
-            "warning: the stream may take {}, and node {node_id} has room for {}; a full disk stops all publishing: set a lower --keep-bytes",
+            "warning: the stream may take {}, and node {node_id} has space for {}; a full disk stops all publishing: set a lower \
+             --keep-bytes",
             show_bytes(needed),
             show_bytes(free.saturating_add(held_bytes)),
         ));

@@ -51,10 +51,10 @@ pub(super) async fn run(context: &Context, args: Keys) -> Result {
 
 fn none(args: &Keys, source: &Source) -> String {
     match (args.key.as_deref().map(show::name), args.held) {
-        (Some(key), true) => format!("key `{key}` is not held in {source}"),
+        (Some(key), true) => format!("key `{key}` is not blocked in {source}"),
         (Some(key), false) => format!("{source} has no message with the key `{key}`"),
-        (None, true) => format!("no key is held in {source}"),
-        (None, false) => format!("no key waits in {source}"),
+        (None, true) => format!("no key is blocked in {source}"),
+        (None, false) => format!("no ordering key is waiting in {source}"),
     }
 }
 
@@ -64,10 +64,10 @@ fn ways_on(source: &Source, held: &WaitingKey) -> String {
     let (key, id) = (show::name(&held.key), head.message_id);
     let (name, offset) = (source.typed(), head.offset);
     let lines = [
-        format!("key `{key}` is held until you decide about message {id}:"),
-        format!("  try it again:  ticketrail dead redrive {name} --offset {offset}"),
-        format!("  correct it:    ticketrail dead edit {name} --offset {offset}"),
-        format!("  do without it: ticketrail dead delete {name} --offset {offset}"),
+        format!("key `{key}` is blocked until you decide about message {id}:"),
+        format!("  retry it:   ticketrail dead redrive {name} --offset {offset}"),
+        format!("  correct it: ticketrail dead edit {name} --offset {offset}"),
+        format!("  delete it:  ticketrail dead delete {name} --offset {offset}"),
     ];
     lines.join("\n")
 }
@@ -82,19 +82,20 @@ pub(in crate::verbs) fn explain_hold(
         return;
     };
     if options.names("on_key_failure") && settings.max_deliveries == Some(0) {
-        let text = "no limit of deliveries: a message that always fails is retried for ever, and its key waits (--max-deliveries parks it)";
+        let text = "no delivery limit: a message that always fails is retried forever, and blocks its ordering key (--max-deliveries \
+            parks it)";
         context.advise(text);
     }
     let is_news = options.names("dead_letter") || options.names("on_key_failure");
     let others = match Target::of(settings) {
-        Some(target) if is_news => format!("only messages without a key go to {target}"),
+        Some(target) if is_news => format!("only messages without an ordering key go to {target}"),
         None if options.names("on_reject") => {
-            "--on-reject applies only to messages without a key".to_owned()
+            "--on-reject applies only to messages without an ordering key".to_owned()
         }
         _ => return,
     };
     context.advise(&format!(
-        "a message with a key is parked in its place when it is rejected or given up: {others}"
+        "a message with an ordering key is parked in its place when it is rejected or out of retries: {others}"
     ));
 }
 
@@ -108,8 +109,8 @@ pub(in crate::verbs) fn all_wait(
     let wait = match count {
         0 => return None,
         _ if count < stats.ready => return None,
-        1 => "waits for an earlier one of its key",
-        _ => "wait for earlier ones of their keys",
+        1 => "waits for an earlier one with the same ordering key",
+        _ => "wait for earlier ones with the same ordering keys",
     };
     let text = format!(
         "{} of {source} {wait}: ticketrail queue keys {}",

@@ -39,7 +39,7 @@ pub(super) async fn run(context: &Context, args: Peek) -> Result {
     if !table.is_empty() {
         context.show.line(&show::lines(&table))?;
     } else if !context.show.is_json() {
-        show::remark(&format!("nothing to see in {source}"));
+        show::remark(&format!("no messages to show in {source}"));
     }
     if is_any(context, rest).await {
         show::remark(&format!(

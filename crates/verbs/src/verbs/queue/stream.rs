@@ -21,7 +21,7 @@ pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) 
             "{option} is for a stream, and `{name}` is a work queue: a new stream needs --kind stream"
         ),
         (true, _) if options.has_capacity => {
-            "a stream is never full, it cuts its oldest messages: say --keep-bytes or --keep-messages".to_owned()
+            "a stream is never full, because retention deletes its oldest messages: use --keep-bytes or --keep-messages".to_owned()
         }
         _ => return Ok(()),
     };
@@ -35,7 +35,7 @@ pub(super) fn check_retention(settings: &QueueSettings) -> Result {
     if has_limit || settings.keep_forever {
         return Ok(());
     }
-    let text = "say what is kept (--keep-age, --keep-bytes, --keep-messages), or `--keep forever`";
+    let text = "a stream needs a retention limit (--keep-age, --keep-bytes, --keep-messages), or `--keep forever`";
     Err(Failure::Usage(text.to_owned()))
 }
 

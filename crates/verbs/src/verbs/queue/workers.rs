@@ -87,7 +87,7 @@ impl Workers {
     /// Prints a remark if the list of consumers may be incomplete.
     pub(in crate::verbs) fn tell_gap(&self) {
         if let Some(gap) = &self.gap {
-            show::remark(&format!("programs that call Receive may be missing: {gap}"));
+            show::remark(&format!("clients that call Receive may be missing: {gap}"));
         }
     }
 }

@@ -40,7 +40,7 @@ const WIDTH: u16 = 120;
 
 pub(super) async fn run(context: &Context, args: Top) -> Result {
     if args.interval < INTERVAL_MIN || args.interval > INTERVAL_MAX {
-        let text = "--interval is 200ms at least and 1h at most";
+        let text = "--interval must be between 200ms and 1h";
         return Err(Failure::Usage(text.to_owned()));
     }
     let view = View::new(args.sort, args.filter.clone());
@@ -53,7 +53,7 @@ pub(super) async fn run(context: &Context, args: Top) -> Result {
         return objects(context, watcher, &view, args.interval).await;
     }
     if !std::io::stdout().is_terminal() {
-        let text = "top draws on a terminal; --once prints one frame, --output json an object for each look";
+        let text = "top needs a terminal; --once prints one frame, --output json an object for each refresh";
         return Err(Failure::Usage(text.to_owned()));
     }
     interactive(watcher, view, args.interval).await
@@ -146,10 +146,10 @@ async fn interactive(watcher: Watcher, mut view: View, interval: Duration) -> Re
             drawing.map_err(|error| Failure::local("drawing on the terminal", error))?;
             tokio::select! {
                 changed = seen.changed() => if changed.is_err() {
-                    return Err(Failure::Local("the looking ended".to_owned()));
+                    return Err(Failure::Local("the task that polls the cluster has stopped".to_owned()));
                 },
                 key = keys.recv() => match key {
-                    None => return Err(Failure::Local("the terminal gives no keys".to_owned())),
+                    None => return Err(Failure::Local("cannot read keys from the terminal".to_owned())),
                     Some(Event::Key(key)) if key.kind != KeyEventKind::Release => {
                         match view.key(key) {
                             Action::Quit => return Ok(()),

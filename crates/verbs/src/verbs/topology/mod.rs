@@ -45,7 +45,7 @@ async fn apply(context: &Context, args: &ApplyFile) -> Result {
     let declared = declared(&args.file)?;
     if declared.is_empty() && args.delete_others {
         return Err(Failure::Usage(format!(
-            "{} declares nothing: with --delete-others all that the namespace has would be deleted",
+            "{} declares nothing: with --delete-others everything in the namespace would be deleted",
             input_name(&args.file)
         )));
     }
@@ -128,7 +128,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
         return Err(match done {
             0 => failure,
             done => failure.hint(format!(
-                "{} of {} changes are made: run the same command again for the rest",
+                "{} of {} changes were applied: run the same command again for the rest",
                 show_count(done as u64),
                 show_count(planned.len() as u64)
             )),

@@ -66,7 +66,7 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
     let usage = |text: &str| Err(Failure::Usage(text.to_owned()));
     let Rights::These(rights) = &args.rights else {
         return usage(
-            "name the rights, such as publish,consume,peek,configure,operate; or admin for everything in the cluster, users included",
+            "name the permissions, such as publish,consume,peek,configure,operate; or admin for everything in the cluster, users included",
         );
     };
     check_group(args)?;
@@ -74,8 +74,8 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
     if rights.contains(&Right::Admin) {
         return match has_names || rights.len() > 1 {
             true => usage(
-                "`admin` is every right in the whole cluster, so it takes no other right, no pattern and no --namespace; \
-                 for all rights on some names, give publish,consume,peek,configure,operate",
+                "`admin` is every permission in the whole cluster, so it takes no other permission, no pattern and no --namespace; for \
+                 all permissions on some names, give publish,consume,peek,configure,operate",
             ),
             false => Ok(vec![permission(Right::Admin, "", "", "")]),
         };
@@ -83,7 +83,7 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
     if let Some(wide) = rights.iter().find(|right| right.is_cluster_wide()) {
         return match has_names || !rights.iter().all(|right| right.is_cluster_wide()) {
             true => usage(&format!(
-                "`{}` holds for the whole cluster: give it by a command of its own, with no pattern and no --namespace",
+                "`{}` applies to the whole cluster: grant it in a separate command, with no pattern and no --namespace",
                 wide.word()
             )),
             false => Ok(each(rights, "*", &["*".to_owned()], args)),
@@ -91,7 +91,7 @@ fn to_allow(global: &Global, args: &Permissions) -> Result<Vec<Permission>> {
     }
     if args.patterns.is_empty() {
         return usage(
-            "name the queues and exchanges: a name, a beginning such as 'orders*', or '*' for all in the namespace",
+            "name the queues and exchanges: a name, a prefix such as 'orders*', or '*' for all in the namespace",
         );
     }
     Ok(each(rights, &global.namespace, &args.patterns, args))
@@ -105,7 +105,7 @@ fn check_group(args: &Permissions) -> Result {
             "--group is empty: give a pattern, or leave it out for the queue and all its groups"
         }
         (Some(_), Rights::These(rights)) if !rights.iter().all(has_groups) => {
-            "--group limits only the rights consume and operate, with redrive and pause: give the others by a command of their own"
+            "--group limits only the permissions consume and operate, with redrive and pause: grant the others in a separate command"
         }
         _ => return Ok(()),
     };
@@ -159,14 +159,14 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     let still = grants(&remaining).into_iter().map(|grant| {
         let command = grant.command("disallow", &args.name, &global.namespace);
         format!(
-            "{user} may still {}; to end that: {command}",
+            "{user} may still {}; to revoke that: {command}",
             grant.in_words_beside(&global.namespace)
         )
     });
     let still: Vec<String> = still.collect();
     if removed.is_empty() && !still.is_empty() {
         return Err(Failure::Refused(format!(
-            "nothing was removed: {user} has no permission that is written like this, and there are no rules that forbid\n  {}",
+            "nothing was removed: {user} has no permission that is written like this, and there are no deny rules\n  {}",
             still.join("\n  ")
         )));
     }
@@ -201,7 +201,7 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
         for grant in grants(near) {
             let command = grant.command("disallow", &args.name, &global.namespace);
             let text = format!(
-                "{user} has it in another namespace, `{}`; to end that: {command}",
+                "{user} has it in another namespace, `{}`; to revoke that: {command}",
                 show::name(grant.namespace)
             );
             context.remark(&text);

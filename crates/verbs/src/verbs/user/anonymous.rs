@@ -109,7 +109,7 @@ fn first_admin(others: &[User]) -> String {
 pub(super) fn tell_way_back(context: &Context, removed: &[Permission]) {
     for grant in grants(removed) {
         let command = grant.command("allow", ANONYMOUS, &context.global.namespace);
-        context.advise(&format!("to take it back: {command}"));
+        context.advise(&format!("to undo it: {command}"));
     }
 }
 

@@ -75,7 +75,7 @@ pub(super) async fn apply(context: &Context, path: &Path, dry_run: bool) -> Resu
         (_, false) => format!("{count} user{} changed", plural(count)),
     })?;
     if !dry_run && changes.iter().any(|change| change.before.is_none()) {
-        context.remark("a new user has no secret yet: ticketrail user rotate NAME, or ticketrail user password NAME",
+        context.remark("a new user has no credentials yet: ticketrail user rotate NAME, or ticketrail user password NAME",
         );
     }
     Ok(())

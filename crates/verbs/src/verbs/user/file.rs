@@ -147,12 +147,12 @@ impl Allow {
                 .map(|right| permission(*right, "", "", ""))
                 .collect());
         } else if wide > 0 {
-            "`admin`, `backup` and `audit` hold for the whole cluster: give them an `allow` of their own, with no other key"
+            "`admin`, `backup` and `audit` apply to the whole cluster: give them an `allow` of their own, with no other key"
         } else if rights.is_empty() || self.names.is_empty() || self.names.contains(&String::new())
         {
             "each `allow` needs `rights` and `names`, such as names = [\"orders*\"]"
         } else if self.group.is_some() && !rights.iter().all(has_groups) {
-            "`group` limits only the rights consume and operate, with redrive and pause: give the others an `allow` of their own"
+            "`group` limits only the permissions consume and operate, with redrive and pause: give the others an `allow` of their own"
         } else {
             let namespace = self.namespace.as_deref().unwrap_or(here);
             let group = self.group.as_deref().unwrap_or_default();

@@ -42,7 +42,7 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
         } => allow::explain(context, &name, right, queue, group).await,
         User::Update { name, settings } => {
             if settings.description.is_none() && settings.max_connections.is_none() {
-                let text = "nothing to change: give --description or --max-connections; rights are changed by `ticketrail user allow`";
+                let text = "nothing to change: give --description or --max-connections; permissions are changed by `ticketrail user allow`";
                 return Err(Failure::Usage(text.to_owned()));
             }
             let request = UpdateUserRequest {
@@ -129,7 +129,7 @@ async fn show(context: &Context, name: &str) -> Result {
     {
         let since = access::complete_since(&activity);
         show::remark(&format!(
-            "a node forgets uses when it restarts; the last start was at {since}"
+            "a node forgets when credentials were used when it restarts; the last start was at {since}"
         ));
     }
     access::silent(&activity).inspect(|text| show::remark(text));
@@ -155,11 +155,11 @@ async fn delete(context: &Context, name: &str, yes: bool) -> Result {
     let user = user.map_err(Failure::before_change)?;
     let (what, sentence) = match name {
         ANONYMOUS => (
-            "all rights of `anonymous`".to_owned(),
+            "all permissions of `anonymous`".to_owned(),
             "`anonymous` has no rights any more: every call needs a login".to_owned(),
         ),
         _ => (
-            format!("{} with its rights and secrets", named(name)),
+            format!("{} with its permissions and credentials", named(name)),
             format!("{} deleted", named(name)),
         ),
     };

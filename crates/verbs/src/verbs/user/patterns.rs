@@ -47,7 +47,7 @@ impl ExistingNames {
         let mut remarks = Vec::new();
         if let Self::NoNamespace = self {
             remarks.push(format!(
-                "there is no namespace `{}` yet; the right applies as soon as there is one",
+                "there is no namespace `{}` yet; the permission applies as soon as there is one",
                 name(namespace)
             ));
         }
@@ -59,7 +59,7 @@ impl ExistingNames {
                 let nearest = nearest_name(pattern, names.iter().map(String::as_str));
                 let nearest = nearest.map(|near| format!(" (did you mean `{}`?)", name(near)));
                 remarks.push(format!(
-                    "no queue or exchange matches `{}` yet{}; the right applies as soon as there is one",
+                    "no queue or exchange matches `{}` yet{}; the permission applies as soon as there is one",
                     name(pattern),
                     nearest.unwrap_or_default()
                 ));
@@ -72,7 +72,8 @@ impl ExistingNames {
     pub(super) fn remarks_on_typed(&self, namespace: &str, patterns: &[String]) -> Vec<String> {
         let mut remarks = self.remarks(namespace, patterns);
         for file in patterns.iter().filter(|one| !self.has(one) && is_file(one)) {
-            remarks.push(format!("warning: `{}` is a file here; if the shell put it in place of a pattern, take it back and quote the `*`", name(file)));
+            remarks.push(format!("warning: `{}` is a file here; if the shell put it in place of a pattern, revoke that permission and \
+                quote the `*`", name(file)));
         }
         remarks
     }
@@ -93,7 +94,8 @@ pub(super) fn doubts<'a>(
         .flat_map(|one| [&one.namespace, &one.name, &one.group]);
     let warning = |pattern: &String| {
         format!(
-            "warning: in `{}`, only a `*` at the end stands for other characters; a pattern is no regular expression, and '*' alone matches all names",
+            "warning: in `{}`, only a `*` at the end stands for other characters; a pattern is not a regular expression, and '*' alone \
+             matches all names",
             name(pattern)
         )
     };

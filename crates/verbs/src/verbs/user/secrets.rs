@@ -40,7 +40,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
             Err(_) => {}
             Ok(_) => {
                 return Err(Failure::Refused(format!(
-                    "{} exists already; to change its password: ticketrail user password {}",
+                    "{} already exists; to change its password: ticketrail user password {}",
                     named(&args.name),
                     quoted(&args.name)
                 )));
@@ -84,7 +84,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     }
     let user = quoted(&user.name);
     context.advise(&format!(
-        "it may do nothing yet: ticketrail user allow {user} RIGHT PATTERN"
+        "it has no permissions yet: ticketrail user allow {user} RIGHT PATTERN"
     ));
     Ok(())
 }
@@ -133,10 +133,10 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
     for old in tokens.filter(|one| one.id != added.secret_id) {
         let (id, user) = (&old.id, quoted(&user.name));
         let text = match old.ends_at {
-            _ if ends_now => format!("the earlier token {id} has ended"),
+            _ if ends_now => format!("the earlier token {id} is no longer valid"),
             Some(end) => format!("the earlier token {id} works until {}", second(Some(&end))),
             None => format!(
-                "the earlier token {id} still works; to end it: ticketrail user end-secret {user} {id}"
+                "the earlier token {id} still works; to revoke it: ticketrail user end-secret {user} {id}"
             ),
         };
         context.advise(&text);
@@ -202,7 +202,7 @@ fn hand_over(
     object["token"] = token.into();
     // Report even a broken pipe, which would normally end the command silently: the token is lost then.
     context.show.done(token, &object).map_err(|error| {
-        let what = "the cluster made a token, but it is lost: make another with `ticketrail user rotate`; standard output";
+        let what = "the cluster issued a token, but it is lost: create another with `ticketrail user rotate`; standard output";
         Failure::local(what, error)
     })?;
     context
@@ -259,7 +259,7 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
             quoted(&user.name),
         );
         let text = format!(
-            "its token {id} of {made} still works; an administrator can end it: ticketrail user end-secret {user} {id}"
+            "its token {id} of {made} still works; an administrator can revoke it: ticketrail user end-secret {user} {id}"
         );
         context.remark(&text);
     }

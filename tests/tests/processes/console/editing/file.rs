@@ -83,7 +83,7 @@ async fn only_what_was_asked_for_is_deleted(
         .await;
     browser.says("queue old, which has 1 message").await;
     browser
-        .says("An import deletes no queue that has messages.")
+        .says("An import does not delete a queue that has messages.")
         .await;
     is_for_everybody(browser, "the plan of an import").await;
     client.purge_queue("old", false).await.unwrap();
@@ -100,7 +100,7 @@ async fn only_what_was_asked_for_is_deleted(
     assert!(has("new").await && has("old").await);
     press(browser, "Make 2 changes").await;
     browser
-        .says("Delete 2 queues of the namespace workshop, for good?")
+        .says("Delete 2 queues of the namespace workshop? This cannot be undone.")
         .await;
     press(browser, "Delete and import").await;
     browser.says("Imported. Deleted: 2 queues.").await;

@@ -17,7 +17,7 @@ async fn a_message_is_followed_to_its_copies(browser: &Browser, client: &Client)
     browser.go(EVENTS).await;
     browser.click("Publish a message").await;
     enter(browser, "Body", "order 4711").await;
-    enter(browser, "Key", "order.paid").await;
+    enter(browser, "Routing key", "order.paid").await;
     press(browser, "Add a header").await;
     enter(browser, "Name", "serial").await;
     choose(browser, "Type", "integer").await;
@@ -35,7 +35,9 @@ async fn a_message_is_followed_to_its_copies(browser: &Browser, client: &Client)
         .says("It went to 2 queues: billing and stock.")
         .await;
     press(browser, "Publish").await;
-    browser.says("It was stored before, and not again.").await;
+    browser
+        .says("It was already stored, so no duplicate was created.")
+        .await;
     is_for_everybody(browser, "an exchange").await;
 
     let got = client.receive("billing", Wanted::up_to(9)).await.unwrap();
@@ -69,7 +71,9 @@ async fn a_message_whose_answer_was_lost_is_stored_once(browser: &Browser, clien
     press(browser, "Publish").await;
     browser.says("It may be stored.").await;
     press(browser, "Publish").await;
-    browser.says("It was stored before, and not again.").await;
+    browser
+        .says("It was already stored, so no duplicate was created.")
+        .await;
     assert_eq!(delayed().await, 1);
     press(browser, "Send another one like it").await;
     browser.is("/It went to stock.\\s+It is ready 3600 s/.test(document.querySelector('.went').innerText)").await;
@@ -89,11 +93,11 @@ async fn a_message_whose_answer_was_lost_is_stored_once(browser: &Browser, clien
 
 async fn a_dead_end_names_the_way_out(browser: &Browser, client: &Client) {
     browser.go(EVENTS).await;
-    enter(browser, "Key", "serial.new").await;
+    enter(browser, "Routing key", "serial.new").await;
     browser
-        .says("serials looks at headers, and this message has none.")
+        .says("serials routes by headers, and this message has none.")
         .await;
-    enter(browser, "Key", &format!("bill.payd{ENTER}")).await;
+    enter(browser, "Routing key", &format!("bill.payd{ENTER}")).await;
     let nearest = "The closest match is the binding from events to queue billing (*.paid). Did you mean the key bill.paid?";
     browser.says(nearest).await;
     let address = browser.ask("location.pathname + location.search").await;
@@ -103,9 +107,9 @@ async fn a_dead_end_names_the_way_out(browser: &Browser, client: &Client) {
     // The question can be sent to somebody.
     browser.go(address.as_str().unwrap()).await;
     browser.says(nearest).await;
-    press(browser, "Let it through as it is…").await;
+    press(browser, "Add a matching binding…").await;
     browser
-        .says("whose key fits bill.payd goes to the queue billing.")
+        .says("whose key matches bill.payd goes to the queue billing.")
         .await;
     press(browser, "Add it").await;
     browser.says("It would go to billing.").await;
@@ -125,9 +129,9 @@ async fn what_an_exchange_loses_is_kept_from_now_on(browser: &Browser, client: &
     browser
         .says("It lost 2 messages since it was created at")
         .await;
-    browser.says("2 of them while this page is open").await;
+    browser.says("2 of them since this page was opened").await;
     browser
-        .says("A message that goes on to serials can be lost there")
+        .says("A message that is routed on to serials can be lost there")
         .await;
     browser
         .says("To be created: 1 queue, 1 exchange, 1 binding")

@@ -12,12 +12,12 @@ pub(super) async fn all(browser: &Browser, client: &Client) {
 
 async fn settings_say_what_they_change(browser: &Browser, client: &Client) {
     let now = async || client.get_queue("stock").await.unwrap().settings.unwrap();
-    browser.click("See and change them").await;
+    browser.click("Edit settings").await;
     browser
         .is(&format!("{}?.value === '30'", control("Lease, in seconds")))
         .await;
-    enter(browser, "Most messages", &format!("500{ENTER}")).await;
-    browser.says("Most messages: 100 → 500").await;
+    enter(browser, "Maximum messages", &format!("500{ENTER}")).await;
+    browser.says("Maximum messages: 100 → 500").await;
     assert_eq!(now().await.max_messages, Some(100));
     press(browser, "Change it").await;
     browser.says("Changed.").await;
@@ -30,11 +30,9 @@ async fn settings_say_what_they_change(browser: &Browser, client: &Client) {
         .says("A message that fails 10 times moves to stock.late.")
         .await;
     press(browser, "Create it now").await;
-    browser.says("The queue stock.late is created.").await;
-    enter(browser, "First wait, in seconds", &format!("5{ENTER}")).await;
-    browser
-        .says("Deliveries until it is given up: never given up → 10")
-        .await;
+    browser.says("The queue stock.late was created.").await;
+    enter(browser, "Initial delay, in seconds", &format!("5{ENTER}")).await;
+    browser.says("Delivery limit: no limit → 10").await;
     is_for_everybody(browser, "the settings of a queue").await;
     press(browser, "Change it").await;
     browser.says("Changed.").await;
@@ -43,9 +41,9 @@ async fn settings_say_what_they_change(browser: &Browser, client: &Client) {
     assert_eq!(changed.retry_backoff.unwrap().base.unwrap().seconds, 5);
 
     // A browser reports a number that it cannot read as empty, which would be "no limit".
-    enter(browser, "Most messages", &format!("5e{ENTER}")).await;
-    browser.is("document.querySelector('.action .bad')?.textContent.startsWith('Most messages: ') === true").await;
-    enter(browser, "Most messages", "500").await;
+    enter(browser, "Maximum messages", &format!("5e{ENTER}")).await;
+    browser.is("document.querySelector('.action .bad')?.textContent.startsWith('Maximum messages: ') === true").await;
+    enter(browser, "Maximum messages", "500").await;
     enter(browser, "Lease, in seconds", &format!("0{ENTER}")).await;
     browser
         .is("document.querySelector('.action .bad')?.textContent.includes('lease') === true")
@@ -63,7 +61,7 @@ async fn settings_say_what_they_change(browser: &Browser, client: &Client) {
 async fn a_question_counts_what_goes(browser: &Browser, client: &Client) {
     press(browser, "Purge…").await;
     browser
-        .says("Remove 1 waiting message from stock, for good?")
+        .says("Remove 1 waiting message from stock? This cannot be undone.")
         .await;
     browser.says("Also remove 3 delayed messages").await;
     press(browser, "Remove them").await;
@@ -71,7 +69,7 @@ async fn a_question_counts_what_goes(browser: &Browser, client: &Client) {
 
     press(browser, "Delete the queue…").await;
     browser
-        .says("Delete the queue stock with 3 messages and 1 binding, for good?")
+        .says("Delete the queue stock with 3 messages and 1 binding? This cannot be undone.")
         .await;
     press(browser, "Cancel").await;
     press(browser, "Delete the queue…").await;

@@ -56,15 +56,15 @@ async fn check(context: &Context) -> Result {
     };
     if consent::can_ask() {
         show::remark(&format!("{sentence}:\n  {}", lines.join("\n  ")));
-        return match consent::ask(context, "require TLS all the same?".to_owned()).await? {
+        return match consent::ask(context, "require TLS anyway?".to_owned()).await? {
             true => Ok(()),
             false => Err(Failure::Refused("the policy was not changed".to_owned())),
         };
     }
     let way_out = match context.client.is_encrypted() {
-        true => "to require TLS all the same, add --force",
+        true => "to require TLS anyway, add --force",
         false => {
-            "this command uses no TLS either: add --ca FILE; to require TLS all the same, add --force"
+            "this command does not use TLS either: add --ca FILE; to require TLS anyway, add --force"
         }
     };
     Err(not_ready(sentence).hints(lines).hint(way_out))
@@ -80,7 +80,9 @@ fn objection(survey: &Survey) -> Option<(String, Vec<String>)> {
         Some(table) => {
             lines.extend(table.lines().map(str::to_owned));
             let minutes = RECENT.as_secs() / 60;
-            format!("clients came without TLS in the last {minutes} minutes, and would be refused")
+            format!(
+                "clients connected without TLS in the last {minutes} minutes, and would be refused"
+            )
         }
         None if lines.is_empty() => return None,
         None => "not every node can tell whether it has clients without TLS".to_owned(),
