@@ -403,7 +403,7 @@ mod tests {
             );
         }
         let twice = of(&["a", "a:7400"]).map(drop).unwrap_err();
-        assert!(twice.contains("node 1 already"), "{twice}");
+        assert!(twice.contains("already node 1"), "{twice}");
         assert!(of(&["a"; 10]).is_err());
     }
 }
