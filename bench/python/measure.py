@@ -1,7 +1,7 @@
 """Measures one Python worker of Ticketrail beside pika on RabbitMQ and redis-py on Redis Streams.
 
 Each worker is a new process that works off a backlog, with a handler that only counts. A round measures one worker
-after the other. The table at the end is that of docs/figures.md.
+after the other. It prints a table at the end.
 """
 
 import argparse

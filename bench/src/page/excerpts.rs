@@ -7,8 +7,8 @@ use std::path::Path;
 use anyhow::{Context, Result, bail};
 
 use super::rates::{CPU, P50, P99, RATE};
-use super::series::{Series, number};
-use super::summary::{self, FAILOVER};
+use super::series::{Series, number, rounded};
+use super::summary::{FAILOVER, MEMORY};
 use super::table::{Column, lines};
 use crate::loads::Load;
 use crate::results::Results;
@@ -19,12 +19,28 @@ const PAGES: [&str; 2] = ["../README.md", "../docs/figures.md"];
 const BEGIN: &str = "<!-- bench: ";
 const END: &str = "<!-- bench: end -->";
 
-const LARGEST_NODE: Column<'_> = Column {
-    heading: "MiB",
-    decimals: 0,
-    better: None,
-    figure: |figures| figures.resident_mib.iter().copied().max_by(f64::total_cmp),
-};
+const COMPARED: [(&str, Load, Column<'_>); 8] = [
+    (
+        "published, delivered and acknowledged: messages/s",
+        Load::EndToEnd,
+        RATE,
+    ),
+    ("the same: server CPU, µs per message", Load::EndToEnd, CPU),
+    ("64 synchronous publishers: messages/s", Load::Sync64, RATE),
+    ("one confirm: p50 ms", Load::Sync1, P50),
+    ("the same: p99 ms", Load::Sync1, P99),
+    ("publish to receive at 1,000/s: p50 ms", Load::Paced, P50),
+    (
+        "a million queued: memory of all nodes, MiB",
+        Load::Queued,
+        MEMORY,
+    ),
+    (
+        "leader killed to the next confirm: s",
+        Load::Failover,
+        FAILOVER,
+    ),
+];
 
 /// Replaces the excerpts in all pages that have some.
 pub(super) fn write(results: &Results) -> Result<()> {
@@ -53,56 +69,60 @@ fn renewed(page: &str, results: &Results) -> Result<String> {
 }
 
 fn excerpt(name: &str, results: &Results) -> Result<String> {
-    use System::{Nats, NatsSync, Rabbitmq, Redis, RedisWait};
-    Ok(match name {
-        "headline" => headline(results)?,
-        "machine" => machine(results)?,
-        "ticketrail" => ticketrail(results),
-        "million" => million(results),
-        "same-promise" => summary::beside(results, &[Rabbitmq, NatsSync]),
-        "weaker-promise" => summary::beside(results, &[Nats, Redis, RedisWait]),
-        "floor" => super::goals::table(results),
+    match name {
+        "headline" => headline(results),
+        "machine" => machine(results),
+        "comparison" => Ok(comparison(results)),
         _ => bail!("there is no excerpt `{name}`"),
-    })
+    }
 }
 
 fn median(results: &Results, system: System, load: Load, column: &Column<'_>) -> String {
     let median = column.series(results, load, system).median();
-    median.map_or("-".to_owned(), |median| number(median, column.decimals))
+    median.map_or("-".to_owned(), rounded)
 }
 
-fn cells<const N: usize>(texts: [&str; N]) -> Vec<String> {
-    texts.map(str::to_owned).into()
+/// A system's title, with the version that was measured last.
+fn title(results: &Results, system: System) -> String {
+    let program = match system {
+        System::Rabbitmq => "rabbitmq-server",
+        System::Nats | System::NatsSync => "nats-server",
+        System::Redis | System::RedisWait => "redis-server",
+        _ => "ticketrail",
+    };
+    let mut newest_first = results.runs.iter().rev();
+    let reported = newest_first.find_map(|run| run.versions.get(program));
+    match reported.and_then(|text| upstream_version(text)) {
+        Some(version) => format!("{} ({version})", system.title()),
+        None => system.title().to_owned(),
+    }
+}
+
+/// The first dotted number, which leaves out a program's name and Debian's epoch and revision.
+fn upstream_version(reported: &str) -> Option<&str> {
+    let mut numbers = reported.split(|c: char| !c.is_ascii_digit() && c != '.');
+    numbers.find(|digits| digits.contains('.'))
 }
 
 fn headline(results: &Results) -> Result<String> {
     let cores = results.runs.last().context("no run")?.machine.cores;
-    let row = |system, name: &str| {
-        let of = |load, column| median(results, system, load, &column);
+    let row = |system: System| {
         vec![
-            name.to_owned(),
-            of(Load::EndToEnd, RATE),
-            format!("{} ms", of(Load::Sync1, P50)),
-            format!("{} ms", of(Load::Sync1, P99)),
-            format!("{} s", of(Load::Failover, FAILOVER)),
+            title(results, system),
+            format!("about {}", median(results, system, Load::EndToEnd, &RATE)),
+            format!("{} ms", median(results, system, Load::Sync1, &P50)),
         ]
     };
-    let heading = cells([
+    let heading = [
         "",
         "messages/s published, delivered and acknowledged",
-        "one confirm, p50",
-        "p99",
-        "leader killed to the next confirm",
-    ]);
-    let rows = vec![
-        row(System::Ticketrail, "**Ticketrail**"),
-        row(System::Rabbitmq, "RabbitMQ, quorum queues"),
-        row(System::NatsSync, "NATS JetStream, sync always"),
+        "one confirm, median",
     ];
+    let rows = [System::Ticketrail, System::Rabbitmq, System::NatsSync].map(row);
     Ok(format!(
-        "Three nodes and the load share one machine with {cores} cores. Bodies have 1 KiB. Every confirm follows a synced write \
-         on a majority.\n\n{}",
-        lines(heading, rows)
+        "Three nodes and the load share one machine with {cores} cores. Messages are 1 KiB, TLS and authentication are off, and \
+         every confirm follows an fsync on a majority.\n\n{}",
+        lines(heading.map(str::to_owned).into(), rows.into())
     ))
 }
 
@@ -122,102 +142,17 @@ fn machine(results: &Results) -> Result<String> {
     ))
 }
 
-fn ticketrail(results: &Results) -> String {
-    let loads = [
-        (
-            Load::EndToEnd,
-            "publish, deliver and acknowledge: 8 producers, 8 consumers",
-        ),
-        (Load::Publish, "publish only, into a growing backlog"),
-        (Load::Sync64, "64 producers that wait for each confirm"),
-        (Load::Sync1, "one producer that waits for each confirm"),
-        (
-            Load::Paced,
-            "1,000 messages/s one by one, from publish to receive",
-        ),
-        (Load::Drain, "drain a backlog of 100,000 x 100 B"),
-        (Load::Priorities, "the same drain with five priorities"),
-        (
-            Load::Fanout,
-            "a fanout to 10 queues (10 deliveries count as one message)",
-        ),
-        (Load::Topic, "a topic exchange with 1,000 bindings"),
-        (Load::Stream, "a stream with one group"),
-        (Load::IdleGroups, "the same beside 10,000 idle groups"),
-        (
-            Load::Groups,
-            "a stream with 10 groups (10 deliveries count as one message)",
-        ),
-        (Load::Replay, "a group replays a million messages"),
-        (
-            Load::ReplayBeside,
-            "the same beside 1,000 messages/s (latencies of those)",
-        ),
-        (Load::Keys1, "end to end, all messages with one key"),
-        (Load::Keys1000, "the same with 1,000 keys"),
-        (Load::Keys100000, "the same with 100,000 keys"),
-        (
-            Load::StuckKey,
-            "the same beside a key that hangs with a million messages",
-        ),
-        (Load::Ids, "end to end, a deduplication id on each message"),
-        (Load::IdsSteady, "10,000 ids a second for six minutes"),
-        (
-            Load::Transactions,
-            "64 workers: receive, then acknowledge and publish in one transaction",
-        ),
-    ];
-    let is_measured =
-        |(load, _): &(Load, &str)| !results.figures(System::Ticketrail, *load).is_empty();
-    let rows = loads.into_iter().filter(is_measured).map(|(load, name)| {
-        let of = |column: Column<'_>| {
-            let series = column.series(results, load, System::Ticketrail);
-            series.shown(column.decimals)
-        };
-        vec![name.to_owned(), of(RATE), of(P50), of(P99), of(CPU)]
-    });
-    let heading = cells([
-        "load",
-        "messages/s",
-        "p50 ms",
-        "p99 ms",
-        "CPU of all nodes, µs per message",
-    ]);
-    let failover = FAILOVER.series(results, Load::Failover, System::Ticketrail);
-    format!(
-        "{}\nAfter `kill -9` of the leader, the next confirm takes {} s, in {} kills.\n",
-        lines(heading, rows.collect()),
-        failover.shown(FAILOVER.decimals),
-        failover.len()
-    )
-}
-
-fn million(results: &Results) -> String {
-    let loads = [
-        (Load::Queued, "no time of its own", "to publish"),
-        (Load::Ttl, "a time to live", "to publish"),
-        (
-            Load::Delayed,
-            "a delay that differs from its neighbours'",
-            "to publish, wait, deliver and acknowledge",
-        ),
-    ];
+fn comparison(results: &Results) -> String {
+    use System::{Nats, NatsSync, Rabbitmq, Redis, Ticketrail};
+    let systems = [Ticketrail, Rabbitmq, NatsSync, Nats, Redis];
+    let mut heading = vec![String::new()];
+    heading.extend(systems.map(|system| title(results, system)));
     let mut rows = Vec::new();
-    for (load, name, work) in loads {
-        if !results.figures(System::Ticketrail, load).is_empty() {
-            let of = |column| median(results, System::Ticketrail, load, &column);
-            rows.push(vec![
-                name.to_owned(),
-                format!("{} MiB", of(LARGEST_NODE)),
-                format!("{} µs {work}", of(CPU)),
-            ]);
-        }
+    for (name, load, column) in COMPARED {
+        let mut row = vec![name.to_owned()];
+        row.extend(systems.map(|system| median(results, system, load, &column)));
+        rows.push(row);
     }
-    let heading = cells([
-        "each message has",
-        "resident memory of the largest node",
-        "CPU of all nodes per message",
-    ]);
     lines(heading, rows)
 }
 
@@ -258,8 +193,8 @@ mod tests {
     fn wrong_markers_are_refused() {
         for page in [
             "<!-- bench: nothing -->\n<!-- bench: end -->",
-            "<!-- bench: floor -->\n",
-            "<!-- bench: floor -->\nprose\n<!-- bench: machine -->\n<!-- bench: end -->",
+            "<!-- bench: headline -->\n",
+            "<!-- bench: headline -->\nprose\n<!-- bench: machine -->\n<!-- bench: end -->",
             "<!-- bench: end -->",
         ] {
             assert!(renewed(page, &published()).is_err(), "{page}");

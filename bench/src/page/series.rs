@@ -60,6 +60,13 @@ pub(crate) fn number(value: f64, decimals: usize) -> String {
     format!("{sign}{grouped}{rest}")
 }
 
+/// To two significant digits, since rounds differ by more than that.
+pub(super) fn rounded(value: f64) -> String {
+    let value: f64 = format!("{value:.1e}").parse().unwrap_or(value);
+    let decimals = usize::from(value < 10.0) + usize::from(value < 1.0);
+    number(value, decimals)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -70,6 +77,12 @@ mod tests {
         assert_eq!(Series::of([1.0, 2.0]).shown(1), "1.5 (1.0 to 2.0)");
         assert_eq!(Series::of([1234.5]).shown(1), "1,234.5");
         assert_eq!(Series::of([]).shown(1), "-");
+    }
+
+    #[test]
+    fn a_rounded_figure_has_two_digits_and_at_most_two_decimals() {
+        let figures = [80_122.0, 14_673.0, 9.97, 1.76, 0.752, 0.032].map(rounded);
+        assert_eq!(figures, ["80,000", "15,000", "10", "1.8", "0.75", "0.03"]);
     }
 
     #[test]

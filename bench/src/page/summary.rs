@@ -1,11 +1,9 @@
 //! The few figures that tell most, side by side.
 
 use super::rates::{self, CPU, P50, P99, RATE};
-use super::series::number;
 use super::table::{Better, Column, lines};
 use crate::loads::Load;
 use crate::results::Results;
-use crate::system::System;
 
 pub(super) const FAILOVER: Column<'_> = Column {
     heading: "s",
@@ -13,7 +11,7 @@ pub(super) const FAILOVER: Column<'_> = Column {
     better: Some(Better::Lower),
     figure: |figures| figures.failover_seconds,
 };
-const MEMORY: Column<'_> = Column {
+pub(super) const MEMORY: Column<'_> = Column {
     heading: "MiB",
     decimals: 0,
     better: Some(Better::Lower),
@@ -109,29 +107,6 @@ const ROWS: [(&str, Load, Column<'_>); 28] = [
         RATE,
     ),
 ];
-
-/// Ticketrail beside some other systems, in the rows where one of them was measured.
-pub(super) fn beside(results: &Results, others: &[System]) -> String {
-    let mut heading = vec![String::new(), System::Ticketrail.title().to_owned()];
-    heading.extend(others.iter().map(|system| system.title().to_owned()));
-    let mut rows = Vec::new();
-    for (name, load, column) in ROWS {
-        let median = |system: &System| column.series(results, load, *system).median();
-        let Some(ours) = median(&System::Ticketrail) else {
-            continue;
-        };
-        if others.iter().all(|system| median(system).is_none()) {
-            continue;
-        }
-        let mut row = vec![name.to_owned(), number(ours, column.decimals)];
-        row.extend(others.iter().map(|system| match median(system) {
-            Some(theirs) => format!("{} ({:.2})", number(theirs, column.decimals), theirs / ours),
-            None => "-".to_owned(),
-        }));
-        rows.push(row);
-    }
-    lines(heading, rows)
-}
 
 pub(super) fn table(results: &Results) -> String {
     let systems: Vec<_> = super::measured(results).collect();

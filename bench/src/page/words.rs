@@ -22,7 +22,7 @@ Memory is the resident memory at the end of a load, not a peak.
 
 pub(super) const GOALS: &str = "\
 Here each figure's ratio to the floor follows in brackets. The floor is the system \"gRPC and fsync alone\".
-[docs/figures.md](../docs/figures.md#beside-the-floor) says what bounds each row.
+[FIGURES.md](FIGURES.md#bottlenecks) says what bounds each row.
 ";
 
 pub(super) const CLIENTS: &str = "\
