@@ -8,10 +8,11 @@ use ticketrail_proto::error::Reason;
 
 use ticketrail_tests::pages::root;
 
+const ALERTS: &str = "docs/alerts.md";
 const ERRORS: &str = "docs/errors.md";
-const GUARANTEES: &str = "docs/guarantees.md";
+const GUARANTEES: &str = "tests/guarantees.md";
 const LIMITS_PAGE: &str = "docs/limits.md";
-const OPERATIONS: &str = "docs/operations.md";
+const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 /// Where the limits are.
 const LIMITS: [&str; 5] = [
     "crates/broker/src/input/limits.rs",
@@ -24,6 +25,8 @@ const LIMITS: [&str; 5] = [
 const TESTED: [&str; 3] = ["crates", "tests", "jepsen-like"];
 /// A name of so many words is that of a test.
 const WORDS_OF_A_TEST_MIN: usize = 4;
+/// Users read a release's whole section of the changelog before they upgrade.
+const RELEASE_NOTES_BYTES_MAX: usize = 10_000;
 
 fn text(path: &str) -> String {
     fs::read_to_string(root().join(path)).unwrap()
@@ -169,7 +172,7 @@ fn the_tests_that_hold_the_promises_are_there() {
 fn the_last_lines_of_nodes_are_those_of_the_sources() {
     let mut sources = String::new();
     read_all(&root().join("crates"), &mut sources);
-    let rows = table(OPERATIONS, "endings");
+    let rows = table(TROUBLESHOOTING, "endings");
     for cells in &rows {
         let phrases: Vec<&str> = cells[1].split('`').skip(1).step_by(2).collect();
         assert!(!phrases.is_empty(), "{cells:?}");
@@ -196,7 +199,7 @@ const NO_ENDINGS: [&str; 3] = ["{0}", "the node stopped: {0}", "no log entry {in
 
 #[test]
 fn every_ending_of_a_node_is_in_the_table() {
-    let rows = table(OPERATIONS, "endings");
+    let rows = table(TROUBLESHOOTING, "endings");
     let phrases: Vec<String> = rows
         .iter()
         .flat_map(|cells| cells[1].split('`').skip(1).step_by(2))
@@ -273,9 +276,9 @@ fn every_alert_has_a_line_in_the_table_of_alerts() {
         .lines()
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
     let mut rules: Vec<_> = rules.map(str::to_owned).collect();
-    let page = text(OPERATIONS);
+    let page = text(ALERTS);
     let (_, rest) = page.split_once("\n## Alerts\n").unwrap();
-    let (table, _) = rest.split_once("\n## ").unwrap();
+    let table = rest.split_once("\n## ").map_or(rest, |(table, _)| table);
     let cells = table.lines().filter(|line| line.starts_with("| `"));
     let names = cells.flat_map(|line| {
         let first = line.split('|').nth(1).unwrap_or_default();
@@ -290,4 +293,18 @@ fn every_alert_has_a_line_in_the_table_of_alerts() {
     names.sort();
     rules.sort();
     assert_eq!(names, rules);
+}
+
+#[test]
+fn the_changelog_of_each_release_is_short() {
+    let changelog = text("CHANGELOG.md");
+    let releases: Vec<&str> = changelog.split("\n## ").skip(1).collect();
+    for release in &releases {
+        let (heading, bytes) = (release.lines().next().unwrap(), release.len());
+        assert!(
+            bytes < RELEASE_NOTES_BYTES_MAX,
+            "{heading} has {bytes} bytes: keep what users can do now, and what they must do to upgrade"
+        );
+    }
+    assert!(releases.len() >= 4, "only {} releases", releases.len());
 }
