@@ -139,12 +139,12 @@ tests:
         alertname: TicketrailBoundNear
         exp_alerts:
           - exp_labels: {severity: warning, job: ticketrail, instance: b, bound: consumers}
-            exp_annotations: {summary: "b uses 90% of its bound consumers"}
+            exp_annotations: {summary: "b uses 90% of its limit on consumers"}
       - eval_time: 60m
         alertname: TicketrailBodiesNotCompacted
         exp_alerts:
           - exp_labels: {severity: warning, job: ticketrail, instance: a}
-            exp_annotations: {summary: "a keeps 4kiB of bodies, more than it may: compaction does not keep up"}
+            exp_annotations: {summary: "a keeps 4kiB of bodies, more than its limit: compaction does not keep up"}
       - eval_time: 30m
         alertname: TicketrailSnapshotsFail
         exp_alerts:
@@ -152,7 +152,7 @@ tests:
             exp_annotations:
               summary: "c lags, and 15 snapshots failed to reach it: its log says why"
 
-  - name: dead letters are told of once, whatever the number of nodes
+  - name: dead letters are reported once, whatever the number of nodes
     interval: 15s
     input_series:
       - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="orders.dead"}', values: "0x8 2x40"}
@@ -169,11 +169,11 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders.dead}
             exp_annotations:
               summary: >-
-                2 dead letters in queue orders.dead of default: `ticketrail dead list` shows why they died, `ticketrail dead redrive` sends them back
+                2 dead letters in queue orders.dead of default: `ticketrail dead list` shows why they failed, `ticketrail dead redrive` retries them
       # Dead letters are expected to be old.
       - {eval_time: 11m, alertname: TicketrailOldMessages}
 
-  - name: what queues give up is told for a quarter of an hour
+  - name: permanent failures are reported for a quarter of an hour
     interval: 1m
     input_series:
       - {series: 'ticketrail_queue_dead_lettered_out_total{job="ticketrail",instance="a",namespace="default",queue="orders"}', values: "0x5 4x40"}
@@ -189,7 +189,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders}
             exp_annotations:
               summary: >-
-                orders gave 4 messages up in 15 minutes: its workers fail, reject them or are too slow; `ticketrail dead list` on its dead-letter
+                orders had 4 messages fail permanently in 15 minutes: its workers fail, reject them or are too slow; `ticketrail dead list` on its dead-letter
                 queue shows why
       - eval_time: 10m
         alertname: TicketrailDropped
@@ -247,7 +247,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail}
             exp_annotations:
               summary: >-
-                2 jobs on dead letters have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue, or cancel the jobs
+                2 dead-letter operations have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue, or cancel the operations
 
   - name: no leader, and a node that is cut off
     interval: 15s
@@ -289,7 +289,7 @@ tests:
   - name: a queue loses its workers, on whichever node and of whichever kind they were
     interval: 1m
     input_series:
-      # Its stream on node a ends after 5 minutes, and its caller of Receive on node b after 15.
+      # Its subscription on node a ends after 5 minutes, and its caller of Receive on node b after 15.
       - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="orders"}', values: "7x40"}
       - {series: 'ticketrail_queue_ready{job="ticketrail",instance="b",namespace="default",queue="orders"}', values: "7x40"}
       - {series: 'ticketrail_queue_workers{job="ticketrail",instance="a",namespace="default",queue="orders",kind="stream"}', values: "1x4 0x35"}
@@ -307,7 +307,7 @@ tests:
       - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="streamed"}', values: "5x40"}
       - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="streamed"}', values: "9x40"}
       - {series: 'ticketrail_queue_consumers{job="ticketrail",instance="a",namespace="default",queue="streamed"}', values: "1x40"}
-      # Other alerts tell of these.
+      # Other alerts report these.
       - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="held"}', values: "5x40"}
       - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="held"}', values: "9x40"}
       - {series: 'ticketrail_queue_paused{job="ticketrail",instance="a",namespace="default",queue="held"}', values: "1x40"}
@@ -328,7 +328,7 @@ tests:
               summary: >-
                 3 messages wait in mails, and its workers are gone: `ticketrail queue show` names the last one, and says when it left
 
-  - name: messages that keep failing are told of, and retries that soon succeed are not
+  - name: messages that keep failing are reported, and retries that soon succeed are not
     interval: 1m
     input_series:
       - {series: 'ticketrail_queue_failing{job="ticketrail",instance="a",namespace="default",queue="orders"}', values: "2x30 0x10"}
@@ -342,7 +342,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: orders}
             exp_annotations:
               summary: >-
-                2 messages of orders fail again and again: `ticketrail queue show` names the first one, and says why it failed
+                2 messages of orders keep failing: `ticketrail queue show` names the first one, and says why it failed
       - {eval_time: 32m, alertname: TicketrailMessagesFail}
 
   - name: disk, lag, clocks, parked messages
@@ -388,7 +388,7 @@ tests:
             exp_annotations:
               summary: >-
                 3 messages of orders are parked, since it has no dead-letter queue: `ticketrail dead list` shows why, `ticketrail dead redrive`
-                tries them again, `ticketrail dead delete` removes them
+                retries them, `ticketrail dead delete` removes them
       - eval_time: 15m
         alertname: TicketrailNodeDown
         exp_alerts:
@@ -418,7 +418,7 @@ tests:
     alert_rule_test:
       - {eval_time: 1m, alertname: TicketrailClusterDown, exp_alerts: *cluster_down}
 
-  - name: the first losses of a queue are told, old ones are not
+  - name: the first losses of a queue are reported, old ones are not
     interval: 1m
     input_series:
       - {series: 'ticketrail_ready{job="ticketrail",instance="a"}', values: "1x40"}
@@ -438,7 +438,7 @@ tests:
                 2 messages of new were dropped in 15 minutes: rejected, or over its limit. To keep such messages, name a dead-letter queue
       - {eval_time: 25m, alertname: TicketrailDropped}
 
-  - name: what a young process counted before its first sample is told, what an old one did is not
+  - name: what a young process counted before its first sample is reported, what an old one did is not
     interval: 1m
     input_series:
       - {series: 'process_start_time_seconds{job="ticketrail",instance="young"}', values: "0x80"}
@@ -500,13 +500,13 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: all}
             exp_annotations:
               summary: >-
-                Stream all of default will fill a disk within 3 days, and then no queue takes messages: give it `--keep-bytes`, or enlarge the disks
+                Stream all of default will fill a disk within 3 days, and then no queue accepts messages: give it `--keep-bytes`, or enlarge the disks
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: large}
             exp_annotations:
               summary: >-
-                Stream large of default will fill a disk within 3 days, and then no queue takes messages: give it `--keep-bytes`, or enlarge the disks
+                Stream large of default will fill a disk within 3 days, and then no queue accepts messages: give it `--keep-bytes`, or enlarge the disks
 
-  - name: a held key is named with its queue or group, and its message is not taken for one without a dead-letter queue
+  - name: a blocked ordering key is named with its queue or group, and its message is not taken for one without a dead-letter queue
     interval: 1m
     input_series:
       - {series: 'ticketrail_queue_held_keys{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "2x5 0x5"}
@@ -519,17 +519,17 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: jobs}
             exp_annotations:
               summary: >-
-                2 keys of jobs wait behind a message that was given up:
-                `ticketrail queue keys --held` names them, `ticketrail dead redrive` tries the messages again
+                2 ordering keys of jobs are blocked by a message that failed permanently:
+                `ticketrail queue keys --held` names them, `ticketrail dead redrive` retries the messages
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: events, group: billing}
             exp_annotations:
               summary: >-
-                1 keys of events in group billing wait behind a message that was given up:
-                `ticketrail queue keys --held` names them, `ticketrail dead redrive` tries the messages again
+                1 ordering keys of events in group billing are blocked by a message that failed permanently:
+                `ticketrail queue keys --held` names them, `ticketrail dead redrive` retries the messages
       - {eval_time: 4m, alertname: TicketrailParked}
       - {eval_time: 8m, alertname: TicketrailKeyHeld}
 
-  - name: deduplication ids are reported from half of the bound of a namespace, or of the cluster
+  - name: deduplication ids are reported from half of the limit of a namespace, or of the cluster
     interval: 1m
     input_series:
       - {series: 'ticketrail_deduplication_ids_max{job="ticketrail",instance="a",scope="cluster"}', values: "4000000x20"}
@@ -544,7 +544,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: shop}
             exp_annotations:
               summary: >-
-                Namespace shop remembers 50% of the deduplication ids that it may; at the bound, messages with a new id are refused.
+                Namespace shop remembers 50% of the deduplication ids allowed; at the limit, messages with a new id are refused.
                 Shorten the window of the queues that have the most
       - eval_time: 14m
         alertname: TicketrailDeduplicationIds
@@ -552,11 +552,11 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail}
             exp_annotations:
               summary: >-
-                The cluster remembers 60% of the deduplication ids that it may; at the bound, messages with a new id are refused.
+                The cluster remembers 60% of the deduplication ids allowed; at the limit, messages with a new id are refused.
                 Shorten the window of the queues that have the most
       - {eval_time: 19m, alertname: TicketrailDeduplicationIds}
 
-  - name: the end of a certificate or a CA is a warning, then critical, until it is renewed
+  - name: the expiry of a certificate or a CA is a warning, then critical, until it is renewed
     interval: 5m
     input_series:
       # A CA of 10 years with 30 days and 10 minutes left.
@@ -646,7 +646,7 @@ tests:
                 The certificate for clients of d expires in 30m 0s: renew it now.
                 Clients refuse an expired certificate at once. Nodes still accept each other for 30 days
 
-  - name: new files that are not used, plain nodes and failing handshakes are reported when they last
+  - name: new files that are not used, plaintext nodes and failing handshakes are reported when they last
     interval: 1m
     input_series:
       - {series: 'ticketrail_certificate_reload_failing{job="ticketrail",instance="a"}', values: "1x2 0x2 1x9 0x60"}
@@ -682,11 +682,11 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, instance: a, of: nodes}
             exp_annotations:
               summary: >-
-                TLS handshakes between a and other nodes keep failing: a node has a wrong certificate, or a stranger calls the peer port.
+                TLS handshakes between a and other nodes keep failing: a node has a wrong certificate, or an unknown host connects to the peer port.
                 The node's log says why
       - {eval_time: 40m, alertname: TicketrailNodeHandshakesFail}
 
-  - name: an open cluster is reported once, until it is closed
+  - name: anonymous access is reported once, until authentication is required
     interval: 1m
     input_series:
       - {series: 'ticketrail_open{job="ticketrail",instance="a"}', values: "1x65 0x10"}
@@ -699,10 +699,10 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail}
             exp_annotations:
               summary: >-
-                Whoever reaches the cluster of job ticketrail has rights without a login: `ticketrail user show anonymous` says which
+                Anyone who reaches the cluster of job ticketrail has permissions without authentication: `ticketrail user show anonymous` says which
       - {eval_time: 70m, alertname: TicketrailOpen}
 
-  - name: a voter that the cluster went on without is reported once, until it is back
+  - name: a voter that the cluster continued without is reported once, until it is back
     interval: 1m
     input_series:
       - {series: 'ticketrail_raft_went_on_without{job="ticketrail",instance="a",peer="3"}', values: "1x5 stale"}
@@ -714,7 +714,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, peer: "3"}
             exp_annotations:
               summary: >-
-                The cluster went on without node 3 after a restart of machines. Nothing is lost unless a disk was put back to an
+                The cluster continued without node 3 after a reboot. Nothing is lost unless a disk was rolled back to an
                 older state: start that node, which checks it, or remove it
       - {eval_time: 7m, alertname: TicketrailWentOnWithoutVoter}
 
@@ -740,7 +740,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: shop}
             exp_annotations:
               summary: >-
-                Namespace shop is at its quota of bytes and refuses messages, so workers that publish before they acknowledge stand
-                still: raise it with `ticketrail namespace quota`, or let them do both in one transaction
+                Namespace shop is at its byte quota and refuses messages, so workers that publish before they acknowledge are
+                stalled: raise it with `ticketrail namespace quota`, or let them do both in one transaction
       - {eval_time: 25m, alertname: TicketrailQuotaNear}
       - {eval_time: 25m, alertname: TicketrailQuotaFull}

@@ -1,4 +1,4 @@
-# Alerts for Ticketrail. Each says what is wrong and what to look at; adjust the thresholds to your cluster.
+# Alerts for Ticketrail. docs/alerts.md says what to do about each. Adjust the thresholds to your cluster.
 # Checked by: promtool check rules alerts.yml; promtool test rules alerts.test.yml
 #
 # `increase` does not see what was counted before the first sample. So a rule also uses the whole value of a counter while the process
@@ -40,14 +40,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is not well: stop no other node. `ticketrail cluster status` says why"
+          summary: "{{ $labels.instance }} is unhealthy: do not stop another node. `ticketrail cluster status` says why"
 
       - alert: TicketrailWentOnWithoutVoter
         expr: max by (job, peer) (ticketrail_raft_went_on_without) > 0
         labels: {severity: warning}
         annotations:
           summary: >-
-            The cluster went on without node {{ $labels.peer }} after a restart of machines. Nothing is lost unless a disk was put back to an
+            The cluster continued without node {{ $labels.peer }} after a reboot. Nothing is lost unless a disk was rolled back to an
             older state: start that node, which checks it, or remove it
 
       - alert: TicketrailLeaderChanges
@@ -56,7 +56,7 @@ groups:
           or (ticketrail_raft_leader_changes_total > 5 and on (job, instance) time() - process_start_time_seconds < 900)
         labels: {severity: warning}
         annotations:
-          summary: "The leader changes often at {{ $labels.instance }}: look at sync latency, CPU and the network"
+          summary: "The leader changes often at {{ $labels.instance }}: check sync latency, CPU and the network"
 
       - alert: TicketrailReplicaLag
         expr: ticketrail_raft_peer_lag_entries > 10000
@@ -71,7 +71,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.peer }} does not catch up: its leader waits for {{ $value }} entries. Stop no other node"
+          summary: "Node {{ $labels.peer }} does not catch up: its leader waits for {{ $value }} entries. Do not stop another node"
 
       - alert: TicketrailDiverged
         expr: >-
@@ -149,8 +149,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value }} dead letters in queue {{ $labels.queue }} of {{ $labels.namespace }}: `ticketrail dead list` shows why they died,
-            `ticketrail dead redrive` sends them back
+            {{ $value }} dead letters in queue {{ $labels.queue }} of {{ $labels.namespace }}: `ticketrail dead list` shows why they failed,
+            `ticketrail dead redrive` retries them
 
       - alert: TicketrailDeadLettersWait
         expr: max by (job, namespace, queue) (ticketrail_queue_waiting_dead_letters) > 0
@@ -171,7 +171,7 @@ groups:
         annotations:
           summary: >-
             {{ $value }} messages of {{ $labels.queue }} are parked, since it has no dead-letter queue: `ticketrail dead list` shows why,
-            `ticketrail dead redrive` tries them again, `ticketrail dead delete` removes them
+            `ticketrail dead redrive` retries them, `ticketrail dead delete` removes them
 
       - alert: TicketrailKeyHeld
         # One metric is of work queues, and the other of groups.
@@ -180,11 +180,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value }} keys of {{ $labels.queue }}{{ with $labels.group }} in group {{ . }}{{ end }} wait behind a message that was given up:
-            `ticketrail queue keys --held` names them, `ticketrail dead redrive` tries the messages again
+            {{ $value }} ordering keys of {{ $labels.queue }}{{ with $labels.group }} in group {{ . }}{{ end }} are blocked by a message that failed permanently:
+            `ticketrail queue keys --held` names them, `ticketrail dead redrive` retries the messages
 
       - alert: TicketrailDeduplicationIds
-        # Without the label `namespace` it is about the bound of the cluster.
+        # Without the label `namespace` it is about the limit of the cluster.
         expr: >-
           max by (job, namespace) (
             ticketrail_namespace_deduplication_ids / on (job, instance) group_left () ticketrail_deduplication_ids_max{scope="namespace"}
@@ -195,10 +195,10 @@ groups:
         annotations:
           summary: >-
             {{ with $labels.namespace }}Namespace {{ . }}{{ else }}The cluster{{ end }} remembers {{ $value | humanizePercentage }} of the
-            deduplication ids that it may; at the bound, messages with a new id are refused. Shorten the window of the queues that have the most
+            deduplication ids allowed; at the limit, messages with a new id are refused. Shorten the window of the queues that have the most
 
       # The nodes report the losses of the last 15 minutes, which needs no earlier sample. The rules also use the counter: for nodes of
-      # release 0.2.0, and for parked messages that leave later. They skip a node that was not well, since it may have counted old losses
+      # release 0.2.0, and for parked messages that leave later. They skip a node that was unhealthy, since it may have counted old losses
       # again while it caught up.
       - alert: TicketrailGivenUp
         expr: >-
@@ -209,7 +209,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $labels.queue }} gave {{ $value | printf "%.0f" }} messages up in 15 minutes: its workers fail, reject them or are too slow;
+            {{ $labels.queue }} had {{ $value | printf "%.0f" }} messages fail permanently in 15 minutes: its workers fail, reject them or are too slow;
             `ticketrail dead list` on its dead-letter queue shows why
 
       - alert: TicketrailDropped
@@ -251,8 +251,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Namespace {{ $labels.namespace }} is at its quota of bytes and refuses messages, so workers that publish before they acknowledge stand
-            still: raise it with `ticketrail namespace quota`, or let them do both in one transaction
+            Namespace {{ $labels.namespace }} is at its byte quota and refuses messages, so workers that publish before they acknowledge are
+            stalled: raise it with `ticketrail namespace quota`, or let them do both in one transaction
 
       - alert: TicketrailQuotaNear
         expr: max by (job, namespace, quota) (ticketrail_namespace_quota_used / ticketrail_namespace_quota_max) >= 0.9
@@ -269,8 +269,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value }} jobs on dead letters have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue,
-            or cancel the jobs
+            {{ $value }} dead-letter operations have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue,
+            or cancel the operations
 
       - alert: TicketrailOldMessages
         expr: >-
@@ -284,7 +284,7 @@ groups:
             The first message in {{ $labels.queue }} has waited for {{ $value | humanizeDuration }}: too few workers, or stuck ones, which
             `ticketrail lease list` shows
 
-      # Each node counts its own workers, of both kinds. Sessions and deliveries also tell of workers, even on a node that Prometheus does not
+      # Each node counts its own workers, of both kinds. Sessions and deliveries also indicate workers, even on a node that Prometheus does not
       # reach or that runs release 0.2.0. A queue that never had a worker may be meant to fill, and is left to TicketrailOldMessages.
       - alert: TicketrailWorkersLost
         expr: >-
@@ -311,7 +311,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            {{ $value }} messages of {{ $labels.queue }} fail again and again: `ticketrail queue show` names the first one, and says why it failed
+            {{ $value }} messages of {{ $labels.queue }} keep failing: `ticketrail queue show` names the first one, and says why it failed
 
       - alert: TicketrailWorkerHolds
         expr: max by (job, namespace, queue) (ticketrail_queue_oldest_lease_age_seconds) > 3600
@@ -337,7 +337,7 @@ groups:
         annotations:
           summary: >-
             {{ $value | printf "%.0f" }} messages reached no queue in 15 minutes and were dropped: `ticketrail exchange list` shows through which
-            exchange, `ticketrail route explain` where a key leads, and `mandatory` makes the broker refuse them
+            exchange, `ticketrail route explain` where a routing key leads, and `mandatory` makes the broker refuse them
 
       - alert: TicketrailRefusing
         expr: sum by (job, instance, reason) (rate(ticketrail_refusals_total{reason="OVERLOADED"}[5m])) > 1
@@ -358,19 +358,19 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its bound {{ $labels.bound }}"
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its limit on {{ $labels.bound }}"
 
       - alert: TicketrailQueuesNotShown
         expr: ticketrail_queues > ticketrail_queues_shown or ticketrail_groups > ticketrail_groups_shown
         for: 1h
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} sums some queues or groups up as tr.other; raise metrics.queues_max to see each"
+          summary: "{{ $labels.instance }} aggregates some queues or groups as tr.other; raise metrics.queues_max to see each"
 
   - name: ticketrail-streams
     rules:
       - alert: TicketrailGroupBehind
-        # A group that catches up, as in a replay, is no trouble.
+        # A group that catches up, as in a replay, is not a problem.
         expr: >-
           max by (job, namespace, queue, group) (ticketrail_group_lag_seconds) > 900
           unless min by (job, namespace, queue, group) (deriv(ticketrail_group_lag_seconds[10m])) < 0
@@ -388,7 +388,7 @@ groups:
         annotations:
           summary: >-
             Group {{ $labels.group }} is behind by {{ $value | humanizePercentage }} of what {{ $labels.queue }} may keep, and will soon lose
-            messages: add workers, or let the stream keep more
+            messages: add workers, or extend the stream's retention
 
       - alert: TicketrailGroupCut
         expr: >-
@@ -398,8 +398,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: >-
-            {{ $labels.queue }} cut {{ $value | printf "%.0f" }} messages in 15 minutes that its group {{ $labels.group }} was not done with. They
-            are gone: add workers, let the stream keep more, or delete the group if nobody needs it
+            {{ $labels.queue }} trimmed {{ $value | printf "%.0f" }} messages in 15 minutes that its group {{ $labels.group }} had not finished. They
+            are gone: add workers, extend the stream's retention, or delete the group if nobody needs it
 
       - alert: TicketrailGroupGivenUp
         expr: >-
@@ -409,8 +409,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Group {{ $labels.group }} of {{ $labels.queue }} gave {{ $value }} messages up: `ticketrail dead list` shows why. Send them back
-            before the stream cuts them
+            Group {{ $labels.group }} of {{ $labels.queue }} had {{ $value }} messages fail permanently: `ticketrail dead list` shows why. Redrive them
+            before retention deletes them
 
       - alert: TicketrailStreamFillsDisk
         # What the stream will still grow by, against the space of the fullest node. It grows for 3 days, or until it reaches a limit.
@@ -426,7 +426,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Stream {{ $labels.queue }} of {{ $labels.namespace }} will fill a disk within 3 days, and then no queue takes messages: give it
+            Stream {{ $labels.queue }} of {{ $labels.namespace }} will fill a disk within 3 days, and then no queue accepts messages: give it
             `--keep-bytes`, or enlarge the disks
 
   - name: ticketrail-tls
@@ -437,7 +437,7 @@ groups:
         expr: >-
           ticketrail_certificate_expires_timestamp_seconds - time() < clamp_max(ticketrail_certificate_lifetime_seconds / 4, 30 * 86400)
           unless ticketrail_certificate_expires_timestamp_seconds - time() < clamp_max(ticketrail_certificate_lifetime_seconds / 10, 7 * 86400)
-        # Time for a renewal that is set to 30 days before the end.
+        # Time for a renewal that is set to 30 days before expiry.
         for: 1h
         labels: {severity: warning}
         annotations:
@@ -477,7 +477,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            TLS handshakes between {{ $labels.instance }} and other nodes keep failing: a node has a wrong certificate, or a stranger calls the
+            TLS handshakes between {{ $labels.instance }} and other nodes keep failing: a node has a wrong certificate, or an unknown host connects to the
             peer port. The node's log says why
 
   - name: ticketrail-users
@@ -488,7 +488,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Whoever reaches the cluster of job {{ $labels.job }} has rights without a login: `ticketrail user show anonymous` says which
+            Anyone who reaches the cluster of job {{ $labels.job }} has permissions without authentication: `ticketrail user show anonymous` says which
 
   - name: ticketrail-machine
     rules:
@@ -531,7 +531,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} keeps {{ $value | humanize1024 }}B of bodies, more than it may: compaction does not keep up"
+          summary: "{{ $labels.instance }} keeps {{ $value | humanize1024 }}B of bodies, more than its limit: compaction does not keep up"
 
       - alert: TicketrailSlowSyncs
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(ticketrail_log_sync_seconds_bucket[5m]))) > 0.1
