@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Makes a Debian package of the program, its service with the user and the folders that it needs, manual pages and completions:
+# Builds the Debian package: the binary, its service and user, the backup timer, monitoring files, manual pages and completions.
 #
-#     deploy/package.sh                                  # ticketrail_0.4.0_amd64.deb, say; builds the program first
-#     deploy/package.sh --program FILE --to FOLDER       # packs a program that is already built
+#     deploy/package.sh                                  # ticketrail_0.4.0_amd64.deb, say; builds the binary first
+#     deploy/package.sh --program FILE --to DIRECTORY    # packages a binary that is already built
 #
 # The package runs on the Debian that it was made on, and on newer ones. The script prints the name of its file.
 set -euo pipefail
+umask 022
 cd "$(dirname "$0")/.."
 
 say() { printf 'package: %s\n' "$1" >&2; }
@@ -13,14 +14,14 @@ say() { printf 'package: %s\n' "$1" >&2; }
 program='' to=.
 while [ $# -gt 0 ]; do
     case "$1" in
-        --program) program=${2:?--program wants a file} ;;
-        --to) to=${2:?--to wants a folder} ;;
-        *) say "unknown: $1; there are --program FILE and --to FOLDER"; exit 2 ;;
+        --program) program=${2:?--program needs a file} ;;
+        --to) to=${2:?--to needs a directory} ;;
+        *) say "unknown option $1; use --program FILE or --to DIRECTORY"; exit 2 ;;
     esac
     shift 2
 done
 if ! command -v dpkg-deb >/dev/null 2>&1; then
-    say "dpkg-deb is missing: make the package on a Debian, or on one that is made from it"
+    say "dpkg-deb is missing: build the package on Debian or a derivative"
     exit 1
 fi
 if [ -z "$program" ]; then
@@ -37,10 +38,13 @@ folder=$(mktemp -d)
 trap 'rm -rf --one-file-system "$folder"' EXIT
 root=$folder/root
 install -D -m 0755 "$program" "$root/usr/bin/ticketrail"
+install -m 0755 deploy/ticketrail-backup "$root/usr/bin"
 install -d -m 0755 "$root/etc/ticketrail"
 install -D -m 0644 deploy/systemd/ticketrail.sysusers.conf "$root/usr/lib/sysusers.d/ticketrail.conf"
-install -D -m 0644 deploy/systemd/ticketrail.service "$root/lib/systemd/system/ticketrail.service"
-sed -i 's#/usr/local/bin/ticketrail#/usr/bin/ticketrail#; s#/usr/local/bin#/usr/bin#' "$root/lib/systemd/system/ticketrail.service"
+install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.{service,timer}
+sed -i 's#/usr/local/bin#/usr/bin#' "$root"/lib/systemd/system/*.service
+install -D -m 0644 -t "$root/usr/share/ticketrail/prometheus" deploy/prometheus/{alerts,prometheus,prometheus.secure}.yml
+install -D -m 0644 -t "$root/usr/share/ticketrail/grafana" deploy/grafana/ticketrail.json
 install -D -m 0644 deploy/systemd/ticketrail.needrestart.conf "$root/etc/needrestart/conf.d/ticketrail.conf"
 install -D -m 0644 deploy/ticketrail.example.toml "$root/usr/share/doc/ticketrail/ticketrail.example.toml"
 install -m 0644 LICENSE "$root/usr/share/doc/ticketrail/copyright"
@@ -67,8 +71,8 @@ Section: net
 Priority: optional
 Description: replicated message broker
  Every confirmed message is on the disks of a majority of the nodes. This package has the
- program, which is server and command line, and a service that runs one node with the
- settings in /etc/ticketrail/ticketrail.toml.
+ binary, which is both server and command line, and a service that runs one node with the
+ configuration in /etc/ticketrail/ticketrail.toml.
 CONTROL
 cat >"$root/DEBIAN/postinst" <<'SCRIPT'
 #!/bin/sh
@@ -90,9 +94,9 @@ if [ "$1" = configure ]; then
     done
     # No restart here: nodes must be restarted one after the other, which a package manager cannot arrange.
     if [ -z "$2" ]; then
-        echo "ticketrail: put this node's settings into /etc/ticketrail/ticketrail.toml (\`ticketrail init --secure\` writes them), then: systemctl enable --now ticketrail"
+        echo "ticketrail: put this node's configuration into /etc/ticketrail/ticketrail.toml (\`ticketrail init --secure\` writes them), then: systemctl enable --now ticketrail"
     else
-        echo "ticketrail: the node runs on with the old program until: systemctl restart ticketrail"
+        echo "ticketrail: the node keeps running the old binary until: systemctl restart ticketrail"
     fi
 fi
 SCRIPT
@@ -100,7 +104,7 @@ cat >"$root/DEBIAN/prerm" <<'SCRIPT'
 #!/bin/sh
 set -e
 if [ "$1" = remove ] && [ -d /run/systemd/system ]; then
-    systemctl disable --now ticketrail.service || true
+    systemctl disable --now ticketrail.service ticketrail-backup.timer || true
 fi
 SCRIPT
 cat >"$root/DEBIAN/postrm" <<'SCRIPT'

@@ -15,7 +15,7 @@ scrape_configs:
       - {url: "http://10.0.0.1:7600/targets", refresh_interval: 15s}
       - {url: "http://10.0.0.2:7600/targets", refresh_interval: 15s}
 
-    # A closed cluster tells its metrics only to a user who may watch everything, and takes a token only over TLS:
+    # If the cluster requires authentication, start from prometheus.secure.yml. To convert this file instead, create a user:
     #
     #     ticketrail user create prometheus --write-token ticketrail.token
     #     ticketrail user allow prometheus watch '*' --namespace '*'
