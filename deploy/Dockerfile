@@ -1,18 +1,18 @@
-# Ticketrail in a container. From the folder of the sources:
+# Ticketrail in a container. From the directory of the sources:
 #
 #     docker build -f deploy/Dockerfile -t ticketrail .
 #
-# To use a program that is already built for the libc of RUN_BASE, build from a folder that contains it as `ticketrail`, and
+# To use a binary that is already built for the libc of RUN_BASE, build from a directory that contains it as `ticketrail`, and
 # set BUILD_BASE to RUN_BASE.
 #
 # The bases are public images. If you cannot reach a registry, deploy/base-image.sh makes one from this machine's Debian:
 #
 #     base=$(deploy/base-image.sh)
-#     docker build -f deploy/Dockerfile -t ticketrail --build-arg RUN_BASE=$base --build-arg BUILD_BASE=$base FOLDER
+#     docker build -f deploy/Dockerfile -t ticketrail --build-arg RUN_BASE=$base --build-arg BUILD_BASE=$base DIRECTORY
 ARG RUN_BASE=debian:bookworm-slim
 ARG BUILD_BASE=rust:slim-bookworm
 
-# --- the program: taken from the folder if it is there, otherwise built from the sources ---
+# --- the binary: taken from the directory if it is there, otherwise built from the sources ---
 # One stage for both: builders other than BuildKit run all stages of a file.
 FROM ${BUILD_BASE} AS program
 WORKDIR /src
@@ -33,7 +33,7 @@ RUN groupadd --system --gid 10001 ticketrail \
     && useradd --system --uid 10001 --gid 10001 --no-create-home --home-dir /var/lib/ticketrail \
         --shell /usr/sbin/nologin ticketrail \
     && install -d -o 10001 -g 10001 -m 0750 /var/lib/ticketrail
-# The data is in a subfolder of the volume, as in earlier images. Commands in the container talk to this node.
+# The data is in a subdirectory of the volume, as in earlier images. Commands in the container talk to this node.
 ENV TICKETRAIL_LISTEN=0.0.0.0:7400 \
     TICKETRAIL_PEER_LISTEN=0.0.0.0:7500 \
     TICKETRAIL_METRICS_LISTEN=0.0.0.0:7600 \

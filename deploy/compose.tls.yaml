@@ -5,18 +5,20 @@
 #     install -m 644 deploy/tls/*.pem deploy/tls/nodes
 #     docker compose -f deploy/compose.yaml -f deploy/compose.tls.yaml up --detach
 #
-# The containers get only deploy/tls/nodes, whose files their user must be able to read. The folder above it keeps other users
-# of this machine out, and has the key of the CA. Clients need deploy/tls/ticketrail-ca.pem.
+# The containers get only deploy/tls/nodes, whose files their user must be able to read. The directory above it keeps other users
+# of this machine out, and has the key of the CA. Clients need deploy/tls/ticketrail-ca.pem, except inside a container.
+#
+# To renew the certificates, run `ticketrail certificate renew deploy/tls/ticketrail-?.pem`, and repeat `install -m 644` above.
 #
 # If the cluster already runs without TLS, first delete the line with TICKETRAIL_TLS_REQUIRE below, and follow docs/tls.md.
 #
-# TICKETRAIL_PEM_FOLDER   the folder that the containers get [tls/nodes, beside compose.yaml]
+# TICKETRAIL_PEM_FOLDER   the directory that the containers get [tls/nodes, beside compose.yaml]
 
 x-tls: &tls
   TICKETRAIL_TLS_CA: /etc/ticketrail/tls/ticketrail-ca.pem
   TICKETRAIL_TLS_REQUIRE: "true"
 
-# The whole folder: a container never sees the successor of a single mounted file.
+# The whole directory: a container never sees the successor of a single mounted file.
 x-volumes: &volumes ["${TICKETRAIL_PEM_FOLDER:-./tls/nodes}:/etc/ticketrail/tls:ro"]
 
 services:

@@ -15,12 +15,12 @@ patches:
   - target: {kind: Service, name: ticketrail}
     patch: |
       - {op: replace, path: /spec/ports/0/appProtocol, value: tls}
-  # The probes stay as they are: the port of the metrics always takes plain HTTP, too.
+  # The probes stay as they are: the port of the metrics always accepts plaintext HTTP, too.
   - target: {kind: StatefulSet, name: ticketrail}
     patch: |
       # 288 is the mode 0440, for the pod's `fsGroup`.
       - {op: add, path: /spec/template/spec/volumes, value: [{name: tls, secret: {secretName: ticketrail-tls, defaultMode: 288}}]}
-      # The whole folder: Kubernetes never updates a file that is mounted with `subPath`.
+      # The whole directory: Kubernetes never updates a file that is mounted with `subPath`.
       - {op: add, path: /spec/template/spec/containers/0/volumeMounts/-, value: {name: tls, mountPath: /etc/ticketrail/tls, readOnly: true}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: TICKETRAIL_TLS_CERTIFICATE, value: /etc/ticketrail/tls/tls.crt}}
       - {op: add, path: /spec/template/spec/containers/0/env/-, value: {name: TICKETRAIL_TLS_KEY, value: /etc/ticketrail/tls/tls.key}}

@@ -1,0 +1,49 @@
+# TLS and authentication for a new cluster of compose.yaml:
+#
+#     docker compose -f deploy/compose.yaml -f deploy/compose.secure.yaml up --detach
+#
+# The first start creates a CA, the nodes' certificates and a random token for the user `admin`. They are kept in the volume
+# `secrets`, which no node mounts. docs/containers.md shows how to fetch the token and renew the certificates.
+
+x-secure: &secure
+  depends_on:
+    init: {condition: service_completed_successfully}
+  environment:
+    # The variables of the image and of compose.yaml override the addresses in this file.
+    TICKETRAIL_CONFIG: /var/lib/ticketrail/ticketrail.toml
+
+services:
+  init:
+    image: ${TICKETRAIL_IMAGE:-ticketrail}
+    build: {context: .., dockerfile: deploy/Dockerfile}
+    # New volumes belong to root.
+    user: root
+    cap_drop: [ALL]
+    cap_add: [CHOWN, DAC_OVERRIDE, FOWNER]
+    security_opt: ["no-new-privileges:true"]
+    read_only: true
+    network_mode: none
+    healthcheck: {disable: true}
+    volumes: ["secrets:/var/lib/ticketrail", "node-1:/nodes/1", "node-2:/nodes/2", "node-3:/nodes/3"]
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        if [ ! -e ticketrail-ca.pem ]; then
+          # Only a new cluster gets a first administrator. An existing one would go on allowing anonymous access.
+          if ls -d /nodes/?/data >/dev/null 2>&1; then
+            echo "error: these volumes already hold a cluster. Secure it with compose.tls.yaml and docs/users.md" >&2
+            exit 1
+          fi
+          ticketrail init --secure --nodes node-1,node-2,node-3 >/dev/null
+        fi
+        for id in 1 2 3; do
+          install -d -o 10001 -g 10001 -m 750 /nodes/$$id
+          install -o 10001 -g 10001 -m 600 ticketrail-$$id.toml /nodes/$$id/ticketrail.new
+          mv /nodes/$$id/ticketrail.new /nodes/$$id/ticketrail.toml
+        done
+  node-1: *secure
+  node-2: *secure
+  node-3: *secure
+
+volumes:
+  secrets:
