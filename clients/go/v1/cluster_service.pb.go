@@ -39,7 +39,7 @@ const (
 	TlsPolicy_TLS_POLICY_ALLOW_PLAIN TlsPolicy = 1
 	// Clients must use TLS. Nodes need not.
 	TlsPolicy_TLS_POLICY_REQUIRE_FOR_CLIENTS TlsPolicy = 2
-	// Clients must use TLS, and nodes must show the certificate of a node.
+	// Clients must use TLS, and nodes must present a node certificate.
 	TlsPolicy_TLS_POLICY_REQUIRE TlsPolicy = 3
 )
 
@@ -86,15 +86,15 @@ func (TlsPolicy) EnumDescriptor() ([]byte, []int) {
 	return file_ticketrail_v1_cluster_service_proto_rawDescGZIP(), []int{0}
 }
 
-// What a node uses a certificate for.
+// The purpose of a node's certificate.
 type CertificateUse int32
 
 const (
 	// Never sent.
 	CertificateUse_CERTIFICATE_USE_UNSPECIFIED CertificateUse = 0
-	// The node shows it to clients.
+	// The node presents it to clients.
 	CertificateUse_CERTIFICATE_USE_CLIENTS CertificateUse = 1
-	// The node shows it to other nodes. It may be the same as that for clients.
+	// The node presents it to other nodes. It may be the same as that for clients.
 	CertificateUse_CERTIFICATE_USE_NODES CertificateUse = 2
 	// The certificate authority (CA) that issued the node's certificate.
 	CertificateUse_CERTIFICATE_USE_CA CertificateUse = 3
@@ -269,9 +269,9 @@ type GetClusterResponse struct {
 	WallNow *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=wall_now,json=wallNow,proto3" json:"wall_now,omitempty"`
 	// All members, by id.
 	Nodes []*Node `protobuf:"bytes,10,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	// The version of the answering node's program, such as `0.1.0`.
+	// The version of the answering node's binary, such as `0.1.0`.
 	ServerVersion string `protobuf:"bytes,11,opt,name=server_version,json=serverVersion,proto3" json:"server_version,omitempty"`
-	// The version of the replicated state machine in force on all nodes.
+	// The version of the replicated state machine in effect on all nodes.
 	StateMachineVersion uint32 `protobuf:"varint,12,opt,name=state_machine_version,json=stateMachineVersion,proto3" json:"state_machine_version,omitempty"`
 	// A change of the voters is in progress. The old and the new voters decide together until it is complete.
 	ChangingVoters bool `protobuf:"varint,13,opt,name=changing_voters,json=changingVoters,proto3" json:"changing_voters,omitempty"`
@@ -282,20 +282,25 @@ type GetClusterResponse struct {
 	// The lowest id for a new node that no node of this cluster ever had, according to the entries that the answering node has
 	// applied.
 	NextNodeId uint64 `protobuf:"varint,16,opt,name=next_node_id,json=nextNodeId,proto3" json:"next_node_id,omitempty"`
-	// The reason why the answering node is unhealthy, as text for people. Empty if it is healthy. A healthy node has all confirmed
-	// data and keeps receiving new data, so another node may be stopped. Releases up to 0.2.0 leave this empty.
+	// The reason why the answering node is unhealthy, as human-readable text. Empty if it is healthy.
+	// A healthy node has all confirmed data and keeps receiving new data, so another node may be
+	// stopped. Releases up to 0.2.0 leave this empty.
 	WhyNotWell string `protobuf:"bytes,17,opt,name=why_not_well,json=whyNotWell,proto3" json:"why_not_well,omitempty"`
 	// The current time by the cluster's clock, in UTC. It advances even while nothing is written. A client's clock may be wrong, so
 	// compute times such as `died_before` of a MessageFilter from this one. Releases up to 0.2.0 omit it.
 	TimeNow *timestamppb.Timestamp `protobuf:"bytes,18,opt,name=time_now,json=timeNow,proto3" json:"time_now,omitempty"`
-	// The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none.
+	// The TLS configuration of the answering node. Absent if it has no certificate. Releases up to
+	// 0.2.0 have none.
 	Tls *NodeTls `protobuf:"bytes,19,opt,name=tls,proto3" json:"tls,omitempty"`
-	// What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything.
+	// The access that unauthenticated clients have. Releases up to 0.2.0 omit it: they have no access
+	// control.
 	Openness *Openness `protobuf:"bytes,20,opt,name=openness,proto3" json:"openness,omitempty"`
-	// Voters that the cluster stopped waiting for after a restart of machines, and that have been away since. If a disk was put
-	// back to an older state, they may have confirmed messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
+	// Voters that the cluster stopped waiting for after a restart of machines, and that have been
+	// unreachable since. If a disk was rolled back to an older state, they may have confirmed
+	// messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
 	WentOnWithoutNodeIds []uint64 `protobuf:"varint,21,rep,packed,name=went_on_without_node_ids,json=wentOnWithoutNodeIds,proto3" json:"went_on_without_node_ids,omitempty"`
-	// Whether the answering node would come back after a restart. Absent up to 0.3.0, and for a node that has no file to check.
+	// Whether the answering node would rejoin the cluster after a restart. Absent up to 0.3.0, and
+	// for a node that has no file to check.
 	RestartCheck *RestartCheck `protobuf:"bytes,22,opt,name=restart_check,json=restartCheck,proto3" json:"restart_check,omitempty"`
 }
 
@@ -485,17 +490,20 @@ func (x *GetClusterResponse) GetRestartCheck() *RestartCheck {
 	return nil
 }
 
-// What a node makes of its settings file and certificates as they are now. It checks them every second.
+// The result of validating a node's configuration file and certificates as they are on disk. The
+// node checks them every second.
 type RestartCheck struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// Why the node would not start with them, or would be refused, as text for people. Empty if it found nothing.
+	// Why the node would not start with them, or would be refused, as human-readable text. Empty if
+	// it found no problem.
 	Failure string `protobuf:"bytes,1,opt,name=failure,proto3" json:"failure,omitempty"`
 	// The time since it read the files.
 	Age *durationpb.Duration `protobuf:"bytes,2,opt,name=age,proto3" json:"age,omitempty"`
-	// The TLS that it would have: only `between_nodes`, `certificates` and `trusted_cas` are set. Absent if it would have none.
+	// The TLS configuration that it would have: only `between_nodes`, `certificates` and
+	// `trusted_cas` are set. Absent if it would have none.
 	Tls *NodeTls `protobuf:"bytes,3,opt,name=tls,proto3" json:"tls,omitempty"`
 }
 
@@ -552,15 +560,16 @@ func (x *RestartCheck) GetTls() *NodeTls {
 	return nil
 }
 
-// What a client without a login may do.
+// The access that unauthenticated clients have.
 type Openness struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The rights that the user `anonymous` has on any name, such as `publish`. Empty in a closed cluster.
+	// The permissions that the user `anonymous` has on any name, such as `publish`. Empty if the
+	// cluster requires authentication.
 	AnonymousRights []string `protobuf:"bytes,1,rep,name=anonymous_rights,json=anonymousRights,proto3" json:"anonymous_rights,omitempty"`
-	// The answering node listens for clients on another address than loopback.
+	// The answering node listens for clients on an address other than loopback.
 	ReachableByOthers bool `protobuf:"varint,2,opt,name=reachable_by_others,json=reachableByOthers,proto3" json:"reachable_by_others,omitempty"`
 }
 
@@ -610,7 +619,7 @@ func (x *Openness) GetReachableByOthers() bool {
 	return false
 }
 
-// The TLS of one node.
+// The TLS configuration of one node.
 type NodeTls struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -622,8 +631,8 @@ type NodeTls struct {
 	BetweenNodes bool `protobuf:"varint,2,opt,name=between_nodes,json=betweenNodes,proto3" json:"between_nodes,omitempty"`
 	// The certificates in use, at most one for each use.
 	Certificates []*CertificateInUse `protobuf:"bytes,3,rep,name=certificates,proto3" json:"certificates,omitempty"`
-	// The reason why the node does not use the files that are there now, as text for people. It keeps its certificates meanwhile.
-	// Empty if there is no such reason.
+	// The reason why the node does not use the files that are now on disk, as human-readable text. It
+	// keeps its current certificates meanwhile. Empty if there is no such reason.
 	ReloadFailure string `protobuf:"bytes,4,opt,name=reload_failure,json=reloadFailure,proto3" json:"reload_failure,omitempty"`
 	// The members that this node reaches without TLS although it tried TLS.
 	PlainPeers []*PlainPeer `protobuf:"bytes,5,rep,name=plain_peers,json=plainPeers,proto3" json:"plain_peers,omitempty"`
@@ -720,11 +729,11 @@ type CertificateInUse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// What the node uses it for.
+	// Its purpose.
 	UsedFor CertificateUse `protobuf:"varint,1,opt,name=used_for,json=usedFor,proto3,enum=ticketrail.v1.CertificateUse" json:"used_for,omitempty"`
-	// Its subject, for people.
+	// Its subject, as human-readable text.
 	Subject string `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`
-	// The subject of the CA that issued it, for people.
+	// The subject of the CA that issued it, as human-readable text.
 	Issuer string `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	// The DNS names and IP addresses for which it is valid.
 	Names []string `protobuf:"bytes,4,rep,name=names,proto3" json:"names,omitempty"`
@@ -732,7 +741,8 @@ type CertificateInUse struct {
 	SerialNumber string `protobuf:"bytes,5,opt,name=serial_number,json=serialNumber,proto3" json:"serial_number,omitempty"`
 	// When it expires, or an intermediate certificate of its chain if that is earlier.
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// When it became valid. A certificate with a short life is always near its end, which is no reason for a warning.
+	// When it became valid. A short-lived certificate is always close to expiry, which does not
+	// warrant a warning.
 	ValidFrom *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=valid_from,json=validFrom,proto3" json:"valid_from,omitempty"`
 }
 
@@ -825,7 +835,7 @@ type PlainPeer struct {
 
 	// The member.
 	NodeId uint64 `protobuf:"varint,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// The reason why TLS failed, as text for people.
+	// The reason why TLS failed, as human-readable text.
 	Why string `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
 }
 
@@ -930,7 +940,7 @@ type SetTlsPolicyResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The cluster had been given this policy before.
+	// The cluster already had this policy.
 	Unchanged bool `protobuf:"varint,1,opt,name=unchanged,proto3" json:"unchanged,omitempty"`
 }
 
@@ -982,7 +992,7 @@ type PublishesRefused struct {
 
 	// The resource: `memory`, `disk` or `apply_lag`.
 	Bound string `protobuf:"bytes,1,opt,name=bound,proto3" json:"bound,omitempty"`
-	// The setting that controls the bound.
+	// The setting that controls the limit.
 	Setting string `protobuf:"bytes,2,opt,name=setting,proto3" json:"setting,omitempty"`
 	// The node that is short of the resource; 0 if the answering node does not know.
 	ShortNodeId uint64 `protobuf:"varint,3,opt,name=short_node_id,json=shortNodeId,proto3" json:"short_node_id,omitempty"`
@@ -1357,9 +1367,10 @@ type ListClientsResponse struct {
 	Clients []*Client `protobuf:"bytes,2,rep,name=clients,proto3" json:"clients,omitempty"`
 	// The total number of connections.
 	ClientCount uint32 `protobuf:"varint,3,opt,name=client_count,json=clientCount,proto3" json:"client_count,omitempty"`
-	// The programs that have called this node without TLS since it started, the most recent first; at most 1,000. It includes those
-	// that have disconnected and those that were refused. It leaves out health checks, and clients that `tls.plain_loopback` allows.
-	// Empty if the node has no certificate.
+	// The programs that have called this node without TLS since it started, the most recent first; at
+	// most 1,000. It includes those that have disconnected and those that were refused. It omits
+	// health checks, and clients that `tls.plain_loopback` allows. Empty if the node has no
+	// certificate.
 	PlainClients []*PlainClient `protobuf:"bytes,4,rep,name=plain_clients,json=plainClients,proto3" json:"plain_clients,omitempty"`
 }
 
@@ -1435,9 +1446,9 @@ type PlainClient struct {
 	Program string `protobuf:"bytes,2,opt,name=program,proto3" json:"program,omitempty"`
 	// The number of its connections that are open.
 	Connections uint32 `protobuf:"varint,3,opt,name=connections,proto3" json:"connections,omitempty"`
-	// The number of calls and streams that it has started.
+	// The number of unary and streaming calls that it has started.
 	Calls uint64 `protobuf:"varint,4,opt,name=calls,proto3" json:"calls,omitempty"`
-	// The time since its last connection ended. 0 while one is open.
+	// The time since its last connection closed. 0 while one is open.
 	GoneFor *durationpb.Duration `protobuf:"bytes,5,opt,name=gone_for,json=goneFor,proto3" json:"gone_for,omitempty"`
 	// The method of its last call, such as `Publish`.
 	LastCall string `protobuf:"bytes,6,opt,name=last_call,json=lastCall,proto3" json:"last_call,omitempty"`
@@ -1538,7 +1549,7 @@ type Client struct {
 	ConnectedFor *durationpb.Duration `protobuf:"bytes,2,opt,name=connected_for,json=connectedFor,proto3" json:"connected_for,omitempty"`
 	// The client's user agent.
 	Program string `protobuf:"bytes,3,opt,name=program,proto3" json:"program,omitempty"`
-	// The number of calls and streams that it has started.
+	// The number of unary and streaming calls that it has started.
 	Calls uint64 `protobuf:"varint,4,opt,name=calls,proto3" json:"calls,omitempty"`
 	// It has published, or tried to.
 	Publishes bool `protobuf:"varint,5,opt,name=publishes,proto3" json:"publishes,omitempty"`
@@ -2552,7 +2563,7 @@ type BackupBegun struct {
 
 	// The cluster.
 	ClusterId []byte `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// The node that makes the backup.
+	// The node that creates the backup.
 	NodeId uint64 `protobuf:"varint,2,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// The backup contains everything up to this log index, and nothing after it.
 	LastIndex uint64 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
@@ -2964,11 +2975,13 @@ type Node struct {
 	LagEntries *uint64 `protobuf:"varint,9,opt,name=lag_entries,json=lagEntries,proto3,oneof" json:"lag_entries,omitempty"`
 	// Its progress in fetching a snapshot from another node. Absent if it is not fetching one. The leader knows this for all nodes.
 	Fetching *SnapshotProgress `protobuf:"bytes,10,opt,name=fetching,proto3" json:"fetching,omitempty"`
-	// The newest state machine version that its program supports; 0 while the answering node does not hear from it. The leader
-	// hears from all members, and raises the version in force when all of them support a newer one.
+	// The newest state machine version that its binary supports; 0 while the answering node does not
+	// hear from it. The leader hears from all members, and raises the version in effect when all of
+	// them support a newer one.
 	StateMachineVersionMax uint32 `protobuf:"varint,11,opt,name=state_machine_version_max,json=stateMachineVersionMax,proto3" json:"state_machine_version_max,omitempty"`
-	// The problem that the leader sees with this other member, as text for people. Empty if there is none, or if the answering node
-	// is not the leader. The member's own GetClusterResponse.why_not_well has more detail.
+	// The problem that the leader sees with this other member, as human-readable text. Empty if there
+	// is none, or if the answering node is not the leader. The member's own
+	// GetClusterResponse.why_not_well has more detail.
 	LeaderFinding string `protobuf:"bytes,12,opt,name=leader_finding,json=leaderFinding,proto3" json:"leader_finding,omitempty"`
 }
 

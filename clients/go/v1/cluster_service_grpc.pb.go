@@ -44,18 +44,21 @@ type ClusterServiceClient interface {
 	// Makes a voter the leader, and waits until it leads. Fails with ABORTED TRANSFER_FAILED if that takes too long, or if another
 	// node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
 	TransferLeadership(ctx context.Context, in *TransferLeadershipRequest, opts ...grpc.CallOption) (*TransferLeadershipResponse, error)
-	// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-	// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+	// Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+	// and closes the connections that it no longer accepts. From then on the policy overrides the
+	// nodes' setting `tls.require`. A restored backup does not keep it.
 	//
 	// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
 	// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
 	SetTlsPolicy(ctx context.Context, in *SetTlsPolicyRequest, opts ...grpc.CallOption) (*SetTlsPolicyResponse, error)
-	// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-	// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-	// without `ended` is incomplete and unusable.
+	// Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+	// before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+	// order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+	// unusable.
 	//
-	// A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-	// cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+	// A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+	// `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+	// It also ends the stream if the client reads nothing for a minute.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (ClusterService_BackupClient, error)
 }
 
@@ -234,18 +237,21 @@ type ClusterServiceServer interface {
 	// Makes a voter the leader, and waits until it leads. Fails with ABORTED TRANSFER_FAILED if that takes too long, or if another
 	// node is elected first. Refused for a learner (NOT_A_VOTER), and in the same cases as PromoteNode.
 	TransferLeadership(context.Context, *TransferLeadershipRequest) (*TransferLeadershipResponse, error)
-	// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-	// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+	// Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+	// and closes the connections that it no longer accepts. From then on the policy overrides the
+	// nodes' setting `tls.require`. A restored backup does not keep it.
 	//
 	// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
 	// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
 	SetTlsPolicy(context.Context, *SetTlsPolicyRequest) (*SetTlsPolicyResponse, error)
-	// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-	// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-	// without `ended` is incomplete and unusable.
+	// Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+	// before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+	// order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+	// unusable.
 	//
-	// A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-	// cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+	// A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+	// `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+	// It also ends the stream if the client reads nothing for a minute.
 	Backup(*BackupRequest, ClusterService_BackupServer) error
 	mustEmbedUnimplementedClusterServiceServer()
 }

@@ -1,12 +1,13 @@
 // Consuming: how messages get out of queues.
 //
-// A delivery is a lease: one consumer's exclusive right to work on one message for a limited time. A lease ends when the consumer
-// settles it (see SettleKind), or when it expires. A receipt identifies the lease. Every node and every call of this service
-// accepts the receipt until the lease ends.
+// A delivery is a lease: one consumer's exclusive claim on one message for a limited time. A lease
+// ends when the consumer settles it (see SettleKind), or when it expires. A receipt identifies the
+// lease. Every node and every call of this service accepts the receipt until the lease ends.
 //
-// The lease duration is the time that a consumer has to settle or extend a delivery. A settlement on a stream, or an extension,
-// renews the leases of all messages that were delivered after the settled one, because a consumer that works in order has not
-// started those. So the lease duration need not account for the prefetch.
+// The lease duration is the time that a consumer has to settle or extend a delivery. A settlement
+// on a subscription, or an extension, renews the leases of all messages that were delivered after
+// the settled one, because a consumer that works in order has not started those. So the lease
+// duration need not account for the prefetch.
 //
 // After a consumer's lease has expired, it gets one message at a time, and only if no other consumer has credit. That lasts until
 // it settles or extends a delivery.
@@ -122,8 +123,8 @@ const (
 	// The message is no longer in the queue: it was acknowledged more than 5 minutes ago, expired, purged or moved. Or the receipt
 	// is from an earlier queue with the same name. Nothing changed.
 	SettleOutcome_SETTLE_OUTCOME_NOT_FOUND SettleOutcome = 4
-	// The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues. Only on streams: Settle refuses
-	// the whole call instead.
+	// The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues.
+	// Only on subscriptions: Settle refuses the whole call instead.
 	SettleOutcome_SETTLE_OUTCOME_INVALID SettleOutcome = 5
 )
 
@@ -174,7 +175,7 @@ func (SettleOutcome) EnumDescriptor() ([]byte, []int) {
 	return file_ticketrail_v1_consumer_service_proto_rawDescGZIP(), []int{1}
 }
 
-// What can become of a message after a NACK or a REJECT.
+// The possible outcomes for a message after a NACK or a REJECT.
 type FateKind int32
 
 const (
@@ -188,11 +189,12 @@ const (
 	FateKind_FATE_KIND_FORWARDED FateKind = 3
 	// The message is parked, because the dead-letter queue is missing, full or not set.
 	FateKind_FATE_KIND_PARKED FateKind = 4
-	// The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy.
+	// The message is parked, and blocks the later messages of its ordering key: see KeyFailurePolicy.
 	FateKind_FATE_KIND_HELD FateKind = 5
 	// The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy.
 	FateKind_FATE_KIND_DROPPED FateKind = 6
-	// The message is gone, because retention or a purge cut it from its stream while it was leased.
+	// The message is gone, because retention or a purge deleted it from its stream while it was
+	// leased.
 	FateKind_FATE_KIND_CUT FateKind = 7
 )
 
@@ -253,12 +255,14 @@ type LeaseLostReason int32
 const (
 	// Never sent.
 	LeaseLostReason_LEASE_LOST_REASON_UNSPECIFIED LeaseLostReason = 0
-	// The lease expired, an operator ended it, an older lease of the message was settled, an earlier message of its key came
-	// back, its group was moved, or the queue was deleted. This is the only reason that this release sends.
+	// The lease expired, an operator ended it, an older lease of the message was settled, an earlier
+	// message of its ordering key returned to the queue, its group was moved, or the queue was
+	// deleted. This is the only reason that this release sends.
 	LeaseLostReason_LEASE_LOST_REASON_EXPIRED LeaseLostReason = 1
-	// The session ended. Not sent, because the stream ends too, with its own reason.
+	// The session ended. Not sent, because the subscription ends too, with its own reason.
 	LeaseLostReason_LEASE_LOST_REASON_SESSION_ENDED LeaseLostReason = 2
-	// The message was removed. Not sent: a leased message is removed only with its whole queue, which ends the stream.
+	// The message was removed. Not sent: a leased message is removed only with its whole queue, which
+	// ends the subscription.
 	LeaseLostReason_LEASE_LOST_REASON_MESSAGE_REMOVED LeaseLostReason = 3
 	// Another call settled the delivery with its receipt. Not sent, because the owner of the receipt knows that.
 	LeaseLostReason_LEASE_LOST_REASON_SETTLED_ELSEWHERE LeaseLostReason = 4
@@ -321,10 +325,10 @@ const (
 	MessageState_MESSAGE_STATE_IN_FLIGHT MessageState = 2
 	// Waiting for its delivery time: after a failure, or because it was published or released with a `delay`.
 	MessageState_MESSAGE_STATE_DELAYED MessageState = 3
-	// The queue gave up on the message but keeps it, because its dead-letter target is missing, full or not set. It is not
-	// delivered.
+	// Failed permanently but kept in the queue, because its dead-letter target is missing, full or
+	// not set. It is not delivered.
 	MessageState_MESSAGE_STATE_PARKED MessageState = 4
-	// Kept by a stream, and looked at without a group. Since release 0.3.0.
+	// Retained by a stream, and viewed without a group. Since release 0.3.0.
 	MessageState_MESSAGE_STATE_KEPT MessageState = 5
 )
 
@@ -381,8 +385,8 @@ type Delivery struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// On a Consume stream, the number of this delivery, counted from 1. A delivery that is sent again gets a new id. 0 in responses
-	// of Receive.
+	// On a subscription, the number of this delivery, counted from 1. A delivery that is sent again
+	// gets a new id. 0 in responses of Receive.
 	DeliveryId uint64 `protobuf:"varint,1,opt,name=delivery_id,json=deliveryId,proto3" json:"delivery_id,omitempty"`
 	// The token of the lease: opaque, up to 128 bytes. Valid on any node and in any call until the lease ends.
 	Receipt []byte `protobuf:"bytes,2,opt,name=receipt,proto3" json:"receipt,omitempty"`
@@ -406,10 +410,10 @@ type Delivery struct {
 	RoutingKey string `protobuf:"bytes,10,opt,name=routing_key,json=routingKey,proto3" json:"routing_key,omitempty"`
 	// The message.
 	Message *Message `protobuf:"bytes,11,opt,name=message,proto3" json:"message,omitempty"`
-	// Its earlier deaths, oldest first; empty for a message that was never dead-lettered.
+	// Its dead-letter history, oldest first; empty for a message that was never dead-lettered.
 	Deaths []*DeathRecord `protobuf:"bytes,12,rep,name=deaths,proto3" json:"deaths,omitempty"`
-	// This session got the same lease before, on an earlier stream. The delivery is sent again with the same receipt and the same
-	// `delivery_count`.
+	// This session got the same lease before, on an earlier subscription. The delivery is sent again
+	// with the same receipt and the same `delivery_count`.
 	RedeliveredToSession bool `protobuf:"varint,13,opt,name=redelivered_to_session,json=redeliveredToSession,proto3" json:"redelivered_to_session,omitempty"`
 	// The message that this one replaced; absent for other messages.
 	CorrectedFrom *CorrectedFrom `protobuf:"bytes,14,opt,name=corrected_from,json=correctedFrom,proto3" json:"corrected_from,omitempty"`
@@ -554,7 +558,8 @@ func (x *Delivery) GetFailures() *Failures {
 	return nil
 }
 
-// What a NACK or a REJECT did with its message. It is meant for logs: a settlement takes effect whether or not its fate is reported.
+// The effect of a NACK or a REJECT on its message. It is meant for logs: a settlement takes effect
+// whether or not its fate is reported.
 //
 // A settlement that changed nothing has no fate, such as a repeated NACK, or one after the end of its lease. Nodes before release
 // 0.4.0 report none.
@@ -563,7 +568,7 @@ type Fate struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// What became of the message. Treat a kind that you do not know like a missing fate.
+	// The outcome for the message. Treat a kind that you do not know like a missing fate.
 	Kind FateKind `protobuf:"varint,1,opt,name=kind,proto3,enum=ticketrail.v1.FateKind" json:"kind,omitempty"`
 	// The time until the message is ready again: the NACK's `delay`, or the queue's backoff with its jitter. Only with RETRIED.
 	RetryDelay *durationpb.Duration `protobuf:"bytes,2,opt,name=retry_delay,json=retryDelay,proto3" json:"retry_delay,omitempty"`
@@ -749,7 +754,7 @@ func (*ConsumeRequest_Settlement) isConsumeRequest_Frame() {}
 
 func (*ConsumeRequest_Drain) isConsumeRequest_Frame() {}
 
-// Opens a consume stream.
+// Opens a subscription.
 type ConsumeOpen struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -766,32 +771,37 @@ type ConsumeOpen struct {
 	PrefetchBytes *uint64 `protobuf:"varint,4,opt,name=prefetch_bytes,json=prefetchBytes,proto3,oneof" json:"prefetch_bytes,omitempty"`
 	// The duration of each lease: above 0 and up to 12 h; by default the queue's `lease_duration`.
 	LeaseDuration *durationpb.Duration `protobuf:"bytes,5,opt,name=lease_duration,json=leaseDuration,proto3" json:"lease_duration,omitempty"`
-	// Deliver at most once. Each delivery is acknowledged, and the acknowledgement is committed, before the delivery is sent. A
-	// message that is lost in transit is not delivered again. Settling such a delivery returns ALREADY_SETTLED. The stream
-	// continues after the client closes its sending side, until it is cancelled.
+	// Deliver at most once. Each delivery is acknowledged, and the acknowledgement is committed,
+	// before the delivery is sent. A message that is lost in transit is not delivered again. Settling
+	// such a delivery returns ALREADY_SETTLED. The subscription continues after the client closes its
+	// sending side, until it is cancelled.
 	AutoAck bool `protobuf:"varint,6,opt,name=auto_ack,json=autoAck,proto3" json:"auto_ack,omitempty"`
 	// -1,000..1,000; default 0. Consumers with a higher priority get messages first, as long as they have credit.
 	ConsumerPriority *int32 `protobuf:"varint,7,opt,name=consumer_priority,json=consumerPriority,proto3,oneof" json:"consumer_priority,omitempty"`
-	// Empty to begin a new session. To resume a session, pass the 16 bytes of `opened.session_id` from an earlier stream of the
-	// same queue. This stream takes over its leases, and their deliveries are sent again with `redelivered_to_session`.
+	// Empty to begin a new session. To resume a session, pass the 16 bytes of `opened.session_id`
+	// from an earlier subscription of the same queue. This subscription takes over its leases, and
+	// their deliveries are sent again with `redelivered_to_session`.
 	SessionId []byte `protobuf:"bytes,8,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// The longest time that a delivery may wait for others to fill a frame: 0..1 s. In this release, deliveries never wait.
 	MaxBatchWait *durationpb.Duration `protobuf:"bytes,9,opt,name=max_batch_wait,json=maxBatchWait,proto3" json:"max_batch_wait,omitempty"`
 	// The consumer group. Required if the queue is a stream, and not allowed otherwise: see StreamService.
 	Group string `protobuf:"bytes,10,opt,name=group,proto3" json:"group,omitempty"`
-	// A name for people: up to 255 bytes, may be empty. ListConsumers shows it.
+	// A human-readable name: up to 255 bytes, may be empty. ListConsumers shows it.
 	ConsumerName string `protobuf:"bytes,11,opt,name=consumer_name,json=consumerName,proto3" json:"consumer_name,omitempty"`
-	// Creates a queue with default settings for this consumer alone, such as for replies or for a copy of an exchange's messages.
-	// The queue and its messages are deleted when the session ends. `queue` is its name. If `queue` is empty, the cluster generates
-	// a name and returns it in `opened.queue`. The stream fails with ALREADY_EXISTS if a queue has that name. With `session_id`,
-	// the stream resumes the queue of that session.
+	// Creates a queue with default settings for this consumer alone, such as for replies or for a
+	// copy of an exchange's messages. The queue and its messages are deleted when the session ends.
+	// `queue` is its name. If `queue` is empty, the cluster generates a name and returns it in
+	// `opened.queue`. The subscription fails with ALREADY_EXISTS if a queue has that name. With
+	// `session_id`, the subscription resumes the queue of that session.
 	//
 	// Other clients may publish to the queue, bind it and peek at it. Their Consume and Receive calls are refused with
 	// QUEUE_IS_EXCLUSIVE.
 	Exclusive bool `protobuf:"varint,12,opt,name=exclusive,proto3" json:"exclusive,omitempty"`
-	// The most messages of one key that this consumer has at a time: 1..1,000; default 1. It gets them in order, and must work on them
-	// in order. If one of them fails or is released, the leases of those behind it end, without using up a delivery. No other consumer
-	// gets a message of the key meanwhile. A session keeps the value of its first stream. See Properties.group_key. Since release 0.3.0.
+	// The maximum number of messages of one ordering key that this consumer has at a time: 1..1,000;
+	// default 1. It gets them in order, and must work on them in order. If one of them fails or is
+	// released, the leases of those behind it end, without using up a delivery. No other consumer
+	// gets a message of the key meanwhile. A session keeps the value of its first subscription. See
+	// Properties.group_key. Since release 0.3.0.
 	KeyPrefetch *uint32 `protobuf:"varint,13,opt,name=key_prefetch,json=keyPrefetch,proto3,oneof" json:"key_prefetch,omitempty"`
 }
 
@@ -918,7 +928,8 @@ func (x *ConsumeOpen) GetKeyPrefetch() uint32 {
 	return 0
 }
 
-// Sets the credit. It takes effect before any settlement that follows it on the stream. It has no effect after `drain`.
+// Sets the credit. It takes effect before any settlement that follows it on the subscription. It
+// has no effect after `drain`.
 type ConsumeCredit struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -977,11 +988,13 @@ func (x *ConsumeCredit) GetPrefetchBytes() uint64 {
 	return 0
 }
 
-// Settles deliveries by `delivery_id` or by receipt. A `delivery_id` is valid only on this stream, and a receipt on every stream.
-// Use receipts in threads that may finish after the stream was reopened.
+// Settles deliveries by `delivery_id` or by receipt. A `delivery_id` is valid only on this
+// subscription, and a receipt on every subscription. Use receipts in threads that may finish after
+// the subscription was reopened.
 //
-// Settlement frames are numbered from 1 on each stream: see ConsumeSettled. While at most half of `prefetch` is unsettled, an
-// acknowledgement may wait a few milliseconds, to be committed together with other work.
+// Settlement frames are numbered from 1 on each subscription: see ConsumeSettled. While at most
+// half of `prefetch` is unsettled, an acknowledgement may wait a few milliseconds, to be committed
+// together with other work.
 type ConsumeSettlement struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -989,8 +1002,9 @@ type ConsumeSettlement struct {
 
 	// Up to 10,000 ranges, applied in order.
 	Ranges []*SettleRange `protobuf:"bytes,1,rep,name=ranges,proto3" json:"ranges,omitempty"`
-	// Up to 1,000 items, applied after the ranges. They may have receipts of any delivery from this stream's queue, including those
-	// of earlier streams and of Receive. `ranges` and `items` must not both be empty.
+	// Up to 1,000 items, applied after the ranges. They may have receipts of any delivery from this
+	// subscription's queue, including those of earlier subscriptions and of Receive. `ranges` and
+	// `items` must not both be empty.
 	Items []*SettleItem `protobuf:"bytes,2,rep,name=items,proto3" json:"items,omitempty"`
 }
 
@@ -1137,9 +1151,10 @@ func (x *SettleRange) GetFailureReason() string {
 	return ""
 }
 
-// Stops the deliveries. The server answers with `drained` after the last one. Then settle the remaining deliveries, and close the
-// sending side. After the last settlement is answered, the stream ends with OK, and the session ends too. Deliveries that are
-// still unsettled get the session's grace period, as when any stream ends.
+// Stops the deliveries. The server answers with `drained` after the last one. Then settle the
+// remaining deliveries, and close the sending side. After the last settlement is answered, the
+// subscription ends with OK, and the session ends too. Deliveries that are still unsettled get the
+// session's grace period, as when any subscription ends.
 type ConsumeDrain struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1317,7 +1332,7 @@ type ConsumeResponse_Settled struct {
 }
 
 type ConsumeResponse_LeaseLost struct {
-	// Leases of this stream ended without a settlement. Stop working on those messages.
+	// Leases of this subscription ended without a settlement. Stop working on those messages.
 	LeaseLost *ConsumeLeaseLost `protobuf:"bytes,4,opt,name=lease_lost,json=leaseLost,proto3,oneof"`
 }
 
@@ -1327,13 +1342,14 @@ type ConsumeResponse_Drained struct {
 }
 
 type ConsumeResponse_Cancelled struct {
-	// The server ends the stream. The status that follows has the same reason.
+	// The server ends the subscription. The status that follows has the same reason.
 	Cancelled *ConsumeCancelled `protobuf:"bytes,6,opt,name=cancelled,proto3,oneof"`
 }
 
 type ConsumeResponse_GoAway struct {
-	// The node is stopping, and no new delivery follows. Either open a stream on another node with the session id, which takes
-	// over the leases, or settle the remaining deliveries here. This stream answers settlements for a few more seconds.
+	// The node is stopping, and no new delivery follows. Either open a subscription on another node
+	// with the session id, which takes over the leases, or settle the remaining deliveries here.
+	// This subscription answers settlements for a few more seconds.
 	GoAway *GoAway `protobuf:"bytes,7,opt,name=go_away,json=goAway,proto3,oneof"`
 }
 
@@ -1351,19 +1367,20 @@ func (*ConsumeResponse_Cancelled) isConsumeResponse_Frame() {}
 
 func (*ConsumeResponse_GoAway) isConsumeResponse_Frame() {}
 
-// The stream is open.
+// The subscription is open.
 type ConsumeOpened struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// 16 bytes. If the stream breaks, pass them in ConsumeOpen to take over the session's leases.
+	// 16 bytes. If the subscription breaks, pass them in ConsumeOpen to take over the session's
+	// leases.
 	SessionId []byte `protobuf:"bytes,1,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The lease duration in force.
+	// The lease duration in effect.
 	LeaseDuration *durationpb.Duration `protobuf:"bytes,2,opt,name=lease_duration,json=leaseDuration,proto3" json:"lease_duration,omitempty"`
-	// The time for which the session outlives a broken stream.
+	// The time for which the session outlives a broken subscription.
 	SessionGrace *durationpb.Duration `protobuf:"bytes,3,opt,name=session_grace,json=sessionGrace,proto3" json:"session_grace,omitempty"`
-	// The credit in force.
+	// The credit in effect.
 	Prefetch uint32 `protobuf:"varint,4,opt,name=prefetch,proto3" json:"prefetch,omitempty"`
 	// True if an existing session was taken over. Its deliveries follow.
 	Resumed bool `protobuf:"varint,5,opt,name=resumed,proto3" json:"resumed,omitempty"`
@@ -1500,15 +1517,16 @@ type ConsumeSettled struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// All settlement frames of this stream up to this number are committed. The first frame is 1. Each delivery in them has the
-	// outcome OK, unless an exception in this or an earlier `settled` names it.
+	// All settlement frames of this subscription up to this number are committed. The first frame is
+	// 1. Each delivery in them has the outcome OK, unless an exception in this or an earlier
+	// `settled` names it.
 	ThroughSettlement uint64 `protobuf:"varint,1,opt,name=through_settlement,json=throughSettlement,proto3" json:"through_settlement,omitempty"`
 	// The settlements whose outcome is not OK.
 	Exceptions []*SettleException `protobuf:"bytes,2,rep,name=exceptions,proto3" json:"exceptions,omitempty"`
 	// The commit position of the last frame. Absent if nothing had to be committed.
 	Position *CommitPosition `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// What became of the messages that were nacked or rejected. If many are answered together, only the first 1,000 entries are
-	// sent. Since release 0.4.0.
+	// The outcome for the messages that were nacked or rejected. If many are answered together, only
+	// the first 1,000 entries are sent. Since release 0.4.0.
 	Fates []*DeliveryFate `protobuf:"bytes,4,rep,name=fates,proto3" json:"fates,omitempty"`
 }
 
@@ -1584,7 +1602,7 @@ type DeliveryFate struct {
 	LastDeliveryId uint64 `protobuf:"varint,2,opt,name=last_delivery_id,json=lastDeliveryId,proto3" json:"last_delivery_id,omitempty"`
 	// The receipt of an item.
 	Receipt []byte `protobuf:"bytes,3,opt,name=receipt,proto3" json:"receipt,omitempty"`
-	// What became of each of the messages.
+	// The outcome for each of the messages.
 	Fate *Fate `protobuf:"bytes,4,opt,name=fate,proto3" json:"fate,omitempty"`
 }
 
@@ -1743,7 +1761,8 @@ func (x *SettleException) GetRefusal() *Refusal {
 	return nil
 }
 
-// Leases that ended without a settlement on this stream. They no longer count against the credit.
+// Leases that ended without a settlement on this subscription. They no longer count against the
+// credit.
 type ConsumeLeaseLost struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1753,7 +1772,8 @@ type ConsumeLeaseLost struct {
 	DeliveryIds []uint64 `protobuf:"varint,1,rep,packed,name=delivery_ids,json=deliveryIds,proto3" json:"delivery_ids,omitempty"`
 	// The reason.
 	Reason LeaseLostReason `protobuf:"varint,2,opt,name=reason,proto3,enum=ticketrail.v1.LeaseLostReason" json:"reason,omitempty"`
-	// `EndLeases` ended them: an operator wants the messages back, so give up a handler that hangs. Nodes before 0.4.0 never set it.
+	// `EndLeases` ended them: an operator wants the messages back, so abandon a handler that hangs.
+	// Nodes before 0.4.0 never set it.
 	Revoked bool `protobuf:"varint,3,opt,name=revoked,proto3" json:"revoked,omitempty"`
 }
 
@@ -1810,7 +1830,7 @@ func (x *ConsumeLeaseLost) GetRevoked() bool {
 	return false
 }
 
-// No delivery will follow on this stream.
+// No delivery will follow on this subscription.
 type ConsumeDrained struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1859,7 +1879,7 @@ func (x *ConsumeDrained) GetReleased() uint32 {
 	return 0
 }
 
-// Why the server ends the stream.
+// Why the server ends the subscription.
 type ConsumeCancelled struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1936,9 +1956,10 @@ type ReceiveRequest struct {
 	// that is left until its deadline. Nothing is leased during the wait, so other consumers can take the messages. The client's
 	// deadline must allow for both waits.
 	MaxBatchWait *durationpb.Duration `protobuf:"bytes,8,opt,name=max_batch_wait,json=maxBatchWait,proto3" json:"max_batch_wait,omitempty"`
-	// A name for people, as in ConsumeOpen. Since release 0.3.0.
+	// A human-readable name, as in ConsumeOpen. Since release 0.3.0.
 	ConsumerName string `protobuf:"bytes,9,opt,name=consumer_name,json=consumerName,proto3" json:"consumer_name,omitempty"`
-	// The most messages of one key in the response, as in ConsumeOpen. Since release 0.3.0.
+	// The maximum number of messages of one ordering key in the response, as in ConsumeOpen. Since
+	// release 0.3.0.
 	KeyPrefetch *uint32 `protobuf:"varint,10,opt,name=key_prefetch,json=keyPrefetch,proto3,oneof" json:"key_prefetch,omitempty"`
 }
 
@@ -2275,7 +2296,8 @@ type SettleResponse struct {
 	Results []*SettleResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
 	// The commit position of the settlements.
 	Position *CommitPosition `protobuf:"bytes,2,opt,name=position,proto3" json:"position,omitempty"`
-	// What became of the messages that were nacked or rejected, by the index of the item, from 0. Since release 0.4.0.
+	// The outcome for the messages that were nacked or rejected, by the index of the item, from 0.
+	// Since release 0.4.0.
 	Fates map[uint32]*Fate `protobuf:"bytes,3,rep,name=fates,proto3" json:"fates,omitempty" protobuf_key:"varint,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
 }
 
@@ -2606,14 +2628,15 @@ type PeekedMessage struct {
 	Message *Message `protobuf:"bytes,9,opt,name=message,proto3" json:"message,omitempty"`
 	// The size of the body in bytes, also with `without_bodies`.
 	BodyBytes uint64 `protobuf:"varint,10,opt,name=body_bytes,json=bodyBytes,proto3" json:"body_bytes,omitempty"`
-	// Its earlier deaths, oldest first. For a parked message, the last one shows why it is parked.
+	// Its dead-letter history, oldest first. For a parked message, the last one shows why it is
+	// parked.
 	Deaths []*DeathRecord `protobuf:"bytes,11,rep,name=deaths,proto3" json:"deaths,omitempty"`
 	// For a message in flight, the time until its lease expires. For a delayed message, the time until it is ready. Absent
 	// otherwise.
 	TimeRemaining *durationpb.Duration `protobuf:"bytes,12,opt,name=time_remaining,json=timeRemaining,proto3" json:"time_remaining,omitempty"`
 	// The time at which the message expires if it is ready then (replicated UTC). Absent if it never expires.
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`
-	// The job of DeadLetterService that redrove the message to this queue; 0 if there is none.
+	// The operation of DeadLetterService that redrove the message to this queue; 0 if there is none.
 	RedrivenBy uint64 `protobuf:"varint,14,opt,name=redriven_by,json=redrivenBy,proto3" json:"redriven_by,omitempty"`
 	// The message that this one replaced; absent for other messages.
 	CorrectedFrom *CorrectedFrom `protobuf:"bytes,15,opt,name=corrected_from,json=correctedFrom,proto3" json:"corrected_from,omitempty"`
@@ -2765,7 +2788,7 @@ func (x *PeekedMessage) GetFailures() *Failures {
 	return nil
 }
 
-// Asks who works on queues.
+// Asks for the consumers of queues.
 type ListConsumersRequest struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2777,7 +2800,8 @@ type ListConsumersRequest struct {
 	Queue string `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
 	// List the queues of all namespaces.
 	AllNamespaces bool `protobuf:"varint,3,opt,name=all_namespaces,json=allNamespaces,proto3" json:"all_namespaces,omitempty"`
-	// The most consumers to list for each queue: 0..1,000; default 1,000 with `queue`, and 3 without.
+	// The maximum number of consumers to list for each queue: 0..1,000; default 1,000 with `queue`,
+	// and 3 without.
 	ConsumersPerQueue *uint32 `protobuf:"varint,4,opt,name=consumers_per_queue,json=consumersPerQueue,proto3,oneof" json:"consumers_per_queue,omitempty"`
 	// The consumer group, if the queue is a stream: see StreamService. Since release 0.3.0.
 	Group string `protobuf:"bytes,5,opt,name=group,proto3" json:"group,omitempty"`
@@ -2850,7 +2874,7 @@ func (x *ListConsumersRequest) GetGroup() string {
 	return ""
 }
 
-// Who works on queues.
+// The consumers of queues.
 type ListConsumersResponse struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2860,8 +2884,8 @@ type ListConsumersResponse struct {
 	Queues []*QueueConsumers `protobuf:"bytes,1,rep,name=queues,proto3" json:"queues,omitempty"`
 	// There are more such queues than fit into the response.
 	Truncated bool `protobuf:"varint,2,opt,name=truncated,proto3" json:"truncated,omitempty"`
-	// The nodes that did not answer, or are older than release 0.3.0. Their consumers with a stream are listed without name, program
-	// and counts. Their callers of Receive are missing.
+	// The nodes that did not answer, or are older than release 0.3.0. Their consumers with a
+	// subscription are listed without name, program and counts. Their callers of Receive are missing.
 	UnansweredNodeIds []uint64 `protobuf:"varint,3,rep,packed,name=unanswered_node_ids,json=unansweredNodeIds,proto3" json:"unanswered_node_ids,omitempty"`
 	// The nodes that answered remember the consumers that left after this time (replicated UTC).
 	KnownSince *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=known_since,json=knownSince,proto3" json:"known_since,omitempty"`
@@ -2927,7 +2951,7 @@ func (x *ListConsumersResponse) GetKnownSince() *timestamppb.Timestamp {
 	return nil
 }
 
-// Who works on one queue.
+// The consumers of one queue.
 type QueueConsumers struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2939,7 +2963,7 @@ type QueueConsumers struct {
 	Queue string `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
 	// Its incarnation.
 	Incarnation uint64 `protobuf:"varint,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// The number of consumers with a stream.
+	// The number of consumers with a subscription.
 	StreamCount uint32 `protobuf:"varint,4,opt,name=stream_count,json=streamCount,proto3" json:"stream_count,omitempty"`
 	// The number of programs that call Receive. A program counts while a call waits or it holds a message, and for 30 s after its last
 	// call.
@@ -3040,8 +3064,8 @@ func (x *QueueConsumers) GetGroup() string {
 	return ""
 }
 
-// A consumer with a stream, or a program that calls Receive. Calls of Receive with the same `consumer_name`, program and host count
-// as one program.
+// A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
+// `consumer_name`, program and host count as one program.
 type QueueConsumer struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -3057,7 +3081,7 @@ type QueueConsumer struct {
 	NodeId uint64 `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	// 16 bytes: its session. Empty for a program that calls Receive.
 	SessionId []byte `protobuf:"bytes,5,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
-	// The time at which it opened its stream, or made its first call (replicated UTC).
+	// The time at which it opened its subscription, or made its first call (replicated UTC).
 	Since *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`
 	// The time at which it left, or ended its last call. Set only in `last`.
 	Until *timestamppb.Timestamp `protobuf:"bytes,7,opt,name=until,proto3" json:"until,omitempty"`
@@ -3067,7 +3091,7 @@ type QueueConsumer struct {
 	DeliveredPerSecond float64 `protobuf:"fixed64,9,opt,name=delivered_per_second,json=deliveredPerSecond,proto3" json:"delivered_per_second,omitempty"`
 	// The number of messages that it has leased now.
 	InFlight uint64 `protobuf:"varint,10,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
-	// The credit of a stream; 0 for a program that calls Receive.
+	// The credit of a subscription; 0 for a program that calls Receive.
 	Prefetch uint32 `protobuf:"varint,11,opt,name=prefetch,proto3" json:"prefetch,omitempty"`
 }
 

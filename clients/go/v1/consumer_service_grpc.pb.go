@@ -17,30 +17,33 @@ const _ = grpc.SupportPackageIsVersion7
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type ConsumerServiceClient interface {
-	// Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-	// deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-	// stream.
+	// Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+	// `open`, and the server answers with `opened`. The server then pushes deliveries while the
+	// number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+	// same subscription.
 	//
-	// When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-	// take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-	// deliveries.
+	// When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+	// s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+	// period or the lease ends, whichever is first, they count as failed deliveries.
 	//
-	// If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-	// as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-	// crashed.
+	// If the client ended the subscription itself, by closing its sending side or by cancelling, only
+	// the first of these messages counts as failed. The others are released without using up a
+	// delivery. A process that exits without doing either is treated as crashed.
 	//
-	// An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+	// An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
 	//
-	// These errors end the stream:
+	// These errors end the subscription:
 	//
-	// * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-	// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-	// * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-	// * ABORTED SESSION_MOVED: another stream took over the session.
-	// * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
-	// * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
-	// * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
-	// * UNAVAILABLE.
+	//   - NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
+	//   - INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+	//     range.
+	//   - NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+	//     without `session_id`.
+	//   - ABORTED SESSION_MOVED: another subscription took over the session.
+	//   - FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+	//   - ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
+	//   - RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
+	//   - UNAVAILABLE.
 	Consume(ctx context.Context, opts ...grpc.CallOption) (ConsumerService_ConsumeClient, error)
 	// Leases up to `max_messages` messages. The call waits until a message is ready and then answers at once, unless
 	// `max_batch_wait` is set. It answers without messages when `wait` is over or the node stops.
@@ -67,8 +70,9 @@ type ConsumerServiceClient interface {
 	// * NOT_FOUND QUEUE_NOT_FOUND.
 	// * INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another queue, or from a request that asked for something else.
 	Peek(ctx context.Context, in *PeekRequest, opts ...grpc.CallOption) (*PeekResponse, error)
-	// Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-	// knows only its own callers, and only in memory. Since release 0.3.0.
+	// Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+	// node asks all other nodes, since each knows only its own callers, and only in memory. Since
+	// release 0.3.0.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	ListConsumers(ctx context.Context, in *ListConsumersRequest, opts ...grpc.CallOption) (*ListConsumersResponse, error)
@@ -153,30 +157,33 @@ func (c *consumerServiceClient) ListConsumers(ctx context.Context, in *ListConsu
 // All implementations must embed UnimplementedConsumerServiceServer
 // for forward compatibility
 type ConsumerServiceServer interface {
-	// Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-	// deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-	// stream.
+	// Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+	// `open`, and the server answers with `opened`. The server then pushes deliveries while the
+	// number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+	// same subscription.
 	//
-	// When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-	// take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-	// deliveries.
+	// When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+	// s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+	// period or the lease ends, whichever is first, they count as failed deliveries.
 	//
-	// If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-	// as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-	// crashed.
+	// If the client ended the subscription itself, by closing its sending side or by cancelling, only
+	// the first of these messages counts as failed. The others are released without using up a
+	// delivery. A process that exits without doing either is treated as crashed.
 	//
-	// An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+	// An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
 	//
-	// These errors end the stream:
+	// These errors end the subscription:
 	//
-	// * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-	// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-	// * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-	// * ABORTED SESSION_MOVED: another stream took over the session.
-	// * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
-	// * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
-	// * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
-	// * UNAVAILABLE.
+	//   - NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
+	//   - INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+	//     range.
+	//   - NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+	//     without `session_id`.
+	//   - ABORTED SESSION_MOVED: another subscription took over the session.
+	//   - FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+	//   - ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
+	//   - RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
+	//   - UNAVAILABLE.
 	Consume(ConsumerService_ConsumeServer) error
 	// Leases up to `max_messages` messages. The call waits until a message is ready and then answers at once, unless
 	// `max_batch_wait` is set. It answers without messages when `wait` is over or the node stops.
@@ -203,8 +210,9 @@ type ConsumerServiceServer interface {
 	// * NOT_FOUND QUEUE_NOT_FOUND.
 	// * INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another queue, or from a request that asked for something else.
 	Peek(context.Context, *PeekRequest) (*PeekResponse, error)
-	// Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-	// knows only its own callers, and only in memory. Since release 0.3.0.
+	// Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+	// node asks all other nodes, since each knows only its own callers, and only in memory. Since
+	// release 0.3.0.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	ListConsumers(context.Context, *ListConsumersRequest) (*ListConsumersResponse, error)

@@ -20,35 +20,39 @@ type DeadLetterServiceClient interface {
 	// Counts the dead letters that match a filter, by source queue and reason. Each response covers a part of the queue, so add up
 	// the counts of all pages.
 	SummarizeDeadLetters(ctx context.Context, in *SummarizeDeadLettersRequest, opts ...grpc.CallOption) (*SummarizeDeadLettersResponse, error)
-	// Starts a job that sends dead letters back to their source queues, or to another target. Parked messages become ready again at
-	// their old places. Other dead letters move to the end of the target queue, with their history. The job waits while that queue
-	// is full.
+	// Starts an operation that redrives dead letters to their source queues, or to another target.
+	// Parked messages become ready again at their old places. Other dead letters move to the end of
+	// the target queue, with their history. The operation waits while that queue is full.
 	//
 	// Errors:
 	//
 	// * NOT_FOUND QUEUE_NOT_FOUND or EXCHANGE_NOT_FOUND, also if the target does not exist. Nothing was moved.
 	// * RESOURCE_EXHAUSTED TOO_MANY_JOBS.
 	RedriveDeadLetters(ctx context.Context, in *RedriveDeadLettersRequest, opts ...grpc.CallOption) (*RedriveDeadLettersResponse, error)
-	// Starts a job that deletes dead letters permanently.
+	// Starts an operation that deletes dead letters permanently.
 	//
 	// Errors: RESOURCE_EXHAUSTED TOO_MANY_JOBS.
 	DeleteDeadLetters(ctx context.Context, in *DeleteDeadLettersRequest, opts ...grpc.CallOption) (*DeleteDeadLettersResponse, error)
-	// Starts a job that undoes a redrive. Each redriven message that has not been delivered since becomes a dead letter again, or
-	// is parked again, as it was before. If the redrive has not ended, it is cancelled.
+	// Starts an operation that undoes a redrive. Each redriven message that has not been delivered
+	// since becomes a dead letter again, or is parked again, as it was before. If the redrive has not
+	// ended, it is cancelled.
 	//
-	// Errors: NOT_FOUND JOB_NOT_FOUND, also if the job is not a redrive; RESOURCE_EXHAUSTED TOO_MANY_JOBS.
+	// Errors: NOT_FOUND JOB_NOT_FOUND, also if the operation is not a redrive; RESOURCE_EXHAUSTED
+	// TOO_MANY_JOBS.
 	UndoRedrive(ctx context.Context, in *UndoRedriveRequest, opts ...grpc.CallOption) (*UndoRedriveResponse, error)
-	// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
-	// headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
-	// reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+	// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter
+	// with another body, other headers or another routing key. It takes effect only once, because a
+	// repeated call does not find the dead letter. A message that reaches no queue is refused.
+	// Consumers see the replaced dead letter in `corrected_from`.
 	//
 	// With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
 	// It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
 	// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
 	// a seek of the group is not finished.
 	//
-	// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
-	// the group, and the stream must still keep the original.
+	// Since release 0.4.0 the same applies, without a `group`, for a message that a group has sent to
+	// a dead-letter queue. That needs `operate` on the group, and the stream must still retain the
+	// original.
 	//
 	// Errors:
 	//
@@ -56,17 +60,17 @@ type DeadLetterServiceClient interface {
 	// * INVALID_FIELD for `offset`: several dead letters have this id. The error lists them.
 	// * The errors of PublisherService.Publish.
 	ReplaceDeadLetter(ctx context.Context, in *ReplaceDeadLetterRequest, opts ...grpc.CallOption) (*ReplaceDeadLetterResponse, error)
-	// Returns a job. The last 1,000 jobs are remembered.
+	// Returns an operation. The last 1,000 operations are remembered.
 	GetJob(ctx context.Context, in *GetJobRequest, opts ...grpc.CallOption) (*GetJobResponse, error)
-	// Lists the jobs of a namespace, the newest first.
+	// Lists the operations of a namespace, the newest first.
 	ListJobs(ctx context.Context, in *ListJobsRequest, opts ...grpc.CallOption) (*ListJobsResponse, error)
-	// Pauses a job until it is resumed. Safe to repeat.
+	// Pauses an operation until it is resumed. Safe to repeat.
 	//
 	// Errors: FAILED_PRECONDITION JOB_ENDED. ResumeJob and CancelJob may fail with it, too.
 	PauseJob(ctx context.Context, in *PauseJobRequest, opts ...grpc.CallOption) (*PauseJobResponse, error)
-	// Resumes a paused job. Safe to repeat.
+	// Resumes a paused operation. Safe to repeat.
 	ResumeJob(ctx context.Context, in *ResumeJobRequest, opts ...grpc.CallOption) (*ResumeJobResponse, error)
-	// Cancels a job. Its work so far is not undone: see UndoRedrive.
+	// Cancels an operation. Its work so far is not undone: see UndoRedrive.
 	CancelJob(ctx context.Context, in *CancelJobRequest, opts ...grpc.CallOption) (*CancelJobResponse, error)
 }
 
@@ -175,35 +179,39 @@ type DeadLetterServiceServer interface {
 	// Counts the dead letters that match a filter, by source queue and reason. Each response covers a part of the queue, so add up
 	// the counts of all pages.
 	SummarizeDeadLetters(context.Context, *SummarizeDeadLettersRequest) (*SummarizeDeadLettersResponse, error)
-	// Starts a job that sends dead letters back to their source queues, or to another target. Parked messages become ready again at
-	// their old places. Other dead letters move to the end of the target queue, with their history. The job waits while that queue
-	// is full.
+	// Starts an operation that redrives dead letters to their source queues, or to another target.
+	// Parked messages become ready again at their old places. Other dead letters move to the end of
+	// the target queue, with their history. The operation waits while that queue is full.
 	//
 	// Errors:
 	//
 	// * NOT_FOUND QUEUE_NOT_FOUND or EXCHANGE_NOT_FOUND, also if the target does not exist. Nothing was moved.
 	// * RESOURCE_EXHAUSTED TOO_MANY_JOBS.
 	RedriveDeadLetters(context.Context, *RedriveDeadLettersRequest) (*RedriveDeadLettersResponse, error)
-	// Starts a job that deletes dead letters permanently.
+	// Starts an operation that deletes dead letters permanently.
 	//
 	// Errors: RESOURCE_EXHAUSTED TOO_MANY_JOBS.
 	DeleteDeadLetters(context.Context, *DeleteDeadLettersRequest) (*DeleteDeadLettersResponse, error)
-	// Starts a job that undoes a redrive. Each redriven message that has not been delivered since becomes a dead letter again, or
-	// is parked again, as it was before. If the redrive has not ended, it is cancelled.
+	// Starts an operation that undoes a redrive. Each redriven message that has not been delivered
+	// since becomes a dead letter again, or is parked again, as it was before. If the redrive has not
+	// ended, it is cancelled.
 	//
-	// Errors: NOT_FOUND JOB_NOT_FOUND, also if the job is not a redrive; RESOURCE_EXHAUSTED TOO_MANY_JOBS.
+	// Errors: NOT_FOUND JOB_NOT_FOUND, also if the operation is not a redrive; RESOURCE_EXHAUSTED
+	// TOO_MANY_JOBS.
 	UndoRedrive(context.Context, *UndoRedriveRequest) (*UndoRedriveResponse, error)
-	// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
-	// headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
-	// reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+	// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter
+	// with another body, other headers or another routing key. It takes effect only once, because a
+	// repeated call does not find the dead letter. A message that reaches no queue is refused.
+	// Consumers see the replaced dead letter in `corrected_from`.
 	//
 	// With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
 	// It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
 	// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
 	// a seek of the group is not finished.
 	//
-	// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
-	// the group, and the stream must still keep the original.
+	// Since release 0.4.0 the same applies, without a `group`, for a message that a group has sent to
+	// a dead-letter queue. That needs `operate` on the group, and the stream must still retain the
+	// original.
 	//
 	// Errors:
 	//
@@ -211,17 +219,17 @@ type DeadLetterServiceServer interface {
 	// * INVALID_FIELD for `offset`: several dead letters have this id. The error lists them.
 	// * The errors of PublisherService.Publish.
 	ReplaceDeadLetter(context.Context, *ReplaceDeadLetterRequest) (*ReplaceDeadLetterResponse, error)
-	// Returns a job. The last 1,000 jobs are remembered.
+	// Returns an operation. The last 1,000 operations are remembered.
 	GetJob(context.Context, *GetJobRequest) (*GetJobResponse, error)
-	// Lists the jobs of a namespace, the newest first.
+	// Lists the operations of a namespace, the newest first.
 	ListJobs(context.Context, *ListJobsRequest) (*ListJobsResponse, error)
-	// Pauses a job until it is resumed. Safe to repeat.
+	// Pauses an operation until it is resumed. Safe to repeat.
 	//
 	// Errors: FAILED_PRECONDITION JOB_ENDED. ResumeJob and CancelJob may fail with it, too.
 	PauseJob(context.Context, *PauseJobRequest) (*PauseJobResponse, error)
-	// Resumes a paused job. Safe to repeat.
+	// Resumes a paused operation. Safe to repeat.
 	ResumeJob(context.Context, *ResumeJobRequest) (*ResumeJobResponse, error)
-	// Cancels a job. Its work so far is not undone: see UndoRedrive.
+	// Cancels an operation. Its work so far is not undone: see UndoRedrive.
 	CancelJob(context.Context, *CancelJobRequest) (*CancelJobResponse, error)
 	mustEmbedUnimplementedDeadLetterServiceServer()
 }

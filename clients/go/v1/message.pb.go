@@ -18,14 +18,15 @@
 // * Durations in requests are rounded to whole milliseconds. A duration above 0 becomes at least 1 ms. A year has 366 days.
 // * A call without a deadline gets one of 30 s. At its deadline a call ends with NO_LEADER, OUTCOME_UNKNOWN or DEADLINE_EXCEEDED.
 //   DEADLINE_EXCEEDED usually comes from the client's own library and has no reason: treat it as OUTCOME_UNKNOWN.
-// * The first frame of a stream must arrive within 10 s. A stream whose client neither reads nor sends for a minute is closed
-//   with OUTCOME_UNKNOWN. For a consumer, that time is its lease duration if that is longer. A connection is closed when the
-//   client's machine does not answer over TCP for 30 s.
+// * The first frame of a streaming call must arrive within 10 s. A streaming call whose client
+//   neither reads nor sends for a minute is closed with OUTCOME_UNKNOWN. For a consumer, that time
+//   is its lease duration if that is longer. A connection is closed when the client's machine does
+//   not answer over TCP for 30 s.
 // * "NOT_YET" in the comment of a field means that this release refuses the field if it is set.
 //
 // Any call may fail with these errors, which the comments of the calls do not repeat:
 //
-// * INVALID_ARGUMENT INVALID_FIELD: a field is out of bounds, or an enum value is unknown.
+// * INVALID_ARGUMENT INVALID_FIELD: a field is out of range, or an enum value is unknown.
 // * NOT_FOUND NAMESPACE_NOT_FOUND.
 // * RESOURCE_EXHAUSTED OVERLOADED: the node is over its budget. Nothing was done.
 // * UNAVAILABLE NO_LEADER: nothing was done.
@@ -60,7 +61,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Why a queue gave up on a message.
+// The reason why a message failed permanently.
 type DeathReason int32
 
 const (
@@ -68,7 +69,7 @@ const (
 	DeathReason_DEATH_REASON_UNSPECIFIED DeathReason = 0
 	// A consumer rejected it.
 	DeathReason_DEATH_REASON_REJECTED DeathReason = 1
-	// Its time to live ended.
+	// Its time to live expired.
 	DeathReason_DEATH_REASON_EXPIRED DeathReason = 2
 	// It was delivered `max_deliveries` times without an acknowledgement.
 	DeathReason_DEATH_REASON_MAX_DELIVERIES DeathReason = 3
@@ -460,8 +461,8 @@ type Properties struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// 0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first in, first out, also when one is
-	// delivered again.
+	// 0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first
+	// in, first out, also when one is redelivered.
 	Priority *uint32 `protobuf:"varint,1,opt,name=priority,proto3,oneof" json:"priority,omitempty"`
 	// The time to live: 1 ms..1 year, counted from when the message is first ready. The queue's `message_ttl` applies instead if it
 	// is shorter. An expired message is never delivered, but a consumer that has leased it may still settle it.
@@ -472,16 +473,19 @@ type Properties struct {
 	// The message becomes ready at this UTC time, at most 1 year ahead. A time in the past means now. Cannot be combined with
 	// `delay`.
 	DeliverAt *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=deliver_at,json=deliverAt,proto3" json:"deliver_at,omitempty"`
-	// The message's key: up to 128 bytes; empty means none. Messages with the same key are delivered in the order of their offsets,
-	// one at a time, to any consumer. The next one is delivered when the one before has left the queue or is parked: see
-	// QueueSettings.on_key_failure. A key that waits holds up no other message. In a stream, this holds in each consumer group.
+	// The message's ordering key, which is unrelated to consumer groups: up to 128 bytes; empty means
+	// none. Messages with the same ordering key are delivered in the order of their offsets, one at a
+	// time, to any consumer. The next one is delivered when the one before has left the queue or is
+	// parked: see QueueSettings.on_key_failure. A blocked key delays no other message. In a stream,
+	// this applies within each consumer group.
 	//
-	// Within a key, order beats priority, and a delayed message takes its place when it is due. A work queue has up to 1,000,000
-	// keys at a time. Since release 0.3.0.
+	// Within an ordering key, order takes precedence over priority, and a delayed message takes its
+	// place when it is due. A work queue has up to 1,000,000 keys at a time. Since release 0.3.0.
 	GroupKey string `protobuf:"bytes,5,opt,name=group_key,json=groupKey,proto3" json:"group_key,omitempty"`
-	// Up to 128 bytes; empty means none. A queue or stream that remembers this id does not store the message, whatever its body. The
-	// publish succeeds, with `duplicate` and the id of the first message. QueueSettings.deduplication says for how long a queue
-	// remembers. Through an exchange, only the queues that remember the id are left out.
+	// Up to 128 bytes; empty means none. A queue or stream that remembers this id does not store the
+	// message, whatever its body. The publish succeeds, with `duplicate` and the id of the first
+	// message. QueueSettings.deduplication determines how long a queue remembers. Through an
+	// exchange, only the queues that remember the id are skipped.
 	//
 	// A cluster remembers up to 4,000,000 ids, and a namespace up to half of them. Since release 0.3.0.
 	DeduplicationId string `protobuf:"bytes,6,opt,name=deduplication_id,json=deduplicationId,proto3" json:"deduplication_id,omitempty"`
@@ -726,7 +730,7 @@ type MessageFilter struct {
 	MessageIds []uint64 `protobuf:"varint,1,rep,packed,name=message_ids,json=messageIds,proto3" json:"message_ids,omitempty"`
 	// The message last became a dead letter for one of these reasons.
 	Reasons []DeathReason `protobuf:"varint,2,rep,packed,name=reasons,proto3,enum=ticketrail.v1.DeathReason" json:"reasons,omitempty"`
-	// This queue was the last one to give up on the message.
+	// This queue was the last one to dead-letter the message.
 	SourceQueue string `protobuf:"bytes,3,opt,name=source_queue,json=sourceQueue,proto3" json:"source_queue,omitempty"`
 	// The message last became a dead letter at this time or later (replicated UTC).
 	DiedAfter *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=died_after,json=diedAfter,proto3" json:"died_after,omitempty"`
@@ -737,20 +741,23 @@ type MessageFilter struct {
 	Headers []*Header `protobuf:"bytes,6,rep,name=headers,proto3" json:"headers,omitempty"`
 	// The body contains this text, of up to 1,024 bytes of UTF-8. The match is case-sensitive.
 	BodyText string `protobuf:"bytes,7,opt,name=body_text,json=bodyText,proto3" json:"body_text,omitempty"`
-	// The message is at one of these offsets of the queue; up to 1,000. An offset identifies one message for as long as its queue
-	// exists. Set `message_ids`, too: a queue that is created again restarts at offset 0, and a node of release 0.2.0 ignores this
-	// field. A job with offsets is refused with NOT_YET until the cluster is upgraded.
+	// The message is at one of these offsets of the queue; up to 1,000. An offset identifies one
+	// message for as long as its queue exists. Set `message_ids`, too: a queue that is created again
+	// restarts at offset 0, and a node of release 0.2.0 ignores this field. An operation with offsets
+	// is refused with NOT_YET until the cluster is upgraded.
 	Offsets []uint64 `protobuf:"varint,8,rep,packed,name=offsets,proto3" json:"offsets,omitempty"`
-	// The last failed delivery of the message was of one of these kinds. Since release 0.3.0, as are the next two fields: a job with
-	// one of them is refused with NOT_YET until the cluster is upgraded, and a node of release 0.2.0 ignores them. UNSPECIFIED
-	// matches messages without a recorded failure.
+	// The last failed delivery of the message was of one of these kinds. Since release 0.3.0, as are
+	// the next two fields: an operation with one of them is refused with NOT_YET until the cluster is
+	// upgraded, and a node of release 0.2.0 ignores them. UNSPECIFIED matches messages without a
+	// recorded failure.
 	FailureKinds []FailureKind `protobuf:"varint,9,rep,packed,name=failure_kinds,json=failureKinds,proto3,enum=ticketrail.v1.FailureKind" json:"failure_kinds,omitempty"`
 	// The reason of the last failed delivery is exactly this text, of up to 256 bytes. An empty text matches messages without a
 	// reason.
 	FailureReason *string `protobuf:"bytes,10,opt,name=failure_reason,json=failureReason,proto3,oneof" json:"failure_reason,omitempty"`
 	// The reason of the last failed delivery has this pattern: see `failure_pattern` in DeadLetterGroup.
 	FailurePattern *string `protobuf:"bytes,11,opt,name=failure_pattern,json=failurePattern,proto3,oneof" json:"failure_pattern,omitempty"`
-	// This consumer group of the stream `source_queue` was the last one to give up on the message. Since release 0.3.0.
+	// This consumer group of the stream `source_queue` was the last one to dead-letter the message.
+	// Since release 0.3.0.
 	SourceGroup string `protobuf:"bytes,12,opt,name=source_group,json=sourceGroup,proto3" json:"source_group,omitempty"`
 }
 
@@ -937,14 +944,15 @@ func (x *CorrectedFrom) GetMessageId() uint64 {
 	return 0
 }
 
-// One record of a dead letter's history: all its deaths in one queue for one reason. The record with `is_last` shows why the
-// message is a dead letter now. The last 32 records are kept.
+// One record of a dead letter's history: all the times ("deaths") that one queue dead-lettered it
+// for one reason. The record with `is_last` shows why the message is a dead letter now. The last 32
+// records are kept.
 type DeathRecord struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The queue that gave up on the message.
+	// The queue that dead-lettered the message.
 	Queue string `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
 	// The reason.
 	Reason DeathReason `protobuf:"varint,2,opt,name=reason,proto3,enum=ticketrail.v1.DeathReason" json:"reason,omitempty"`
@@ -960,7 +968,7 @@ type DeathRecord struct {
 	OriginalRoutingKey string `protobuf:"bytes,7,opt,name=original_routing_key,json=originalRoutingKey,proto3" json:"original_routing_key,omitempty"`
 	// This record includes the most recent death. True for exactly one record of a history.
 	IsLast bool `protobuf:"varint,8,opt,name=is_last,json=isLast,proto3" json:"is_last,omitempty"`
-	// The consumer group that gave up on the message, if `queue` is a stream. Since release 0.3.0.
+	// The consumer group that dead-lettered the message, if `queue` is a stream. Since release 0.3.0.
 	Group string `protobuf:"bytes,9,opt,name=group,proto3" json:"group,omitempty"`
 }
 
@@ -1059,7 +1067,8 @@ func (x *DeathRecord) GetGroup() string {
 	return ""
 }
 
-// The refusal of one item of a batch or a stream. It has the same content as an error status.
+// The refusal of one item of a batch or a streaming call. It has the same content as an error
+// status.
 type Refusal struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1069,7 +1078,7 @@ type Refusal struct {
 	Code int32 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
 	// The stable UPPER_SNAKE reason, as in google.rpc.ErrorInfo.
 	Reason string `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	// A sentence for people, which names the object and says what to do.
+	// A human-readable sentence, which names the object and says what to do.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// Details of the reason, such as `queue` or `expected_sequence`.
 	Metadata map[string]string `protobuf:"bytes,4,rep,name=metadata,proto3" json:"metadata,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
@@ -1153,9 +1162,10 @@ func (x *Refusal) GetRetryAfter() *durationpb.Duration {
 	return nil
 }
 
-// The node is stopping: open the stream again on another node. This stream ends with UNAVAILABLE SHUTTING_DOWN, or with
-// OUTCOME_UNKNOWN if messages were still leased or in progress. New calls and streams are refused with SHUTTING_DOWN. The
-// metadata `nodes` of these errors lists the addresses, separated by commas.
+// The node is stopping: reopen the streaming call on another node. This call ends with UNAVAILABLE
+// SHUTTING_DOWN, or with OUTCOME_UNKNOWN if messages were still leased or in progress. New calls
+// are refused with SHUTTING_DOWN. The metadata `nodes` of these errors lists the addresses,
+// separated by commas.
 type GoAway struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

@@ -17,22 +17,26 @@ const _ = grpc.SupportPackageIsVersion7
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type MessageServiceClient interface {
-	// Searches the messages of all queues for a text. A call reads for about a second, and answers with what it found and how far it
-	// looked. Continue for as long as there is a `next_page_token`. Small queues are searched first. The node reads more slowly
-	// while it has other work. The result is not a snapshot: a message that moves meanwhile may be missed, or found twice.
+	// Searches the messages of all queues for a text. A call reads for about a second, and answers
+	// with what it found and how far it searched. Continue for as long as there is a
+	// `next_page_token`. Small queues are searched first. The node reads more slowly while it has
+	// other work. The result is not a snapshot: a message that moves meanwhile may be missed, or
+	// found twice.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another search.
 	SearchMessages(ctx context.Context, in *SearchMessagesRequest, opts ...grpc.CallOption) (*SearchMessagesResponse, error)
-	// Lists what happened to a message, also if it has left its queue. Each node remembers the last million events of the cluster, in
-	// memory only. So a node that has just started knows few: see `known_since`.
+	// Lists what happened to a message, even if it has left its queue. Each node remembers the last
+	// million events of the cluster, in memory only. So a node that has just started knows few: see
+	// `known_since`.
 	ListMessageEvents(ctx context.Context, in *ListMessageEventsRequest, opts ...grpc.CallOption) (*ListMessageEventsResponse, error)
 	// Deletes messages that are ready, delayed or parked. Safe to repeat: a repeated call reports them as NOT_FOUND.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	DeleteMessages(ctx context.Context, in *DeleteMessagesRequest, opts ...grpc.CallOption) (*DeleteMessagesResponse, error)
-	// Moves messages that are ready, delayed or parked to the end of another queue, where they are ready at once. They keep their
-	// ids, priorities and histories. The target's `message_ttl` begins anew. A full target takes none, whatever its `overflow`. Safe
-	// to repeat: a repeated call reports them as NOT_FOUND.
+	// Moves messages that are ready, delayed or parked to the end of another queue, where they are
+	// ready at once. They keep their ids, priorities and histories. The target's `message_ttl`
+	// restarts. A full target accepts none, whatever its `overflow`. Safe to repeat: a repeated call
+	// reports them as NOT_FOUND.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND, also if the target does not exist.
 	MoveMessages(ctx context.Context, in *MoveMessagesRequest, opts ...grpc.CallOption) (*MoveMessagesResponse, error)
@@ -46,8 +50,8 @@ type MessageServiceClient interface {
 	// * NOT_FOUND MESSAGE_NOT_FOUND: the message is no longer in the queue, or a consumer has leased it.
 	// * The errors of PublisherService.Publish.
 	ReplaceMessage(ctx context.Context, in *ReplaceMessageRequest, opts ...grpc.CallOption) (*ReplaceMessageResponse, error)
-	// Lists the keys that wait: those that have a message behind another one, and those that a parked message holds. See
-	// Properties.group_key. The result is not a snapshot.
+	// Lists the ordering keys that are waiting: those that have a message behind another one, and
+	// those that a parked message blocks. See Properties.group_key. The result is not a snapshot.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	ListKeys(ctx context.Context, in *ListKeysRequest, opts ...grpc.CallOption) (*ListKeysResponse, error)
@@ -119,22 +123,26 @@ func (c *messageServiceClient) ListKeys(ctx context.Context, in *ListKeysRequest
 // All implementations must embed UnimplementedMessageServiceServer
 // for forward compatibility
 type MessageServiceServer interface {
-	// Searches the messages of all queues for a text. A call reads for about a second, and answers with what it found and how far it
-	// looked. Continue for as long as there is a `next_page_token`. Small queues are searched first. The node reads more slowly
-	// while it has other work. The result is not a snapshot: a message that moves meanwhile may be missed, or found twice.
+	// Searches the messages of all queues for a text. A call reads for about a second, and answers
+	// with what it found and how far it searched. Continue for as long as there is a
+	// `next_page_token`. Small queues are searched first. The node reads more slowly while it has
+	// other work. The result is not a snapshot: a message that moves meanwhile may be missed, or
+	// found twice.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another search.
 	SearchMessages(context.Context, *SearchMessagesRequest) (*SearchMessagesResponse, error)
-	// Lists what happened to a message, also if it has left its queue. Each node remembers the last million events of the cluster, in
-	// memory only. So a node that has just started knows few: see `known_since`.
+	// Lists what happened to a message, even if it has left its queue. Each node remembers the last
+	// million events of the cluster, in memory only. So a node that has just started knows few: see
+	// `known_since`.
 	ListMessageEvents(context.Context, *ListMessageEventsRequest) (*ListMessageEventsResponse, error)
 	// Deletes messages that are ready, delayed or parked. Safe to repeat: a repeated call reports them as NOT_FOUND.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	DeleteMessages(context.Context, *DeleteMessagesRequest) (*DeleteMessagesResponse, error)
-	// Moves messages that are ready, delayed or parked to the end of another queue, where they are ready at once. They keep their
-	// ids, priorities and histories. The target's `message_ttl` begins anew. A full target takes none, whatever its `overflow`. Safe
-	// to repeat: a repeated call reports them as NOT_FOUND.
+	// Moves messages that are ready, delayed or parked to the end of another queue, where they are
+	// ready at once. They keep their ids, priorities and histories. The target's `message_ttl`
+	// restarts. A full target accepts none, whatever its `overflow`. Safe to repeat: a repeated call
+	// reports them as NOT_FOUND.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND, also if the target does not exist.
 	MoveMessages(context.Context, *MoveMessagesRequest) (*MoveMessagesResponse, error)
@@ -148,8 +156,8 @@ type MessageServiceServer interface {
 	// * NOT_FOUND MESSAGE_NOT_FOUND: the message is no longer in the queue, or a consumer has leased it.
 	// * The errors of PublisherService.Publish.
 	ReplaceMessage(context.Context, *ReplaceMessageRequest) (*ReplaceMessageResponse, error)
-	// Lists the keys that wait: those that have a message behind another one, and those that a parked message holds. See
-	// Properties.group_key. The result is not a snapshot.
+	// Lists the ordering keys that are waiting: those that have a message behind another one, and
+	// those that a parked message blocks. See Properties.group_key. The result is not a snapshot.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	ListKeys(context.Context, *ListKeysRequest) (*ListKeysResponse, error)

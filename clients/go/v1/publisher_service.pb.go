@@ -91,8 +91,9 @@ type PublishItem struct {
 	// If true, a message that reaches no queue is refused with UNROUTABLE. If false, it is dropped, counted, and confirmed with
 	// `queues` 0.
 	//
-	// The default exchange refuses such a message in both cases, because its keys are queue names, and a misspelt name must not be
-	// confirmed. It only drops a message that has an empty `routing_key` and is not `mandatory`.
+	// The default exchange refuses such a message in both cases, because its routing keys are queue
+	// names, and a misspelt name must not be confirmed. It only drops a message that has an empty
+	// `routing_key` and is not `mandatory`.
 	Mandatory bool `protobuf:"varint,3,opt,name=mandatory,proto3" json:"mandatory,omitempty"`
 	// The message. Required.
 	Message *Message `protobuf:"bytes,4,opt,name=message,proto3" json:"message,omitempty"`
@@ -1127,7 +1128,8 @@ type PublishFlow struct {
 	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	// An estimate of when the block ends. Absent if unknown.
 	RetryAfter *durationpb.Duration `protobuf:"bytes,5,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"`
-	// A sentence for people that names the exhausted resource and the node. Empty if not blocked, and in release 0.1.0.
+	// A human-readable sentence that names the exhausted resource and the node. Empty if not blocked,
+	// and in release 0.1.0.
 	Message string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
 }
 

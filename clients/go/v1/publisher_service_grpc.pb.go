@@ -42,10 +42,11 @@ type PublisherServiceClient interface {
 	//   - FAILED_PRECONDITION PRODUCER_FENCED, UNKNOWN_PRODUCER, SEQUENCE_REUSED, REQUEST_ID_REUSED, or OUT_OF_SEQUENCE (with the
 	//     metadata `expected_sequence`).
 	Publish(ctx context.Context, in *PublishRequest, opts ...grpc.CallOption) (*PublishResponse, error)
-	// Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-	// answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-	// cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-	// confirm.
+	// Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+	// individually. The client sends `open`, and the server answers with `opened`. Then the client
+	// sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+	// and arrive in the order of the sequences. If the client closes its sending side, the stream
+	// ends after the last confirm.
 	//
 	// If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
 	// and sequences.
@@ -57,9 +58,9 @@ type PublisherServiceClient interface {
 	//
 	//   - UNAVAILABLE.
 	//   - FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-	//   - INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-	//     bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-	//     Nothing of the invalid frame is stored.
+	//   - INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+	//     credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+	//     a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
 	PublishStream(ctx context.Context, opts ...grpc.CallOption) (PublisherService_PublishStreamClient, error)
 	// Opens a producer, so that retried messages are stored once. A named producer keeps its id and its last sequence until it or
 	// its namespace is deleted. Each opening raises its epoch, which fences the previous user of the name. A producer without a
@@ -67,8 +68,8 @@ type PublisherServiceClient interface {
 	//
 	// Errors:
 	//
-	//   - ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-	//     `expected` says.
+	//   - ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+	//     PRODUCER_NOT_FOUND: the name does not match `expected`.
 	//   - RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
 	OpenProducer(ctx context.Context, in *OpenProducerRequest, opts ...grpc.CallOption) (*OpenProducerResponse, error)
 	// Lists the named producers of a namespace, sorted by name, including those that have stored nothing yet.
@@ -198,10 +199,11 @@ type PublisherServiceServer interface {
 	//   - FAILED_PRECONDITION PRODUCER_FENCED, UNKNOWN_PRODUCER, SEQUENCE_REUSED, REQUEST_ID_REUSED, or OUT_OF_SEQUENCE (with the
 	//     metadata `expected_sequence`).
 	Publish(context.Context, *PublishRequest) (*PublishResponse, error)
-	// Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-	// answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-	// cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-	// confirm.
+	// Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+	// individually. The client sends `open`, and the server answers with `opened`. Then the client
+	// sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+	// and arrive in the order of the sequences. If the client closes its sending side, the stream
+	// ends after the last confirm.
 	//
 	// If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
 	// and sequences.
@@ -213,9 +215,9 @@ type PublisherServiceServer interface {
 	//
 	//   - UNAVAILABLE.
 	//   - FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-	//   - INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-	//     bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-	//     Nothing of the invalid frame is stored.
+	//   - INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+	//     credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+	//     a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
 	PublishStream(PublisherService_PublishStreamServer) error
 	// Opens a producer, so that retried messages are stored once. A named producer keeps its id and its last sequence until it or
 	// its namespace is deleted. Each opening raises its epoch, which fences the previous user of the name. A producer without a
@@ -223,8 +225,8 @@ type PublisherServiceServer interface {
 	//
 	// Errors:
 	//
-	//   - ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-	//     `expected` says.
+	//   - ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+	//     PRODUCER_NOT_FOUND: the name does not match `expected`.
 	//   - RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
 	OpenProducer(context.Context, *OpenProducerRequest) (*OpenProducerResponse, error)
 	// Lists the named producers of a namespace, sorted by name, including those that have stored nothing yet.

@@ -292,8 +292,8 @@ type QueueStats struct {
 	Delayed uint64 `protobuf:"varint,3,opt,name=delayed,proto3" json:"delayed,omitempty"`
 	// Leased.
 	InFlight uint64 `protobuf:"varint,4,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
-	// Given up on but kept here, because the dead-letter target is missing, full or not set. They move on when the target can take
-	// them, or through DeadLetterService.
+	// Failed permanently but kept here, because the dead-letter target is missing, full or not set.
+	// They move on when the target can accept them, or through DeadLetterService.
 	Parked uint64 `protobuf:"varint,5,opt,name=parked,proto3" json:"parked,omitempty"`
 	// Arrived from producers. This field and those up to `redelivered` are totals since the queue was created.
 	Published uint64 `protobuf:"varint,6,opt,name=published,proto3" json:"published,omitempty"`
@@ -319,29 +319,32 @@ type QueueStats struct {
 	Redelivered uint64 `protobuf:"varint,16,opt,name=redelivered,proto3" json:"redelivered,omitempty"`
 	// Bytes of the messages in the queue.
 	Bytes uint64 `protobuf:"varint,17,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	// Consumers that are attached with a stream. ConsumerService.ListConsumers also knows the programs that call Receive.
+	// Consumers with a subscription. ConsumerService.ListConsumers also lists the programs that call
+	// Receive.
 	Consumers uint32 `protobuf:"varint,18,opt,name=consumers,proto3" json:"consumers,omitempty"`
 	// The age of the oldest ready message. Absent if no message is ready.
 	OldestReadyAge *durationpb.Duration `protobuf:"bytes,19,opt,name=oldest_ready_age,json=oldestReadyAge,proto3" json:"oldest_ready_age,omitempty"`
 	// Delivery is paused.
 	Paused bool `protobuf:"varint,20,opt,name=paused,proto3" json:"paused,omitempty"`
-	// Messages that have failed at least twice here, and that the queue has not given up on: see Queue.first_failing.
-	// Since release 0.3.0.
+	// Messages that have failed at least twice here and are still being retried: see
+	// Queue.first_failing. Since release 0.3.0.
 	Failing uint64 `protobuf:"varint,21,opt,name=failing,proto3" json:"failing,omitempty"`
-	// The messages that a stream keeps. Since release 0.3.0, as are the following fields.
+	// The messages that a stream retains. Since release 0.3.0, as are the following fields.
 	Kept uint64 `protobuf:"varint,22,opt,name=kept,proto3" json:"kept,omitempty"`
-	// For a stream: removed by its retention. For a group: removed by retention or a purge before the group was done with them.
+	// For a stream: removed by its retention. For a group: removed by retention or a purge before the
+	// group had processed them.
 	Cut uint64 `protobuf:"varint,23,opt,name=cut,proto3" json:"cut,omitempty"`
-	// Given to a group again by SeekGroup.
+	// Replayed to a group by SeekGroup.
 	Replayed uint64 `protobuf:"varint,24,opt,name=replayed,proto3" json:"replayed,omitempty"`
-	// Taken from a group by SeekGroup before it was done with them.
+	// Skipped by SeekGroup before the group had processed them.
 	Skipped uint64 `protobuf:"varint,25,opt,name=skipped,proto3" json:"skipped,omitempty"`
-	// The ready messages that wait for an earlier message of their key. They are a part of `ready`. A group counts only those that
-	// its position has passed.
+	// The ready messages that wait for an earlier message of their ordering key. They are a part of
+	// `ready`. A group does not count messages that it has not reached yet.
 	WaitingForKey uint64 `protobuf:"varint,26,opt,name=waiting_for_key,json=waitingForKey,proto3" json:"waiting_for_key,omitempty"`
-	// The keys that have a message here. A group counts only those that its position has passed.
+	// The ordering keys that have a message here. A group does not count messages that it has not
+	// reached yet.
 	Keys uint64 `protobuf:"varint,27,opt,name=keys,proto3" json:"keys,omitempty"`
-	// The keys that a parked message holds: see KeyFailurePolicy.
+	// The ordering keys that a parked message blocks: see KeyFailurePolicy.
 	HeldKeys uint64 `protobuf:"varint,28,opt,name=held_keys,json=heldKeys,proto3" json:"held_keys,omitempty"`
 	// The deduplication ids that are remembered now.
 	DeduplicationIds uint64 `protobuf:"varint,29,opt,name=deduplication_ids,json=deduplicationIds,proto3" json:"deduplication_ids,omitempty"`

@@ -30,9 +30,10 @@ type QueueAdminServiceClient interface {
 	ResumeQueue(ctx context.Context, in *ResumeQueueRequest, opts ...grpc.CallOption) (*ResumeQueueResponse, error)
 	// Lists the holders of leases on a queue, those with the most messages first.
 	ListLeases(ctx context.Context, in *ListLeasesRequest, opts ...grpc.CallOption) (*ListLeasesResponse, error)
-	// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-	// their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-	// is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+	// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+	// messages become ready again at their old places, without using up a delivery. They can still be
+	// acknowledged until they are redelivered. A consumer that is still connected then gets one
+	// message at a time until it settles one. After an error, some leases may have ended already.
 	// Repeat the call to end the rest.
 	EndLeases(ctx context.Context, in *EndLeasesRequest, opts ...grpc.CallOption) (*EndLeasesResponse, error)
 }
@@ -116,9 +117,10 @@ type QueueAdminServiceServer interface {
 	ResumeQueue(context.Context, *ResumeQueueRequest) (*ResumeQueueResponse, error)
 	// Lists the holders of leases on a queue, those with the most messages first.
 	ListLeases(context.Context, *ListLeasesRequest) (*ListLeasesResponse, error)
-	// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-	// their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-	// is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+	// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+	// messages become ready again at their old places, without using up a delivery. They can still be
+	// acknowledged until they are redelivered. A consumer that is still connected then gets one
+	// message at a time until it settles one. After an error, some leases may have ended already.
 	// Repeat the call to end the rest.
 	EndLeases(context.Context, *EndLeasesRequest) (*EndLeasesResponse, error)
 	mustEmbedUnimplementedQueueAdminServiceServer()

@@ -1,12 +1,15 @@
 // Streams: queues that keep their messages, and the consumer groups that read them.
 //
-// A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges publish to it as to any queue.
-// Its messages get offsets from 0, without gaps. They stay until the stream's retention cuts them, the oldest first.
+// A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges
+// publish to it as to any queue. Its messages get offsets from 0, without gaps. They stay until the
+// stream's retention deletes them, oldest first.
 //
-// A consumer group reads a stream at its own pace. Each group gets every message, and gives each message to one of its consumers.
-// Consumers name the stream in `queue`, and their group in `group`. Leases, retries, dead letters, rates and pauses are those of
-// a work queue, for each group by itself. An acknowledgement removes nothing from the stream.
-// Consume, Receive and other calls about deliveries fail with FAILED_PRECONDITION GROUP_REQUIRED if they name a stream and no group.
+// A consumer group reads a stream at its own pace. Each group gets every message, and gives each
+// message to one of its consumers. Consumers name the stream in `queue`, and their group in
+// `group`. Leases, retries, dead letters, rates and pauses are those of a work queue, separately
+// for each group. An acknowledgement removes nothing from the stream. Consume, Receive and other
+// calls about deliveries fail with FAILED_PRECONDITION GROUP_REQUIRED if they name a stream and no
+// group.
 //
 // Since release 0.3.0. Until the cluster is upgraded, a stream is refused with NOT_YET.
 
@@ -63,7 +66,7 @@ type Group struct {
 	OldestPendingOffset uint64 `protobuf:"varint,10,opt,name=oldest_pending_offset,json=oldestPendingOffset,proto3" json:"oldest_pending_offset,omitempty"`
 	// Its lag: the number of messages that are ready, leased or waiting for a retry. Exact. Scale workers by this number.
 	Lag uint64 `protobuf:"varint,11,opt,name=lag,proto3" json:"lag,omitempty"`
-	// The time since the oldest of these messages came to the stream. 0 if there is none.
+	// The time since the oldest of these messages arrived in the stream. 0 if there is none.
 	LagTime *durationpb.Duration `protobuf:"bytes,12,opt,name=lag_time,json=lagTime,proto3" json:"lag_time,omitempty"`
 	// Its counts, at the same log position.
 	Stats *QueueStats `protobuf:"bytes,13,opt,name=stats,proto3" json:"stats,omitempty"`
@@ -304,11 +307,12 @@ type CreateGroupResponse struct {
 
 	// The group.
 	Group *Group `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
-	// It existed before, with settings that fit.
+	// It existed before, with compatible settings.
 	AlreadyExisted bool `protobuf:"varint,2,opt,name=already_existed,json=alreadyExisted,proto3" json:"already_existed,omitempty"`
 	// The commit position of the creation. If the group existed, a position at or after its creation.
 	Position *CommitPosition `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0.
+	// The settings that an operator has changed: `before` is the declared value, and `after` the one
+	// in effect. Since release 0.4.0.
 	Tuned []*SettingChange `protobuf:"bytes,4,rep,name=tuned,proto3" json:"tuned,omitempty"`
 }
 
@@ -865,16 +869,17 @@ type SeekGroupResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The offset at which it goes on.
+	// The offset at which it continues.
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// The time of the message at that offset. Absent at the end of the stream.
 	Time *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=time,proto3" json:"time,omitempty"`
-	// The number of messages that the group was done with, and now gets again.
+	// The number of messages that the group had processed, and now gets again.
 	Replayed uint64 `protobuf:"varint,3,opt,name=replayed,proto3" json:"replayed,omitempty"`
-	// The number of messages that the group was not done with, and now does not get.
+	// The number of messages that the group had not processed, and now does not get.
 	Skipped uint64 `protobuf:"varint,4,opt,name=skipped,proto3" json:"skipped,omitempty"`
-	// The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call. A seek to it is no undo:
-	// it also repeats the later messages that the group was done with.
+	// The offset at which it would have continued otherwise: its `oldest_pending_offset` before the
+	// call. A seek to it is not an undo: it also repeats the later messages that the group had
+	// processed.
 	PreviousOffset uint64 `protobuf:"varint,5,opt,name=previous_offset,json=previousOffset,proto3" json:"previous_offset,omitempty"`
 	// The commit position of the change. Absent with `validate_only`.
 	Position *CommitPosition `protobuf:"bytes,6,opt,name=position,proto3" json:"position,omitempty"`
@@ -1194,16 +1199,18 @@ type ReadStreamResponse struct {
 
 	// In the order of their offsets, without a gap. Their `state` is KEPT.
 	Messages []*PeekedMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
-	// The offset at which to go on.
+	// The offset at which to continue.
 	NextOffset uint64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The offset of the oldest message that the stream keeps. Equal to `end_offset` if it keeps none.
+	// The offset of the oldest message that the stream retains. Equal to `end_offset` if it keeps
+	// none.
 	FirstOffset uint64 `protobuf:"varint,3,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// The offset that the next published message gets.
 	EndOffset uint64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	// The stream's incarnation.
 	Incarnation uint64 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// 16 hexadecimal digits that change when the stream is created again or restored from a backup, since its offsets are then used
-	// again. Store it with the offset. Our clients write both as `OFFSET@STREAM_ID`. Since release 0.4.0.
+	// 16 hexadecimal digits that change when the stream is created again or restored from a backup,
+	// since its offsets are then used again. Store it with the offset. The client libraries write
+	// both as `OFFSET@STREAM_ID`. Since release 0.4.0.
 	StreamId string `protobuf:"bytes,6,opt,name=stream_id,json=streamId,proto3" json:"stream_id,omitempty"`
 }
 

@@ -17,8 +17,8 @@ const _ = grpc.SupportPackageIsVersion7
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type StreamServiceClient interface {
-	// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-	// So a program may declare its group at each start.
+	// Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+	// call returns it and does not move it. So a program may declare its group at each start.
 	//
 	// Errors:
 	//
@@ -34,11 +34,13 @@ type StreamServiceClient interface {
 	//
 	// Errors: ABORTED ETAG_MISMATCH.
 	UpdateGroup(ctx context.Context, in *UpdateGroupRequest, opts ...grpc.CallOption) (*UpdateGroupResponse, error)
-	// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-	// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-	// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+	// Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+	// gets every message from the new position on, as if it had never received it, and no earlier
+	// message. Parked messages before the new position stay parked, and no longer block their
+	// ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
 	//
-	// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+	// All leases of the group end. Their consumers are notified, and their receipts have the outcome
+	// LEASE_LOST.
 	//
 	// Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
 	//
@@ -49,7 +51,8 @@ type StreamServiceClient interface {
 	// Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
 	// log. To follow a stream, call it again with `next_offset` and a `wait`.
 	//
-	// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+	// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+	// slow reader wants next.
 	ReadStream(ctx context.Context, in *ReadStreamRequest, opts ...grpc.CallOption) (*ReadStreamResponse, error)
 }
 
@@ -128,8 +131,8 @@ func (c *streamServiceClient) ReadStream(ctx context.Context, in *ReadStreamRequ
 // All implementations must embed UnimplementedStreamServiceServer
 // for forward compatibility
 type StreamServiceServer interface {
-	// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-	// So a program may declare its group at each start.
+	// Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+	// call returns it and does not move it. So a program may declare its group at each start.
 	//
 	// Errors:
 	//
@@ -145,11 +148,13 @@ type StreamServiceServer interface {
 	//
 	// Errors: ABORTED ETAG_MISMATCH.
 	UpdateGroup(context.Context, *UpdateGroupRequest) (*UpdateGroupResponse, error)
-	// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-	// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-	// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+	// Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+	// gets every message from the new position on, as if it had never received it, and no earlier
+	// message. Parked messages before the new position stay parked, and no longer block their
+	// ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
 	//
-	// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+	// All leases of the group end. Their consumers are notified, and their receipts have the outcome
+	// LEASE_LOST.
 	//
 	// Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
 	//
@@ -160,7 +165,8 @@ type StreamServiceServer interface {
 	// Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
 	// log. To follow a stream, call it again with `next_offset` and a `wait`.
 	//
-	// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+	// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+	// slow reader wants next.
 	ReadStream(context.Context, *ReadStreamRequest) (*ReadStreamResponse, error)
 	mustEmbedUnimplementedStreamServiceServer()
 }

@@ -190,7 +190,7 @@ func (RejectPolicy) EnumDescriptor() ([]byte, []int) {
 	return file_ticketrail_v1_topology_service_proto_rawDescGZIP(), []int{2}
 }
 
-// For how long a queue remembers the `deduplication_id` of a message.
+// How long a queue remembers the `deduplication_id` of a message.
 type DeduplicationMode int32
 
 const (
@@ -245,17 +245,19 @@ func (DeduplicationMode) EnumDescriptor() ([]byte, []int) {
 	return file_ticketrail_v1_topology_service_proto_rawDescGZIP(), []int{3}
 }
 
-// What happens to a key when its message is rejected or has used up its deliveries.
+// The policy for an ordering key whose message is rejected or has used up its deliveries.
 type KeyFailurePolicy int32
 
 const (
 	// Means GO_ON.
 	KeyFailurePolicy_KEY_FAILURE_POLICY_UNSPECIFIED KeyFailurePolicy = 0
-	// The message goes where any other would go, and the next message of the key is delivered.
+	// Skip: the message is treated like any other that fails permanently, and the next message of the
+	// key is delivered.
 	KeyFailurePolicy_KEY_FAILURE_POLICY_GO_ON KeyFailurePolicy = 1
-	// The message is parked in its place, whatever `dead_letter` and `on_reject` say. Its key waits until somebody redrives, replaces,
-	// moves or deletes the message. A redriven or replaced message is the next one of its key. A message whose time to live ends
-	// frees its key.
+	// Block: the message is parked in its place, regardless of `dead_letter` and `on_reject`. Its
+	// ordering key is blocked until somebody redrives, replaces, moves or deletes the message. A
+	// redriven or replaced message is the next one of its ordering key. A message that expires
+	// unblocks its key.
 	KeyFailurePolicy_KEY_FAILURE_POLICY_HOLD KeyFailurePolicy = 2
 )
 
@@ -310,8 +312,9 @@ const (
 	ExchangeType_EXCHANGE_TYPE_DIRECT ExchangeType = 1
 	// Every binding matches.
 	ExchangeType_EXCHANGE_TYPE_FANOUT ExchangeType = 2
-	// A binding matches if its `routing_key` is a pattern that matches the key of the message. A pattern is words separated by
-	// dots. `*` matches one word, and `#` matches zero or more words.
+	// A binding matches if its `routing_key` is a pattern that matches the routing key of the
+	// message. A pattern is words separated by dots. `*` matches one word, and `#` matches zero or
+	// more words.
 	ExchangeType_EXCHANGE_TYPE_TOPIC ExchangeType = 3
 	// A binding matches if the message has its `headers`.
 	ExchangeType_EXCHANGE_TYPE_HEADERS ExchangeType = 4
@@ -484,7 +487,7 @@ type Namespace struct {
 	CreatedAt *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	// Its labels.
 	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key,proto3" protobuf_val:"bytes,2,opt,name=value,proto3"`
-	// How much it may hold. Absent without a quota. Only SetQuota sets it.
+	// Its quota. Absent without a quota. Only SetQuota sets it.
 	Quota *Quota `protobuf:"bytes,4,opt,name=quota,proto3" json:"quota,omitempty"`
 	// How much of its quota it uses. Absent without a quota.
 	QuotaUse *QuotaUse `protobuf:"bytes,5,opt,name=quota_use,json=quotaUse,proto3" json:"quota_use,omitempty"`
@@ -624,7 +627,7 @@ func (x *Quota) GetMaxRoutes() uint64 {
 	return 0
 }
 
-// What a namespace holds, counted as for its Quota.
+// The usage of a namespace, counted as for its Quota.
 type QuotaUse struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -827,9 +830,10 @@ func (x *SetQuotaResponse) GetPosition() *CommitPosition {
 
 // The settings of a queue. In responses, every field that has a default is filled in.
 //
-// A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least one of them. They are its
-// retention: it cuts its oldest messages as soon as one of the limits is passed, whether its groups have read them or not. Other
-// settings are refused: those about deliveries belong to each group.
+// A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
+// one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
+// is exceeded, whether its groups have read them or not. Other settings are refused: those about
+// deliveries belong to each group.
 type QueueSettings struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -840,19 +844,22 @@ type QueueSettings struct {
 	// The time that a consumer has to settle or extend a delivery: above 0 and up to 12 h; default 30 s. A consumer may ask for
 	// another duration.
 	LeaseDuration *durationpb.Duration `protobuf:"bytes,2,opt,name=lease_duration,json=leaseDuration,proto3" json:"lease_duration,omitempty"`
-	// The queue gives up on a message after this many failed deliveries. The message moves to the `dead_letter` target, or is
-	// parked if there is none. 0 means no limit. The default is 10 with a `dead_letter` target, and no limit without one.
+	// A message's retries are exhausted after this many failed deliveries. The message moves to the
+	// `dead_letter` target, or is parked if there is none. 0 means no limit. The default is 10 with a
+	// `dead_letter` target, and no limit without one.
 	//
-	// When nearly half of this number of deliveries (4 if there is no limit) have ended without an answer, a message is delivered alone:
-	// its consumer has no other message meanwhile. A nack does not count towards that. A crash uses up the last delivery only of a
-	// message that was alone. With 1 there is no such protection: if a consumer crashes, the queue gives up on all its unsettled
-	// messages. Use `prefetch` 1 then.
+	// When nearly half of this number of deliveries (4 if there is no limit) have ended without an
+	// answer, a message is delivered alone: its consumer has no other message meanwhile. A nack does
+	// not count towards that. A crash uses up the last delivery only of a message that was alone.
+	// With 1 there is no such protection: if a consumer crashes, all its unsettled messages run out
+	// of retries. Use `prefetch` 1 then.
 	MaxDeliveries *uint32 `protobuf:"varint,3,opt,name=max_deliveries,json=maxDeliveries,proto3,oneof" json:"max_deliveries,omitempty"`
 	// The wait before a failed message is ready again. By default there is no wait after the first failure, then 1 s, doubling up
 	// to 1 min. Each of these waits is shortened by up to a quarter.
 	RetryBackoff *RetryBackoff `protobuf:"bytes,4,opt,name=retry_backoff,json=retryBackoff,proto3" json:"retry_backoff,omitempty"`
-	// The target for messages that the queue gives up on. Without one, a message that used up its deliveries is parked, and a
-	// rejected message follows `on_reject`. A message that expired or is over the limit is dropped and counted.
+	// The target for messages that fail permanently. Without one, a message that used up its
+	// deliveries is parked, and a rejected message follows `on_reject`. A message that expired or is
+	// over the limit is dropped and counted.
 	DeadLetter *DeadLetterTarget `protobuf:"bytes,5,opt,name=dead_letter,json=deadLetter,proto3" json:"dead_letter,omitempty"`
 	// The time to live of messages, counted from when each is first ready: 1 ms..1 year. By default messages never expire. A change
 	// does not affect messages that are already in the queue.
@@ -869,20 +876,21 @@ type QueueSettings struct {
 	// The queue and its messages are deleted when it has been unused for this long: 1 s..1 year; by default never.
 	//
 	//   - The queue is in use while it has a consumer or a leased message.
-	//   - It is in use while something is pending: a delay, a retry, a pause, or dead letters that wait for their target or for a
-	//     job.
+	//   - It is in use while something is pending: a delay, a retry, a pause, or dead letters that wait
+	//     for their target or for an operation such as a redrive.
 	//   - These count as use, too: receiving from it, publishing to it by name, declaring it again, and each dead letter that
 	//     arrives.
-	//   - These do not count: looking at it, a ready message that an exchange routes to it, and ready messages that nobody consumes.
+	//   - These do not count: inspecting it, a ready message that an exchange routes to it, and ready
+	//     messages that nobody consumes.
 	IdleExpiry *durationpb.Duration `protobuf:"bytes,10,opt,name=idle_expiry,json=idleExpiry,proto3" json:"idle_expiry,omitempty"`
 	// Only one consumer at a time gets messages, so they are processed in order. The others stand by. If the active consumer's
 	// connection is lost, the next one takes over at once and gets the unsettled messages first. The next one also takes over after
 	// a lease has expired, as soon as no other message is leased. Receive gets messages only while there is no consumer and nothing
 	// is leased.
 	SingleActiveConsumer bool `protobuf:"varint,11,opt,name=single_active_consumer,json=singleActiveConsumer,proto3" json:"single_active_consumer,omitempty"`
-	// The time for which a message's `deduplication_id` is remembered: 20 s..7 days; default 5 min. It counts from the first
-	// message, and stands still while the cluster has no leader. A change applies to later messages. Cannot be combined with
-	// UNTIL_DONE. Since release 0.3.0.
+	// The time for which a message's `deduplication_id` is remembered: 20 s..7 days; default 5 min.
+	// It counts from the first message, and is suspended while the cluster has no leader. A change
+	// applies to later messages. Cannot be combined with UNTIL_DONE. Since release 0.3.0.
 	DeduplicationWindow *durationpb.Duration `protobuf:"bytes,12,opt,name=deduplication_window,json=deduplicationWindow,proto3" json:"deduplication_window,omitempty"`
 	// The policy for rejected messages if there is no `dead_letter` target. Default DROP.
 	OnReject RejectPolicy `protobuf:"varint,13,opt,name=on_reject,json=onReject,proto3,enum=ticketrail.v1.RejectPolicy" json:"on_reject,omitempty"`
@@ -894,10 +902,10 @@ type QueueSettings struct {
 	MaxAge *durationpb.Duration `protobuf:"bytes,15,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"`
 	// A stream keeps all its messages. Cannot be combined with a limit. Since release 0.3.0.
 	KeepForever bool `protobuf:"varint,16,opt,name=keep_forever,json=keepForever,proto3" json:"keep_forever,omitempty"`
-	// For how long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0.
+	// How long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0.
 	Deduplication DeduplicationMode `protobuf:"varint,17,opt,name=deduplication,proto3,enum=ticketrail.v1.DeduplicationMode" json:"deduplication,omitempty"`
-	// What happens to a key when the queue gives up on its message: see Properties.group_key. Default GO_ON. For work queues and
-	// consumer groups. Since release 0.3.0.
+	// The policy for an ordering key whose message fails permanently: see Properties.group_key.
+	// Default GO_ON. For work queues and consumer groups. Since release 0.3.0.
 	OnKeyFailure KeyFailurePolicy `protobuf:"varint,18,opt,name=on_key_failure,json=onKeyFailure,proto3,enum=ticketrail.v1.KeyFailurePolicy" json:"on_key_failure,omitempty"`
 }
 
@@ -1146,8 +1154,9 @@ func (x *RetryBackoff) GetFirstAtOnce() bool {
 	return false
 }
 
-// The target of dead letters, in the same namespace. While the target does not exist, leads to no queue or is full, dead letters
-// are parked in their source queue. They move on as soon as the target can take them.
+// The target of dead letters, in the same namespace. While the target does not exist, leads to no
+// queue or is full, dead letters are parked in their source queue. They move on as soon as the
+// target can accept them.
 type DeadLetterTarget struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1155,8 +1164,8 @@ type DeadLetterTarget struct {
 
 	// The exchange. Empty means the default exchange.
 	Exchange string `protobuf:"bytes,1,opt,name=exchange,proto3" json:"exchange,omitempty"`
-	// The routing key. On the default exchange it is required, and names the dead-letter queue. On other exchanges, unset means the
-	// key that the message was published with.
+	// The routing key. On the default exchange it is required, and names the dead-letter queue. On
+	// other exchanges, unset means the routing key that the message was published with.
 	RoutingKey *string `protobuf:"bytes,2,opt,name=routing_key,json=routingKey,proto3,oneof" json:"routing_key,omitempty"`
 }
 
@@ -1241,7 +1250,7 @@ type Queue struct {
 	// The first of the messages that QueueStats counts as `failing`. Absent if there is none. Only in responses of GetQueue and
 	// ListQueues, since release 0.3.0.
 	FirstFailing *FailingMessage `protobuf:"bytes,13,opt,name=first_failing,json=firstFailing,proto3" json:"first_failing,omitempty"`
-	// What a stream keeps. Absent for a work queue. Since release 0.3.0.
+	// The range of messages that a stream retains. Absent for a work queue. Since release 0.3.0.
 	Stream *StreamState `protobuf:"bytes,14,opt,name=stream,proto3" json:"stream,omitempty"`
 }
 
@@ -1375,7 +1384,7 @@ func (x *Queue) GetStream() *StreamState {
 	return nil
 }
 
-// What a stream keeps.
+// The range of messages that a stream retains.
 type StreamState struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1385,11 +1394,11 @@ type StreamState struct {
 	FirstOffset uint64 `protobuf:"varint,1,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// The offset that the next message gets.
 	EndOffset uint64 `protobuf:"varint,2,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// The time at which its oldest message came (replicated UTC). Absent if it keeps none.
+	// The time at which its oldest message arrived (replicated UTC). Absent if it keeps none.
 	FirstTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=first_time,json=firstTime,proto3" json:"first_time,omitempty"`
-	// The time at which its newest message came. Absent if it keeps none.
+	// The time at which its newest message arrived. Absent if it keeps none.
 	LastTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=last_time,json=lastTime,proto3" json:"last_time,omitempty"`
-	// The bytes of the messages that it keeps, each message counted once.
+	// The bytes of the messages that it retains, each message counted once.
 	Bytes uint64 `protobuf:"varint,5,opt,name=bytes,proto3" json:"bytes,omitempty"`
 	// The number of its consumer groups.
 	Groups uint32 `protobuf:"varint,6,opt,name=groups,proto3" json:"groups,omitempty"`
@@ -1469,8 +1478,9 @@ func (x *StreamState) GetGroups() uint32 {
 	return 0
 }
 
-// A place in a stream. A place that retention has cut, or that lies beyond the end, is refused with OUT_OF_RANGE
-// POSITION_OUT_OF_RANGE. The metadata `first_offset` and `end_offset` tell what the stream keeps.
+// A position in a stream. A position that retention has deleted, or that lies beyond the end, is
+// refused with OUT_OF_RANGE POSITION_OUT_OF_RANGE. The metadata `first_offset` and `end_offset`
+// give the retained range.
 type StreamPosition struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1559,7 +1569,7 @@ type isStreamPosition_Kind interface {
 }
 
 type StreamPosition_Earliest struct {
-	// The oldest message that the stream keeps. Must be true.
+	// The oldest message that the stream retains. Must be true.
 	Earliest bool `protobuf:"varint,1,opt,name=earliest,proto3,oneof"`
 }
 
@@ -1574,9 +1584,10 @@ type StreamPosition_Offset struct {
 }
 
 type StreamPosition_Time struct {
-	// The first message that came to the stream at this time or later (replicated UTC), or the end if there is none. The time is
-	// refused if that message was cut, or if the time is more than a minute ahead. The time of a message in a stream is its
-	// `published_at`: the time at which it got its offset.
+	// The first message that arrived in the stream at this time or later (replicated UTC), or the
+	// end if there is none. The time is refused if that message was deleted by retention, or if the
+	// time is more than a minute ahead. The time of a message in a stream is its `published_at`:
+	// the time at which it got its offset.
 	Time *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=time,proto3,oneof"`
 }
 
@@ -1588,7 +1599,7 @@ func (*StreamPosition_Offset) isStreamPosition_Kind() {}
 
 func (*StreamPosition_Time) isStreamPosition_Kind() {}
 
-// A message that fails again and again.
+// A message that fails repeatedly.
 type FailingMessage struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -2252,11 +2263,12 @@ type CreateQueueResponse struct {
 
 	// The queue.
 	Queue *Queue `protobuf:"bytes,1,opt,name=queue,proto3" json:"queue,omitempty"`
-	// It existed before, with settings that fit.
+	// It existed before, with compatible settings.
 	AlreadyExisted bool `protobuf:"varint,2,opt,name=already_existed,json=alreadyExisted,proto3" json:"already_existed,omitempty"`
 	// The commit position of the creation. If the object existed, a position at or after its creation.
 	Position *CommitPosition `protobuf:"bytes,3,opt,name=position,proto3" json:"position,omitempty"`
-	// The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0.
+	// The settings that an operator has changed: `before` is the declared value, and `after` the one
+	// in effect. Since release 0.4.0.
 	Tuned []*SettingChange `protobuf:"bytes,4,rep,name=tuned,proto3" json:"tuned,omitempty"`
 }
 
@@ -3064,7 +3076,8 @@ type Binding struct {
 	//	*Binding_Queue
 	//	*Binding_ToExchange
 	Destination isBinding_Destination `protobuf_oneof:"destination"`
-	// On a direct exchange, the key: up to 255 bytes. On a topic exchange, a pattern such as `orders.*`. Other types ignore it.
+	// On a direct exchange, the binding key: up to 255 bytes. On a topic exchange, a pattern such as
+	// `orders.*`. Other types ignore it.
 	RoutingKey string `protobuf:"bytes,4,opt,name=routing_key,json=routingKey,proto3" json:"routing_key,omitempty"`
 	// The headers that a message must have: 1..16, each key once, in any order. Only on a headers exchange.
 	Headers []*HeaderMatch `protobuf:"bytes,5,rep,name=headers,proto3" json:"headers,omitempty"`
@@ -4973,7 +4986,8 @@ type DeclaredGroup struct {
 
 	// Its name.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Where it begins if it does not exist yet. Required. An existing group is not moved. Responses say `earliest`.
+	// Where it begins if it does not exist yet. Required. An existing group is not moved. Responses
+	// always have `earliest`.
 	Start *StreamPosition `protobuf:"bytes,2,opt,name=start,proto3" json:"start,omitempty"`
 	// If absent, all settings have their defaults.
 	Settings *QueueSettings `protobuf:"bytes,3,opt,name=settings,proto3" json:"settings,omitempty"`
@@ -5386,9 +5400,9 @@ type SettingChange struct {
 
 	// Its name, as in QueueSettings or ExchangeSettings; `labels.KEY` for a label.
 	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// The old value, as text for people.
+	// The old value, as human-readable text.
 	Before string `protobuf:"bytes,2,opt,name=before,proto3" json:"before,omitempty"`
-	// The new value, as text for people.
+	// The new value, as human-readable text.
 	After string `protobuf:"bytes,3,opt,name=after,proto3" json:"after,omitempty"`
 }
 
@@ -5500,7 +5514,7 @@ type ExportTopologyResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// In the form that ApplyTopology takes.
+	// In the form that ApplyTopology accepts.
 	Topology *Topology `protobuf:"bytes,1,opt,name=topology,proto3" json:"topology,omitempty"`
 }
 

@@ -25,21 +25,22 @@ type TopologyServiceClient interface {
 	GetNamespace(ctx context.Context, in *GetNamespaceRequest, opts ...grpc.CallOption) (*GetNamespaceResponse, error)
 	// Lists the namespaces by name.
 	ListNamespaces(ctx context.Context, in *ListNamespacesRequest, opts ...grpc.CallOption) (*ListNamespacesResponse, error)
-	// Deletes an empty namespace, together with its producer names and its jobs.
+	// Deletes an empty namespace, together with its producer names and its dead-letter operations.
 	//
 	// Errors:
 	//
 	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
 	// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
 	DeleteNamespace(ctx context.Context, in *DeleteNamespaceRequest, opts ...grpc.CallOption) (*DeleteNamespaceResponse, error)
-	// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
-	// Since release 0.3.0.
+	// Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
+	// more. Needs the permission `admin`. Since release 0.3.0.
 	//
 	// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
 	// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
 	SetQuota(ctx context.Context, in *SetQuotaRequest, opts ...grpc.CallOption) (*SetQuotaResponse, error)
-	// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
-	// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
+	// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
+	// Otherwise the call is refused. A value is compatible if it is the current one, the one before
+	// the queue's first change, or one that an earlier call has declared successfully.
 	//
 	// Errors:
 	//
@@ -148,12 +149,13 @@ type TopologyServiceClient interface {
 	//   - FAILED_PRECONDITION TOPOLOGY_TOO_LARGE: the changes do not fit into a response. With `delete_others`, the whole existing
 	//     topology must fit, too.
 	//   - FAILED_PRECONDITION QUEUE_NOT_EMPTY: only with `delete_others`. Nothing was done.
-	//   - The errors of the calls for the single changes. The metadata `field` has the path of the refused object.
+	//   - The errors of the calls for the individual changes. The metadata `field` has the path of the
+	//     refused object.
 	//
 	// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
 	ApplyTopology(ctx context.Context, in *ApplyTopologyRequest, opts ...grpc.CallOption) (*ApplyTopologyResponse, error)
-	// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology takes. Exclusive queues
-	// (ConsumeOpen.exclusive) and the bindings to them are omitted.
+	// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 	//
 	// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
 	// then.
@@ -378,21 +380,22 @@ type TopologyServiceServer interface {
 	GetNamespace(context.Context, *GetNamespaceRequest) (*GetNamespaceResponse, error)
 	// Lists the namespaces by name.
 	ListNamespaces(context.Context, *ListNamespacesRequest) (*ListNamespacesResponse, error)
-	// Deletes an empty namespace, together with its producer names and its jobs.
+	// Deletes an empty namespace, together with its producer names and its dead-letter operations.
 	//
 	// Errors:
 	//
 	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
 	// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
 	DeleteNamespace(context.Context, *DeleteNamespaceRequest) (*DeleteNamespaceResponse, error)
-	// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
-	// Since release 0.3.0.
+	// Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
+	// more. Needs the permission `admin`. Since release 0.3.0.
 	//
 	// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
 	// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
 	SetQuota(context.Context, *SetQuotaRequest) (*SetQuotaResponse, error)
-	// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
-	// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
+	// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
+	// Otherwise the call is refused. A value is compatible if it is the current one, the one before
+	// the queue's first change, or one that an earlier call has declared successfully.
 	//
 	// Errors:
 	//
@@ -501,12 +504,13 @@ type TopologyServiceServer interface {
 	//   - FAILED_PRECONDITION TOPOLOGY_TOO_LARGE: the changes do not fit into a response. With `delete_others`, the whole existing
 	//     topology must fit, too.
 	//   - FAILED_PRECONDITION QUEUE_NOT_EMPTY: only with `delete_others`. Nothing was done.
-	//   - The errors of the calls for the single changes. The metadata `field` has the path of the refused object.
+	//   - The errors of the calls for the individual changes. The metadata `field` has the path of the
+	//     refused object.
 	//
 	// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
 	ApplyTopology(context.Context, *ApplyTopologyRequest) (*ApplyTopologyResponse, error)
-	// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology takes. Exclusive queues
-	// (ConsumeOpen.exclusive) and the bindings to them are omitted.
+	// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 	//
 	// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
 	// then.

@@ -33,11 +33,11 @@ type TransactRequest struct {
 	// Up to 1,000 settlements of any kind but EXTEND. A message may appear only once. Each needs a lease that has not ended. An ACK or
 	// a REJECT also takes effect after that, as long as the message was not delivered again.
 	Settlements []*SettleItem `protobuf:"bytes,2,rep,name=settlements,proto3" json:"settlements,omitempty"`
-	// The messages to publish, with the bounds of PublishRequest.
+	// The messages to publish, with the limits of PublishRequest.
 	Items []*PublishItem `protobuf:"bytes,3,rep,name=items,proto3" json:"items,omitempty"`
-	// Makes the call idempotent. Up to 128 bytes, such as a random UUID. Use a new id for each transaction, and the same id for its
-	// retries. The id is remembered for 5 minutes, which stand still while the cluster has no leader. The id of a refused transaction
-	// is not remembered.
+	// Makes the call idempotent. Up to 128 bytes, such as a random UUID. Use a new id for each
+	// transaction, and the same id for its retries. The id is remembered for 5 minutes, not counting
+	// time in which the cluster has no leader. The id of a refused transaction is not remembered.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 }
 
@@ -168,8 +168,9 @@ func (x *TransactResponse) GetDuplicate() bool {
 	return false
 }
 
-// Why a transaction was refused. It has the first 20 refused items of each list, each with its reason. Sentences and metadata are left
-// out of some items if the status would exceed the 8 KiB of trailers that many gRPC libraries accept.
+// Why a transaction was refused. It has the first 20 refused items of each list, each with its
+// reason. Error messages and metadata are omitted of some items if the status would exceed the 8
+// KiB of trailers that many gRPC libraries accept.
 type TransactionRefusal struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

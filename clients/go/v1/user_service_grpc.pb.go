@@ -17,7 +17,7 @@ const _ = grpc.SupportPackageIsVersion7
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 type UserServiceClient interface {
-	// Says which user the caller is, and what that user may do. Needs no right.
+	// Returns the caller's user and its permissions. Needs no permission.
 	WhoAmI(ctx context.Context, in *WhoAmIRequest, opts ...grpc.CallOption) (*WhoAmIResponse, error)
 	// Creates a user.
 	//
@@ -26,39 +26,42 @@ type UserServiceClient interface {
 	// * ALREADY_EXISTS USER_EXISTS: there is a user of this name.
 	// * RESOURCE_EXHAUSTED TOO_MANY_USERS: the cluster has 10,000 users.
 	CreateUser(ctx context.Context, in *CreateUserRequest, opts ...grpc.CallOption) (*CreateUserResponse, error)
-	// Returns a user, without the values of its secrets.
+	// Returns a user, without the values of its credentials.
 	GetUser(ctx context.Context, in *GetUserRequest, opts ...grpc.CallOption) (*GetUserResponse, error)
 	// Lists the users by name, `anonymous` among them.
 	ListUsers(ctx context.Context, in *ListUsersRequest, opts ...grpc.CallOption) (*ListUsersResponse, error)
-	// Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
-	// Open streams that lose their right end with NOT_ALLOWED.
+	// Changes a user's description, connection limit and permissions, or disables it. All changes of
+	// a call take effect together. Open streaming calls that lose their permission end with
+	// NOT_ALLOWED.
 	UpdateUser(ctx context.Context, in *UpdateUserRequest, opts ...grpc.CallOption) (*UpdateUserResponse, error)
-	// Deletes a user. `anonymous` stays, and loses all its rights.
+	// Deletes a user. `anonymous` stays, and loses all its permissions.
 	DeleteUser(ctx context.Context, in *DeleteUserRequest, opts ...grpc.CallOption) (*DeleteUserResponse, error)
-	// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+	// Adds a credential to a user. The earlier ones stay valid, unless `end_others_after` is given.
 	//
-	// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-	// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+	// A user who authenticated with a password needs no permission to give itself a new password, or
+	// a token that expires within 30 days. These expire no later than that password does. Such a
+	// token is a session: it also becomes invalid when that password is replaced or revoked.
 	//
-	// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
-	// secrets of one kind, the oldest of them ends.
+	// A user with 32 credentials besides its sessions gets another one only with `end_others_after`.
+	// Beyond 64 sessions, or 64 other credentials of one kind, the oldest of them is revoked.
 	AddSecret(ctx context.Context, in *AddSecretRequest, opts ...grpc.CallOption) (*AddSecretResponse, error)
-	// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+	// Revokes a credential, immediately or at a later time. Open streaming calls that authenticated
+	// with it end at that time, with NOT_LOGGED_IN.
 	//
-	// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
-	// of its tokens.
+	// A user needs no permission to immediately revoke the token with which it authenticated. With a
+	// password, it may bring forward the expiry of any of its tokens.
 	//
 	// Errors:
 	//
-	// * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+	// * NOT_FOUND SECRET_NOT_FOUND: the user has no such credential.
 	EndSecret(ctx context.Context, in *EndSecretRequest, opts ...grpc.CallOption) (*EndSecretResponse, error)
-	// Says whether a user has a right on a name, and by which permission.
+	// Reports whether a user has a kind of access to a name, and which permission grants it.
 	ExplainAccess(ctx context.Context, in *ExplainAccessRequest, opts ...grpc.CallOption) (*ExplainAccessResponse, error)
-	// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
-	// Needs the right `audit`.
+	// Lists the changes that users made, newest first. The cluster keeps the last 100,000 entries in
+	// its replicated state. Needs the permission `audit`.
 	ListAuditEntries(ctx context.Context, in *ListAuditEntriesRequest, opts ...grpc.CallOption) (*ListAuditEntriesResponse, error)
-	// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
-	// Needs the right `audit`.
+	// Returns the authentication activity on the answering node since its start. Ask each node, and
+	// add the answers up. Needs the permission `audit`.
 	GetLoginActivity(ctx context.Context, in *GetLoginActivityRequest, opts ...grpc.CallOption) (*GetLoginActivityResponse, error)
 }
 
@@ -173,7 +176,7 @@ func (c *userServiceClient) GetLoginActivity(ctx context.Context, in *GetLoginAc
 // All implementations must embed UnimplementedUserServiceServer
 // for forward compatibility
 type UserServiceServer interface {
-	// Says which user the caller is, and what that user may do. Needs no right.
+	// Returns the caller's user and its permissions. Needs no permission.
 	WhoAmI(context.Context, *WhoAmIRequest) (*WhoAmIResponse, error)
 	// Creates a user.
 	//
@@ -182,39 +185,42 @@ type UserServiceServer interface {
 	// * ALREADY_EXISTS USER_EXISTS: there is a user of this name.
 	// * RESOURCE_EXHAUSTED TOO_MANY_USERS: the cluster has 10,000 users.
 	CreateUser(context.Context, *CreateUserRequest) (*CreateUserResponse, error)
-	// Returns a user, without the values of its secrets.
+	// Returns a user, without the values of its credentials.
 	GetUser(context.Context, *GetUserRequest) (*GetUserResponse, error)
 	// Lists the users by name, `anonymous` among them.
 	ListUsers(context.Context, *ListUsersRequest) (*ListUsersResponse, error)
-	// Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
-	// Open streams that lose their right end with NOT_ALLOWED.
+	// Changes a user's description, connection limit and permissions, or disables it. All changes of
+	// a call take effect together. Open streaming calls that lose their permission end with
+	// NOT_ALLOWED.
 	UpdateUser(context.Context, *UpdateUserRequest) (*UpdateUserResponse, error)
-	// Deletes a user. `anonymous` stays, and loses all its rights.
+	// Deletes a user. `anonymous` stays, and loses all its permissions.
 	DeleteUser(context.Context, *DeleteUserRequest) (*DeleteUserResponse, error)
-	// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+	// Adds a credential to a user. The earlier ones stay valid, unless `end_others_after` is given.
 	//
-	// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-	// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+	// A user who authenticated with a password needs no permission to give itself a new password, or
+	// a token that expires within 30 days. These expire no later than that password does. Such a
+	// token is a session: it also becomes invalid when that password is replaced or revoked.
 	//
-	// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
-	// secrets of one kind, the oldest of them ends.
+	// A user with 32 credentials besides its sessions gets another one only with `end_others_after`.
+	// Beyond 64 sessions, or 64 other credentials of one kind, the oldest of them is revoked.
 	AddSecret(context.Context, *AddSecretRequest) (*AddSecretResponse, error)
-	// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+	// Revokes a credential, immediately or at a later time. Open streaming calls that authenticated
+	// with it end at that time, with NOT_LOGGED_IN.
 	//
-	// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
-	// of its tokens.
+	// A user needs no permission to immediately revoke the token with which it authenticated. With a
+	// password, it may bring forward the expiry of any of its tokens.
 	//
 	// Errors:
 	//
-	// * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+	// * NOT_FOUND SECRET_NOT_FOUND: the user has no such credential.
 	EndSecret(context.Context, *EndSecretRequest) (*EndSecretResponse, error)
-	// Says whether a user has a right on a name, and by which permission.
+	// Reports whether a user has a kind of access to a name, and which permission grants it.
 	ExplainAccess(context.Context, *ExplainAccessRequest) (*ExplainAccessResponse, error)
-	// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
-	// Needs the right `audit`.
+	// Lists the changes that users made, newest first. The cluster keeps the last 100,000 entries in
+	// its replicated state. Needs the permission `audit`.
 	ListAuditEntries(context.Context, *ListAuditEntriesRequest) (*ListAuditEntriesResponse, error)
-	// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
-	// Needs the right `audit`.
+	// Returns the authentication activity on the answering node since its start. Ask each node, and
+	// add the answers up. Needs the permission `audit`.
 	GetLoginActivity(context.Context, *GetLoginActivityRequest) (*GetLoginActivityResponse, error)
 	mustEmbedUnimplementedUserServiceServer()
 }

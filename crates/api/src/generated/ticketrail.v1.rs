@@ -35,10 +35,10 @@ pub struct GetClusterResponse {
     /// All members, by id.
     #[prost(message, repeated, tag = "10")]
     pub nodes: ::prost::alloc::vec::Vec<Node>,
-    /// The version of the answering node's program, such as `0.1.0`.
+    /// The version of the answering node's binary, such as `0.1.0`.
     #[prost(string, tag = "11")]
     pub server_version: ::prost::alloc::string::String,
-    /// The version of the replicated state machine in force on all nodes.
+    /// The version of the replicated state machine in effect on all nodes.
     #[prost(uint32, tag = "12")]
     pub state_machine_version: u32,
     /// A change of the voters is in progress. The old and the new voters decide together until it is complete.
@@ -54,52 +54,61 @@ pub struct GetClusterResponse {
     /// applied.
     #[prost(uint64, tag = "16")]
     pub next_node_id: u64,
-    /// The reason why the answering node is unhealthy, as text for people. Empty if it is healthy. A healthy node has all confirmed
-    /// data and keeps receiving new data, so another node may be stopped. Releases up to 0.2.0 leave this empty.
+    /// The reason why the answering node is unhealthy, as human-readable text. Empty if it is healthy.
+    /// A healthy node has all confirmed data and keeps receiving new data, so another node may be
+    /// stopped. Releases up to 0.2.0 leave this empty.
     #[prost(string, tag = "17")]
     pub why_not_well: ::prost::alloc::string::String,
     /// The current time by the cluster's clock, in UTC. It advances even while nothing is written. A client's clock may be wrong, so
     /// compute times such as `died_before` of a MessageFilter from this one. Releases up to 0.2.0 omit it.
     #[prost(message, optional, tag = "18")]
     pub time_now: ::core::option::Option<::prost_types::Timestamp>,
-    /// The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none.
+    /// The TLS configuration of the answering node. Absent if it has no certificate. Releases up to
+    /// 0.2.0 have none.
     #[prost(message, optional, tag = "19")]
     pub tls: ::core::option::Option<NodeTls>,
-    /// What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything.
+    /// The access that unauthenticated clients have. Releases up to 0.2.0 omit it: they have no access
+    /// control.
     #[prost(message, optional, tag = "20")]
     pub openness: ::core::option::Option<Openness>,
-    /// Voters that the cluster stopped waiting for after a restart of machines, and that have been away since. If a disk was put
-    /// back to an older state, they may have confirmed messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
+    /// Voters that the cluster stopped waiting for after a restart of machines, and that have been
+    /// unreachable since. If a disk was rolled back to an older state, they may have confirmed
+    /// messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
     #[prost(uint64, repeated, tag = "21")]
     pub went_on_without_node_ids: ::prost::alloc::vec::Vec<u64>,
-    /// Whether the answering node would come back after a restart. Absent up to 0.3.0, and for a node that has no file to check.
+    /// Whether the answering node would rejoin the cluster after a restart. Absent up to 0.3.0, and
+    /// for a node that has no file to check.
     #[prost(message, optional, tag = "22")]
     pub restart_check: ::core::option::Option<RestartCheck>,
 }
-/// What a node makes of its settings file and certificates as they are now. It checks them every second.
+/// The result of validating a node's configuration file and certificates as they are on disk. The
+/// node checks them every second.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RestartCheck {
-    /// Why the node would not start with them, or would be refused, as text for people. Empty if it found nothing.
+    /// Why the node would not start with them, or would be refused, as human-readable text. Empty if
+    /// it found no problem.
     #[prost(string, tag = "1")]
     pub failure: ::prost::alloc::string::String,
     /// The time since it read the files.
     #[prost(message, optional, tag = "2")]
     pub age: ::core::option::Option<::prost_types::Duration>,
-    /// The TLS that it would have: only `between_nodes`, `certificates` and `trusted_cas` are set. Absent if it would have none.
+    /// The TLS configuration that it would have: only `between_nodes`, `certificates` and
+    /// `trusted_cas` are set. Absent if it would have none.
     #[prost(message, optional, tag = "3")]
     pub tls: ::core::option::Option<NodeTls>,
 }
-/// What a client without a login may do.
+/// The access that unauthenticated clients have.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Openness {
-    /// The rights that the user `anonymous` has on any name, such as `publish`. Empty in a closed cluster.
+    /// The permissions that the user `anonymous` has on any name, such as `publish`. Empty if the
+    /// cluster requires authentication.
     #[prost(string, repeated, tag = "1")]
     pub anonymous_rights: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The answering node listens for clients on another address than loopback.
+    /// The answering node listens for clients on an address other than loopback.
     #[prost(bool, tag = "2")]
     pub reachable_by_others: bool,
 }
-/// The TLS of one node.
+/// The TLS configuration of one node.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct NodeTls {
     /// The policy that the node enforces.
@@ -111,8 +120,8 @@ pub struct NodeTls {
     /// The certificates in use, at most one for each use.
     #[prost(message, repeated, tag = "3")]
     pub certificates: ::prost::alloc::vec::Vec<CertificateInUse>,
-    /// The reason why the node does not use the files that are there now, as text for people. It keeps its certificates meanwhile.
-    /// Empty if there is no such reason.
+    /// The reason why the node does not use the files that are now on disk, as human-readable text. It
+    /// keeps its current certificates meanwhile. Empty if there is no such reason.
     #[prost(string, tag = "4")]
     pub reload_failure: ::prost::alloc::string::String,
     /// The members that this node reaches without TLS although it tried TLS.
@@ -128,13 +137,13 @@ pub struct NodeTls {
 /// A certificate that a node uses.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CertificateInUse {
-    /// What the node uses it for.
+    /// Its purpose.
     #[prost(enumeration = "CertificateUse", tag = "1")]
     pub used_for: i32,
-    /// Its subject, for people.
+    /// Its subject, as human-readable text.
     #[prost(string, tag = "2")]
     pub subject: ::prost::alloc::string::String,
-    /// The subject of the CA that issued it, for people.
+    /// The subject of the CA that issued it, as human-readable text.
     #[prost(string, tag = "3")]
     pub issuer: ::prost::alloc::string::String,
     /// The DNS names and IP addresses for which it is valid.
@@ -146,7 +155,8 @@ pub struct CertificateInUse {
     /// When it expires, or an intermediate certificate of its chain if that is earlier.
     #[prost(message, optional, tag = "6")]
     pub expires_at: ::core::option::Option<::prost_types::Timestamp>,
-    /// When it became valid. A certificate with a short life is always near its end, which is no reason for a warning.
+    /// When it became valid. A short-lived certificate is always close to expiry, which does not
+    /// warrant a warning.
     #[prost(message, optional, tag = "7")]
     pub valid_from: ::core::option::Option<::prost_types::Timestamp>,
 }
@@ -156,7 +166,7 @@ pub struct PlainPeer {
     /// The member.
     #[prost(uint64, tag = "1")]
     pub node_id: u64,
-    /// The reason why TLS failed, as text for people.
+    /// The reason why TLS failed, as human-readable text.
     #[prost(string, tag = "2")]
     pub why: ::prost::alloc::string::String,
 }
@@ -170,7 +180,7 @@ pub struct SetTlsPolicyRequest {
 /// The policy is committed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SetTlsPolicyResponse {
-    /// The cluster had been given this policy before.
+    /// The cluster already had this policy.
     #[prost(bool, tag = "1")]
     pub unchanged: bool,
 }
@@ -181,7 +191,7 @@ pub struct PublishesRefused {
     /// The resource: `memory`, `disk` or `apply_lag`.
     #[prost(string, tag = "1")]
     pub bound: ::prost::alloc::string::String,
-    /// The setting that controls the bound.
+    /// The setting that controls the limit.
     #[prost(string, tag = "2")]
     pub setting: ::prost::alloc::string::String,
     /// The node that is short of the resource; 0 if the answering node does not know.
@@ -264,9 +274,10 @@ pub struct ListClientsResponse {
     /// The total number of connections.
     #[prost(uint32, tag = "3")]
     pub client_count: u32,
-    /// The programs that have called this node without TLS since it started, the most recent first; at most 1,000. It includes those
-    /// that have disconnected and those that were refused. It leaves out health checks, and clients that `tls.plain_loopback` allows.
-    /// Empty if the node has no certificate.
+    /// The programs that have called this node without TLS since it started, the most recent first; at
+    /// most 1,000. It includes those that have disconnected and those that were refused. It omits
+    /// health checks, and clients that `tls.plain_loopback` allows. Empty if the node has no
+    /// certificate.
     #[prost(message, repeated, tag = "4")]
     pub plain_clients: ::prost::alloc::vec::Vec<PlainClient>,
 }
@@ -282,10 +293,10 @@ pub struct PlainClient {
     /// The number of its connections that are open.
     #[prost(uint32, tag = "3")]
     pub connections: u32,
-    /// The number of calls and streams that it has started.
+    /// The number of unary and streaming calls that it has started.
     #[prost(uint64, tag = "4")]
     pub calls: u64,
-    /// The time since its last connection ended. 0 while one is open.
+    /// The time since its last connection closed. 0 while one is open.
     #[prost(message, optional, tag = "5")]
     pub gone_for: ::core::option::Option<::prost_types::Duration>,
     /// The method of its last call, such as `Publish`.
@@ -307,7 +318,7 @@ pub struct Client {
     /// The client's user agent.
     #[prost(string, tag = "3")]
     pub program: ::prost::alloc::string::String,
-    /// The number of calls and streams that it has started.
+    /// The number of unary and streaming calls that it has started.
     #[prost(uint64, tag = "4")]
     pub calls: u64,
     /// It has published, or tried to.
@@ -497,7 +508,7 @@ pub struct BackupBegun {
     /// The cluster.
     #[prost(bytes = "bytes", tag = "1")]
     pub cluster_id: ::prost::bytes::Bytes,
-    /// The node that makes the backup.
+    /// The node that creates the backup.
     #[prost(uint64, tag = "2")]
     pub node_id: u64,
     /// The backup contains everything up to this log index, and nothing after it.
@@ -601,12 +612,14 @@ pub struct Node {
     /// Its progress in fetching a snapshot from another node. Absent if it is not fetching one. The leader knows this for all nodes.
     #[prost(message, optional, tag = "10")]
     pub fetching: ::core::option::Option<SnapshotProgress>,
-    /// The newest state machine version that its program supports; 0 while the answering node does not hear from it. The leader
-    /// hears from all members, and raises the version in force when all of them support a newer one.
+    /// The newest state machine version that its binary supports; 0 while the answering node does not
+    /// hear from it. The leader hears from all members, and raises the version in effect when all of
+    /// them support a newer one.
     #[prost(uint32, tag = "11")]
     pub state_machine_version_max: u32,
-    /// The problem that the leader sees with this other member, as text for people. Empty if there is none, or if the answering node
-    /// is not the leader. The member's own GetClusterResponse.why_not_well has more detail.
+    /// The problem that the leader sees with this other member, as human-readable text. Empty if there
+    /// is none, or if the answering node is not the leader. The member's own
+    /// GetClusterResponse.why_not_well has more detail.
     #[prost(string, tag = "12")]
     pub leader_finding: ::prost::alloc::string::String,
 }
@@ -631,7 +644,7 @@ pub enum TlsPolicy {
     AllowPlain = 1,
     /// Clients must use TLS. Nodes need not.
     RequireForClients = 2,
-    /// Clients must use TLS, and nodes must show the certificate of a node.
+    /// Clients must use TLS, and nodes must present a node certificate.
     Require = 3,
 }
 impl TlsPolicy {
@@ -658,15 +671,15 @@ impl TlsPolicy {
         }
     }
 }
-/// What a node uses a certificate for.
+/// The purpose of a node's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum CertificateUse {
     /// Never sent.
     Unspecified = 0,
-    /// The node shows it to clients.
+    /// The node presents it to clients.
     Clients = 1,
-    /// The node shows it to other nodes. It may be the same as that for clients.
+    /// The node presents it to other nodes. It may be the same as that for clients.
     Nodes = 2,
     /// The certificate authority (CA) that issued the node's certificate.
     Ca = 3,
@@ -747,7 +760,7 @@ pub mod cluster_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Shows the cluster, changes its members, and makes backups.
+    /// Reports the cluster's state, changes its membership, and creates backups.
     #[derive(Debug, Clone)]
     pub struct ClusterServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1041,8 +1054,9 @@ pub mod cluster_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-        /// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+        /// Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+        /// and closes the connections that it no longer accepts. From then on the policy overrides the
+        /// nodes' setting `tls.require`. A restored backup does not keep it.
         ///
         /// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
         /// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
@@ -1070,12 +1084,14 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "SetTlsPolicy"));
             self.inner.unary(req, path, codec).await
         }
-        /// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-        /// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-        /// without `ended` is incomplete and unusable.
+        /// Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+        /// before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+        /// order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+        /// unusable.
         ///
-        /// A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-        /// cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+        /// A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+        /// `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+        /// It also ends the stream if the client reads nothing for a minute.
         pub async fn backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupRequest>,
@@ -1193,8 +1209,9 @@ pub mod cluster_service_server {
             tonic::Response<super::TransferLeadershipResponse>,
             tonic::Status,
         >;
-        /// Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-        /// longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+        /// Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+        /// and closes the connections that it no longer accepts. From then on the policy overrides the
+        /// nodes' setting `tls.require`. A restored backup does not keep it.
         ///
         /// A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
         /// reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
@@ -1211,18 +1228,20 @@ pub mod cluster_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-        /// node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-        /// without `ended` is incomplete and unusable.
+        /// Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+        /// before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+        /// order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+        /// unusable.
         ///
-        /// A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-        /// cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+        /// A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+        /// `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+        /// It also ends the stream if the client reads nothing for a minute.
         async fn backup(
             &self,
             request: tonic::Request<super::BackupRequest>,
         ) -> std::result::Result<tonic::Response<Self::BackupStream>, tonic::Status>;
     }
-    /// Shows the cluster, changes its members, and makes backups.
+    /// Reports the cluster's state, changes its membership, and creates backups.
     #[derive(Debug)]
     pub struct ClusterServiceServer<T> {
         inner: Arc<T>,
@@ -1852,8 +1871,8 @@ pub mod header_value {
 /// The properties of a message.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Properties {
-    /// 0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first in, first out, also when one is
-    /// delivered again.
+    /// 0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first
+    /// in, first out, also when one is redelivered.
     #[prost(uint32, optional, tag = "1")]
     pub priority: ::core::option::Option<u32>,
     /// The time to live: 1 ms..1 year, counted from when the message is first ready. The queue's `message_ttl` applies instead if it
@@ -1868,17 +1887,20 @@ pub struct Properties {
     /// `delay`.
     #[prost(message, optional, tag = "4")]
     pub deliver_at: ::core::option::Option<::prost_types::Timestamp>,
-    /// The message's key: up to 128 bytes; empty means none. Messages with the same key are delivered in the order of their offsets,
-    /// one at a time, to any consumer. The next one is delivered when the one before has left the queue or is parked: see
-    /// QueueSettings.on_key_failure. A key that waits holds up no other message. In a stream, this holds in each consumer group.
+    /// The message's ordering key, which is unrelated to consumer groups: up to 128 bytes; empty means
+    /// none. Messages with the same ordering key are delivered in the order of their offsets, one at a
+    /// time, to any consumer. The next one is delivered when the one before has left the queue or is
+    /// parked: see QueueSettings.on_key_failure. A blocked key delays no other message. In a stream,
+    /// this applies within each consumer group.
     ///
-    /// Within a key, order beats priority, and a delayed message takes its place when it is due. A work queue has up to 1,000,000
-    /// keys at a time. Since release 0.3.0.
+    /// Within an ordering key, order takes precedence over priority, and a delayed message takes its
+    /// place when it is due. A work queue has up to 1,000,000 keys at a time. Since release 0.3.0.
     #[prost(string, tag = "5")]
     pub group_key: ::prost::alloc::string::String,
-    /// Up to 128 bytes; empty means none. A queue or stream that remembers this id does not store the message, whatever its body. The
-    /// publish succeeds, with `duplicate` and the id of the first message. QueueSettings.deduplication says for how long a queue
-    /// remembers. Through an exchange, only the queues that remember the id are left out.
+    /// Up to 128 bytes; empty means none. A queue or stream that remembers this id does not store the
+    /// message, whatever its body. The publish succeeds, with `duplicate` and the id of the first
+    /// message. QueueSettings.deduplication determines how long a queue remembers. Through an
+    /// exchange, only the queues that remember the id are skipped.
     ///
     /// A cluster remembers up to 4,000,000 ids, and a namespace up to half of them. Since release 0.3.0.
     #[prost(string, tag = "6")]
@@ -1928,7 +1950,7 @@ pub struct MessageFilter {
     /// The message last became a dead letter for one of these reasons.
     #[prost(enumeration = "DeathReason", repeated, tag = "2")]
     pub reasons: ::prost::alloc::vec::Vec<i32>,
-    /// This queue was the last one to give up on the message.
+    /// This queue was the last one to dead-letter the message.
     #[prost(string, tag = "3")]
     pub source_queue: ::prost::alloc::string::String,
     /// The message last became a dead letter at this time or later (replicated UTC).
@@ -1944,14 +1966,16 @@ pub struct MessageFilter {
     /// The body contains this text, of up to 1,024 bytes of UTF-8. The match is case-sensitive.
     #[prost(string, tag = "7")]
     pub body_text: ::prost::alloc::string::String,
-    /// The message is at one of these offsets of the queue; up to 1,000. An offset identifies one message for as long as its queue
-    /// exists. Set `message_ids`, too: a queue that is created again restarts at offset 0, and a node of release 0.2.0 ignores this
-    /// field. A job with offsets is refused with NOT_YET until the cluster is upgraded.
+    /// The message is at one of these offsets of the queue; up to 1,000. An offset identifies one
+    /// message for as long as its queue exists. Set `message_ids`, too: a queue that is created again
+    /// restarts at offset 0, and a node of release 0.2.0 ignores this field. An operation with offsets
+    /// is refused with NOT_YET until the cluster is upgraded.
     #[prost(uint64, repeated, tag = "8")]
     pub offsets: ::prost::alloc::vec::Vec<u64>,
-    /// The last failed delivery of the message was of one of these kinds. Since release 0.3.0, as are the next two fields: a job with
-    /// one of them is refused with NOT_YET until the cluster is upgraded, and a node of release 0.2.0 ignores them. UNSPECIFIED
-    /// matches messages without a recorded failure.
+    /// The last failed delivery of the message was of one of these kinds. Since release 0.3.0, as are
+    /// the next two fields: an operation with one of them is refused with NOT_YET until the cluster is
+    /// upgraded, and a node of release 0.2.0 ignores them. UNSPECIFIED matches messages without a
+    /// recorded failure.
     #[prost(enumeration = "FailureKind", repeated, tag = "9")]
     pub failure_kinds: ::prost::alloc::vec::Vec<i32>,
     /// The reason of the last failed delivery is exactly this text, of up to 256 bytes. An empty text matches messages without a
@@ -1961,7 +1985,8 @@ pub struct MessageFilter {
     /// The reason of the last failed delivery has this pattern: see `failure_pattern` in DeadLetterGroup.
     #[prost(string, optional, tag = "11")]
     pub failure_pattern: ::core::option::Option<::prost::alloc::string::String>,
-    /// This consumer group of the stream `source_queue` was the last one to give up on the message. Since release 0.3.0.
+    /// This consumer group of the stream `source_queue` was the last one to dead-letter the message.
+    /// Since release 0.3.0.
     #[prost(string, tag = "12")]
     pub source_group: ::prost::alloc::string::String,
 }
@@ -1978,11 +2003,12 @@ pub struct CorrectedFrom {
     #[prost(uint64, tag = "3")]
     pub message_id: u64,
 }
-/// One record of a dead letter's history: all its deaths in one queue for one reason. The record with `is_last` shows why the
-/// message is a dead letter now. The last 32 records are kept.
+/// One record of a dead letter's history: all the times ("deaths") that one queue dead-lettered it
+/// for one reason. The record with `is_last` shows why the message is a dead letter now. The last 32
+/// records are kept.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeathRecord {
-    /// The queue that gave up on the message.
+    /// The queue that dead-lettered the message.
     #[prost(string, tag = "1")]
     pub queue: ::prost::alloc::string::String,
     /// The reason.
@@ -2006,11 +2032,12 @@ pub struct DeathRecord {
     /// This record includes the most recent death. True for exactly one record of a history.
     #[prost(bool, tag = "8")]
     pub is_last: bool,
-    /// The consumer group that gave up on the message, if `queue` is a stream. Since release 0.3.0.
+    /// The consumer group that dead-lettered the message, if `queue` is a stream. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub group: ::prost::alloc::string::String,
 }
-/// The refusal of one item of a batch or a stream. It has the same content as an error status.
+/// The refusal of one item of a batch or a streaming call. It has the same content as an error
+/// status.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Refusal {
     /// A google.rpc.Code, never OK.
@@ -2019,7 +2046,7 @@ pub struct Refusal {
     /// The stable UPPER_SNAKE reason, as in google.rpc.ErrorInfo.
     #[prost(string, tag = "2")]
     pub reason: ::prost::alloc::string::String,
-    /// A sentence for people, which names the object and says what to do.
+    /// A human-readable sentence, which names the object and says what to do.
     #[prost(string, tag = "3")]
     pub message: ::prost::alloc::string::String,
     /// Details of the reason, such as `queue` or `expected_sequence`.
@@ -2035,16 +2062,17 @@ pub struct Refusal {
     #[prost(message, optional, tag = "6")]
     pub retry_after: ::core::option::Option<::prost_types::Duration>,
 }
-/// The node is stopping: open the stream again on another node. This stream ends with UNAVAILABLE SHUTTING_DOWN, or with
-/// OUTCOME_UNKNOWN if messages were still leased or in progress. New calls and streams are refused with SHUTTING_DOWN. The
-/// metadata `nodes` of these errors lists the addresses, separated by commas.
+/// The node is stopping: reopen the streaming call on another node. This call ends with UNAVAILABLE
+/// SHUTTING_DOWN, or with OUTCOME_UNKNOWN if messages were still leased or in progress. New calls
+/// are refused with SHUTTING_DOWN. The metadata `nodes` of these errors lists the addresses,
+/// separated by commas.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GoAway {
     /// The client addresses of the other live nodes, as `host:port`, the leader first.
     #[prost(string, repeated, tag = "1")]
     pub addresses: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// Why a queue gave up on a message.
+/// The reason why a message failed permanently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum DeathReason {
@@ -2052,7 +2080,7 @@ pub enum DeathReason {
     Unspecified = 0,
     /// A consumer rejected it.
     Rejected = 1,
-    /// Its time to live ended.
+    /// Its time to live expired.
     Expired = 2,
     /// It was delivered `max_deliveries` times without an acknowledgement.
     MaxDeliveries = 3,
@@ -2129,8 +2157,8 @@ impl FailureKind {
 /// One message, leased.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Delivery {
-    /// On a Consume stream, the number of this delivery, counted from 1. A delivery that is sent again gets a new id. 0 in responses
-    /// of Receive.
+    /// On a subscription, the number of this delivery, counted from 1. A delivery that is sent again
+    /// gets a new id. 0 in responses of Receive.
     #[prost(uint64, tag = "1")]
     pub delivery_id: u64,
     /// The token of the lease: opaque, up to 128 bytes. Valid on any node and in any call until the lease ends.
@@ -2165,11 +2193,11 @@ pub struct Delivery {
     /// The message.
     #[prost(message, optional, tag = "11")]
     pub message: ::core::option::Option<Message>,
-    /// Its earlier deaths, oldest first; empty for a message that was never dead-lettered.
+    /// Its dead-letter history, oldest first; empty for a message that was never dead-lettered.
     #[prost(message, repeated, tag = "12")]
     pub deaths: ::prost::alloc::vec::Vec<DeathRecord>,
-    /// This session got the same lease before, on an earlier stream. The delivery is sent again with the same receipt and the same
-    /// `delivery_count`.
+    /// This session got the same lease before, on an earlier subscription. The delivery is sent again
+    /// with the same receipt and the same `delivery_count`.
     #[prost(bool, tag = "13")]
     pub redelivered_to_session: bool,
     /// The message that this one replaced; absent for other messages.
@@ -2179,13 +2207,14 @@ pub struct Delivery {
     #[prost(message, optional, tag = "15")]
     pub failures: ::core::option::Option<Failures>,
 }
-/// What a NACK or a REJECT did with its message. It is meant for logs: a settlement takes effect whether or not its fate is reported.
+/// The effect of a NACK or a REJECT on its message. It is meant for logs: a settlement takes effect
+/// whether or not its fate is reported.
 ///
 /// A settlement that changed nothing has no fate, such as a repeated NACK, or one after the end of its lease. Nodes before release
 /// 0.4.0 report none.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Fate {
-    /// What became of the message. Treat a kind that you do not know like a missing fate.
+    /// The outcome for the message. Treat a kind that you do not know like a missing fate.
     #[prost(enumeration = "FateKind", tag = "1")]
     pub kind: i32,
     /// The time until the message is ready again: the NACK's `delay`, or the queue's backoff with its jitter. Only with RETRIED.
@@ -2224,7 +2253,7 @@ pub mod consume_request {
         Drain(super::ConsumeDrain),
     }
 }
-/// Opens a consume stream.
+/// Opens a subscription.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeOpen {
     /// The namespace of the queue.
@@ -2243,16 +2272,18 @@ pub struct ConsumeOpen {
     /// The duration of each lease: above 0 and up to 12 h; by default the queue's `lease_duration`.
     #[prost(message, optional, tag = "5")]
     pub lease_duration: ::core::option::Option<::prost_types::Duration>,
-    /// Deliver at most once. Each delivery is acknowledged, and the acknowledgement is committed, before the delivery is sent. A
-    /// message that is lost in transit is not delivered again. Settling such a delivery returns ALREADY_SETTLED. The stream
-    /// continues after the client closes its sending side, until it is cancelled.
+    /// Deliver at most once. Each delivery is acknowledged, and the acknowledgement is committed,
+    /// before the delivery is sent. A message that is lost in transit is not delivered again. Settling
+    /// such a delivery returns ALREADY_SETTLED. The subscription continues after the client closes its
+    /// sending side, until it is cancelled.
     #[prost(bool, tag = "6")]
     pub auto_ack: bool,
     /// -1,000..1,000; default 0. Consumers with a higher priority get messages first, as long as they have credit.
     #[prost(int32, optional, tag = "7")]
     pub consumer_priority: ::core::option::Option<i32>,
-    /// Empty to begin a new session. To resume a session, pass the 16 bytes of `opened.session_id` from an earlier stream of the
-    /// same queue. This stream takes over its leases, and their deliveries are sent again with `redelivered_to_session`.
+    /// Empty to begin a new session. To resume a session, pass the 16 bytes of `opened.session_id`
+    /// from an earlier subscription of the same queue. This subscription takes over its leases, and
+    /// their deliveries are sent again with `redelivered_to_session`.
     #[prost(bytes = "bytes", tag = "8")]
     pub session_id: ::prost::bytes::Bytes,
     /// The longest time that a delivery may wait for others to fill a frame: 0..1 s. In this release, deliveries never wait.
@@ -2261,25 +2292,29 @@ pub struct ConsumeOpen {
     /// The consumer group. Required if the queue is a stream, and not allowed otherwise: see StreamService.
     #[prost(string, tag = "10")]
     pub group: ::prost::alloc::string::String,
-    /// A name for people: up to 255 bytes, may be empty. ListConsumers shows it.
+    /// A human-readable name: up to 255 bytes, may be empty. ListConsumers shows it.
     #[prost(string, tag = "11")]
     pub consumer_name: ::prost::alloc::string::String,
-    /// Creates a queue with default settings for this consumer alone, such as for replies or for a copy of an exchange's messages.
-    /// The queue and its messages are deleted when the session ends. `queue` is its name. If `queue` is empty, the cluster generates
-    /// a name and returns it in `opened.queue`. The stream fails with ALREADY_EXISTS if a queue has that name. With `session_id`,
-    /// the stream resumes the queue of that session.
+    /// Creates a queue with default settings for this consumer alone, such as for replies or for a
+    /// copy of an exchange's messages. The queue and its messages are deleted when the session ends.
+    /// `queue` is its name. If `queue` is empty, the cluster generates a name and returns it in
+    /// `opened.queue`. The subscription fails with ALREADY_EXISTS if a queue has that name. With
+    /// `session_id`, the subscription resumes the queue of that session.
     ///
     /// Other clients may publish to the queue, bind it and peek at it. Their Consume and Receive calls are refused with
     /// QUEUE_IS_EXCLUSIVE.
     #[prost(bool, tag = "12")]
     pub exclusive: bool,
-    /// The most messages of one key that this consumer has at a time: 1..1,000; default 1. It gets them in order, and must work on them
-    /// in order. If one of them fails or is released, the leases of those behind it end, without using up a delivery. No other consumer
-    /// gets a message of the key meanwhile. A session keeps the value of its first stream. See Properties.group_key. Since release 0.3.0.
+    /// The maximum number of messages of one ordering key that this consumer has at a time: 1..1,000;
+    /// default 1. It gets them in order, and must work on them in order. If one of them fails or is
+    /// released, the leases of those behind it end, without using up a delivery. No other consumer
+    /// gets a message of the key meanwhile. A session keeps the value of its first subscription. See
+    /// Properties.group_key. Since release 0.3.0.
     #[prost(uint32, optional, tag = "13")]
     pub key_prefetch: ::core::option::Option<u32>,
 }
-/// Sets the credit. It takes effect before any settlement that follows it on the stream. It has no effect after `drain`.
+/// Sets the credit. It takes effect before any settlement that follows it on the subscription. It
+/// has no effect after `drain`.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeCredit {
     /// The new maximum of unsettled deliveries: 1..65,536. It replaces the old one and is not added to it. Lowering it ends no
@@ -2290,18 +2325,21 @@ pub struct ConsumeCredit {
     #[prost(uint64, optional, tag = "2")]
     pub prefetch_bytes: ::core::option::Option<u64>,
 }
-/// Settles deliveries by `delivery_id` or by receipt. A `delivery_id` is valid only on this stream, and a receipt on every stream.
-/// Use receipts in threads that may finish after the stream was reopened.
+/// Settles deliveries by `delivery_id` or by receipt. A `delivery_id` is valid only on this
+/// subscription, and a receipt on every subscription. Use receipts in threads that may finish after
+/// the subscription was reopened.
 ///
-/// Settlement frames are numbered from 1 on each stream: see ConsumeSettled. While at most half of `prefetch` is unsettled, an
-/// acknowledgement may wait a few milliseconds, to be committed together with other work.
+/// Settlement frames are numbered from 1 on each subscription: see ConsumeSettled. While at most
+/// half of `prefetch` is unsettled, an acknowledgement may wait a few milliseconds, to be committed
+/// together with other work.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeSettlement {
     /// Up to 10,000 ranges, applied in order.
     #[prost(message, repeated, tag = "1")]
     pub ranges: ::prost::alloc::vec::Vec<SettleRange>,
-    /// Up to 1,000 items, applied after the ranges. They may have receipts of any delivery from this stream's queue, including those
-    /// of earlier streams and of Receive. `ranges` and `items` must not both be empty.
+    /// Up to 1,000 items, applied after the ranges. They may have receipts of any delivery from this
+    /// subscription's queue, including those of earlier subscriptions and of Receive. `ranges` and
+    /// `items` must not both be empty.
     #[prost(message, repeated, tag = "2")]
     pub items: ::prost::alloc::vec::Vec<SettleItem>,
 }
@@ -2330,9 +2368,10 @@ pub struct SettleRange {
     #[prost(string, tag = "6")]
     pub failure_reason: ::prost::alloc::string::String,
 }
-/// Stops the deliveries. The server answers with `drained` after the last one. Then settle the remaining deliveries, and close the
-/// sending side. After the last settlement is answered, the stream ends with OK, and the session ends too. Deliveries that are
-/// still unsettled get the session's grace period, as when any stream ends.
+/// Stops the deliveries. The server answers with `drained` after the last one. Then settle the
+/// remaining deliveries, and close the sending side. After the last settlement is answered, the
+/// subscription ends with OK, and the session ends too. Deliveries that are still unsettled get the
+/// session's grace period, as when any subscription ends.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeDrain {
     /// Release all unsettled deliveries at once, and end the session. The messages return to their places without using up a
@@ -2361,34 +2400,36 @@ pub mod consume_response {
         /// The outcomes of settlements.
         #[prost(message, tag = "3")]
         Settled(super::ConsumeSettled),
-        /// Leases of this stream ended without a settlement. Stop working on those messages.
+        /// Leases of this subscription ended without a settlement. Stop working on those messages.
         #[prost(message, tag = "4")]
         LeaseLost(super::ConsumeLeaseLost),
         /// No delivery will follow.
         #[prost(message, tag = "5")]
         Drained(super::ConsumeDrained),
-        /// The server ends the stream. The status that follows has the same reason.
+        /// The server ends the subscription. The status that follows has the same reason.
         #[prost(message, tag = "6")]
         Cancelled(super::ConsumeCancelled),
-        /// The node is stopping, and no new delivery follows. Either open a stream on another node with the session id, which takes
-        /// over the leases, or settle the remaining deliveries here. This stream answers settlements for a few more seconds.
+        /// The node is stopping, and no new delivery follows. Either open a subscription on another node
+        /// with the session id, which takes over the leases, or settle the remaining deliveries here.
+        /// This subscription answers settlements for a few more seconds.
         #[prost(message, tag = "7")]
         GoAway(super::GoAway),
     }
 }
-/// The stream is open.
+/// The subscription is open.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeOpened {
-    /// 16 bytes. If the stream breaks, pass them in ConsumeOpen to take over the session's leases.
+    /// 16 bytes. If the subscription breaks, pass them in ConsumeOpen to take over the session's
+    /// leases.
     #[prost(bytes = "bytes", tag = "1")]
     pub session_id: ::prost::bytes::Bytes,
-    /// The lease duration in force.
+    /// The lease duration in effect.
     #[prost(message, optional, tag = "2")]
     pub lease_duration: ::core::option::Option<::prost_types::Duration>,
-    /// The time for which the session outlives a broken stream.
+    /// The time for which the session outlives a broken subscription.
     #[prost(message, optional, tag = "3")]
     pub session_grace: ::core::option::Option<::prost_types::Duration>,
-    /// The credit in force.
+    /// The credit in effect.
     #[prost(uint32, tag = "4")]
     pub prefetch: u32,
     /// True if an existing session was taken over. Its deliveries follow.
@@ -2408,8 +2449,10 @@ pub struct ConsumeDeliveries {
 /// Answers settlement frames, cumulatively. A settlement frees credit, so new deliveries may arrive before its answer.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeSettled {
-    /// All settlement frames of this stream up to this number are committed. The first frame is 1. Each delivery in them has the
-    /// outcome OK, unless an exception in this or an earlier `settled` names it.
+    /// All settlement frames of this subscription up to this number are committed. The first frame is
+    ///
+    /// 1. Each delivery in them has the outcome OK, unless an exception in this or an earlier
+    ///    `settled` names it.
     #[prost(uint64, tag = "1")]
     pub through_settlement: u64,
     /// The settlements whose outcome is not OK.
@@ -2418,8 +2461,8 @@ pub struct ConsumeSettled {
     /// The commit position of the last frame. Absent if nothing had to be committed.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
-    /// What became of the messages that were nacked or rejected. If many are answered together, only the first 1,000 entries are
-    /// sent. Since release 0.4.0.
+    /// The outcome for the messages that were nacked or rejected. If many are answered together, only
+    /// the first 1,000 entries are sent. Since release 0.4.0.
     #[prost(message, repeated, tag = "4")]
     pub fates: ::prost::alloc::vec::Vec<DeliveryFate>,
 }
@@ -2435,7 +2478,7 @@ pub struct DeliveryFate {
     /// The receipt of an item.
     #[prost(bytes = "bytes", tag = "3")]
     pub receipt: ::prost::bytes::Bytes,
-    /// What became of each of the messages.
+    /// The outcome for each of the messages.
     #[prost(message, optional, tag = "4")]
     pub fate: ::core::option::Option<Fate>,
 }
@@ -2462,7 +2505,8 @@ pub struct SettleException {
     #[prost(message, optional, tag = "6")]
     pub refusal: ::core::option::Option<Refusal>,
 }
-/// Leases that ended without a settlement on this stream. They no longer count against the credit.
+/// Leases that ended without a settlement on this subscription. They no longer count against the
+/// credit.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeLeaseLost {
     /// Their `delivery_id`s, in ascending order.
@@ -2471,18 +2515,19 @@ pub struct ConsumeLeaseLost {
     /// The reason.
     #[prost(enumeration = "LeaseLostReason", tag = "2")]
     pub reason: i32,
-    /// `EndLeases` ended them: an operator wants the messages back, so give up a handler that hangs. Nodes before 0.4.0 never set it.
+    /// `EndLeases` ended them: an operator wants the messages back, so abandon a handler that hangs.
+    /// Nodes before 0.4.0 never set it.
     #[prost(bool, tag = "3")]
     pub revoked: bool,
 }
-/// No delivery will follow on this stream.
+/// No delivery will follow on this subscription.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeDrained {
     /// The number of leases that `release_unsettled` released.
     #[prost(uint32, tag = "1")]
     pub released: u32,
 }
-/// Why the server ends the stream.
+/// Why the server ends the subscription.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeCancelled {
     /// The reason, such as QUEUE_NOT_FOUND (deleted) or SESSION_MOVED.
@@ -2522,10 +2567,11 @@ pub struct ReceiveRequest {
     /// deadline must allow for both waits.
     #[prost(message, optional, tag = "8")]
     pub max_batch_wait: ::core::option::Option<::prost_types::Duration>,
-    /// A name for people, as in ConsumeOpen. Since release 0.3.0.
+    /// A human-readable name, as in ConsumeOpen. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub consumer_name: ::prost::alloc::string::String,
-    /// The most messages of one key in the response, as in ConsumeOpen. Since release 0.3.0.
+    /// The maximum number of messages of one ordering key in the response, as in ConsumeOpen. Since
+    /// release 0.3.0.
     #[prost(uint32, optional, tag = "10")]
     pub key_prefetch: ::core::option::Option<u32>,
 }
@@ -2585,7 +2631,8 @@ pub struct SettleResponse {
     /// The commit position of the settlements.
     #[prost(message, optional, tag = "2")]
     pub position: ::core::option::Option<CommitPosition>,
-    /// What became of the messages that were nacked or rejected, by the index of the item, from 0. Since release 0.4.0.
+    /// The outcome for the messages that were nacked or rejected, by the index of the item, from 0.
+    /// Since release 0.4.0.
     #[prost(btree_map = "uint32, message", tag = "3")]
     pub fates: ::prost::alloc::collections::BTreeMap<u32, Fate>,
 }
@@ -2678,7 +2725,8 @@ pub struct PeekedMessage {
     /// The size of the body in bytes, also with `without_bodies`.
     #[prost(uint64, tag = "10")]
     pub body_bytes: u64,
-    /// Its earlier deaths, oldest first. For a parked message, the last one shows why it is parked.
+    /// Its dead-letter history, oldest first. For a parked message, the last one shows why it is
+    /// parked.
     #[prost(message, repeated, tag = "11")]
     pub deaths: ::prost::alloc::vec::Vec<DeathRecord>,
     /// For a message in flight, the time until its lease expires. For a delayed message, the time until it is ready. Absent
@@ -2688,7 +2736,7 @@ pub struct PeekedMessage {
     /// The time at which the message expires if it is ready then (replicated UTC). Absent if it never expires.
     #[prost(message, optional, tag = "13")]
     pub expires_at: ::core::option::Option<::prost_types::Timestamp>,
-    /// The job of DeadLetterService that redrove the message to this queue; 0 if there is none.
+    /// The operation of DeadLetterService that redrove the message to this queue; 0 if there is none.
     #[prost(uint64, tag = "14")]
     pub redriven_by: u64,
     /// The message that this one replaced; absent for other messages.
@@ -2698,7 +2746,7 @@ pub struct PeekedMessage {
     #[prost(message, optional, tag = "16")]
     pub failures: ::core::option::Option<Failures>,
 }
-/// Asks who works on queues.
+/// Asks for the consumers of queues.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListConsumersRequest {
     /// The namespace. Must be empty with `all_namespaces`.
@@ -2710,14 +2758,15 @@ pub struct ListConsumersRequest {
     /// List the queues of all namespaces.
     #[prost(bool, tag = "3")]
     pub all_namespaces: bool,
-    /// The most consumers to list for each queue: 0..1,000; default 1,000 with `queue`, and 3 without.
+    /// The maximum number of consumers to list for each queue: 0..1,000; default 1,000 with `queue`,
+    /// and 3 without.
     #[prost(uint32, optional, tag = "4")]
     pub consumers_per_queue: ::core::option::Option<u32>,
     /// The consumer group, if the queue is a stream: see StreamService. Since release 0.3.0.
     #[prost(string, tag = "5")]
     pub group: ::prost::alloc::string::String,
 }
-/// Who works on queues.
+/// The consumers of queues.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListConsumersResponse {
     /// The queues that have a consumer, or had one that a node remembers. With `queue`, always that queue.
@@ -2726,15 +2775,15 @@ pub struct ListConsumersResponse {
     /// There are more such queues than fit into the response.
     #[prost(bool, tag = "2")]
     pub truncated: bool,
-    /// The nodes that did not answer, or are older than release 0.3.0. Their consumers with a stream are listed without name, program
-    /// and counts. Their callers of Receive are missing.
+    /// The nodes that did not answer, or are older than release 0.3.0. Their consumers with a
+    /// subscription are listed without name, program and counts. Their callers of Receive are missing.
     #[prost(uint64, repeated, tag = "3")]
     pub unanswered_node_ids: ::prost::alloc::vec::Vec<u64>,
     /// The nodes that answered remember the consumers that left after this time (replicated UTC).
     #[prost(message, optional, tag = "4")]
     pub known_since: ::core::option::Option<::prost_types::Timestamp>,
 }
-/// Who works on one queue.
+/// The consumers of one queue.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueueConsumers {
     /// The queue's namespace.
@@ -2746,7 +2795,7 @@ pub struct QueueConsumers {
     /// Its incarnation.
     #[prost(uint64, tag = "3")]
     pub incarnation: u64,
-    /// The number of consumers with a stream.
+    /// The number of consumers with a subscription.
     #[prost(uint32, tag = "4")]
     pub stream_count: u32,
     /// The number of programs that call Receive. A program counts while a call waits or it holds a message, and for 30 s after its last
@@ -2763,8 +2812,8 @@ pub struct QueueConsumers {
     #[prost(string, tag = "8")]
     pub group: ::prost::alloc::string::String,
 }
-/// A consumer with a stream, or a program that calls Receive. Calls of Receive with the same `consumer_name`, program and host count
-/// as one program.
+/// A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
+/// `consumer_name`, program and host count as one program.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueueConsumer {
     /// Its `consumer_name`. May be empty.
@@ -2782,7 +2831,7 @@ pub struct QueueConsumer {
     /// 16 bytes: its session. Empty for a program that calls Receive.
     #[prost(bytes = "bytes", tag = "5")]
     pub session_id: ::prost::bytes::Bytes,
-    /// The time at which it opened its stream, or made its first call (replicated UTC).
+    /// The time at which it opened its subscription, or made its first call (replicated UTC).
     #[prost(message, optional, tag = "6")]
     pub since: ::core::option::Option<::prost_types::Timestamp>,
     /// The time at which it left, or ended its last call. Set only in `last`.
@@ -2797,7 +2846,7 @@ pub struct QueueConsumer {
     /// The number of messages that it has leased now.
     #[prost(uint64, tag = "10")]
     pub in_flight: u64,
-    /// The credit of a stream; 0 for a program that calls Receive.
+    /// The credit of a subscription; 0 for a program that calls Receive.
     #[prost(uint32, tag = "11")]
     pub prefetch: u32,
 }
@@ -2868,8 +2917,8 @@ pub enum SettleOutcome {
     /// The message is no longer in the queue: it was acknowledged more than 5 minutes ago, expired, purged or moved. Or the receipt
     /// is from an earlier queue with the same name. Nothing changed.
     NotFound = 4,
-    /// The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues. Only on streams: Settle refuses
-    /// the whole call instead.
+    /// The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues.
+    /// Only on subscriptions: Settle refuses the whole call instead.
     Invalid = 5,
 }
 impl SettleOutcome {
@@ -2900,7 +2949,7 @@ impl SettleOutcome {
         }
     }
 }
-/// What can become of a message after a NACK or a REJECT.
+/// The possible outcomes for a message after a NACK or a REJECT.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum FateKind {
@@ -2914,11 +2963,12 @@ pub enum FateKind {
     Forwarded = 3,
     /// The message is parked, because the dead-letter queue is missing, full or not set.
     Parked = 4,
-    /// The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy.
+    /// The message is parked, and blocks the later messages of its ordering key: see KeyFailurePolicy.
     Held = 5,
     /// The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy.
     Dropped = 6,
-    /// The message is gone, because retention or a purge cut it from its stream while it was leased.
+    /// The message is gone, because retention or a purge deleted it from its stream while it was
+    /// leased.
     Cut = 7,
 }
 impl FateKind {
@@ -2959,12 +3009,14 @@ impl FateKind {
 pub enum LeaseLostReason {
     /// Never sent.
     Unspecified = 0,
-    /// The lease expired, an operator ended it, an older lease of the message was settled, an earlier message of its key came
-    /// back, its group was moved, or the queue was deleted. This is the only reason that this release sends.
+    /// The lease expired, an operator ended it, an older lease of the message was settled, an earlier
+    /// message of its ordering key returned to the queue, its group was moved, or the queue was
+    /// deleted. This is the only reason that this release sends.
     Expired = 1,
-    /// The session ended. Not sent, because the stream ends too, with its own reason.
+    /// The session ended. Not sent, because the subscription ends too, with its own reason.
     SessionEnded = 2,
-    /// The message was removed. Not sent: a leased message is removed only with its whole queue, which ends the stream.
+    /// The message was removed. Not sent: a leased message is removed only with its whole queue, which
+    /// ends the subscription.
     MessageRemoved = 3,
     /// Another call settled the delivery with its receipt. Not sent, because the owner of the receipt knows that.
     SettledElsewhere = 4,
@@ -3007,10 +3059,10 @@ pub enum MessageState {
     InFlight = 2,
     /// Waiting for its delivery time: after a failure, or because it was published or released with a `delay`.
     Delayed = 3,
-    /// The queue gave up on the message but keeps it, because its dead-letter target is missing, full or not set. It is not
-    /// delivered.
+    /// Failed permanently but kept in the queue, because its dead-letter target is missing, full or
+    /// not set. It is not delivered.
     Parked = 4,
-    /// Kept by a stream, and looked at without a group. Since release 0.3.0.
+    /// Retained by a stream, and viewed without a group. Since release 0.3.0.
     Kept = 5,
 }
 impl MessageState {
@@ -3052,8 +3104,8 @@ pub mod consumer_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    /// acknowledged, dead-lettered, expired, or removed by its owner.
+    /// Leases messages to consumers and settles them. Delivery is at least once: a message is
+    /// redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     #[derive(Debug, Clone)]
     pub struct ConsumerServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -3134,26 +3186,29 @@ pub mod consumer_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-        /// deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-        /// stream.
+        /// Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+        /// `open`, and the server answers with `opened`. The server then pushes deliveries while the
+        /// number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+        /// same subscription.
         ///
-        /// When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-        /// take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-        /// deliveries.
+        /// When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+        /// s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+        /// period or the lease ends, whichever is first, they count as failed deliveries.
         ///
-        /// If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-        /// as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-        /// crashed.
+        /// If the client ended the subscription itself, by closing its sending side or by cancelling, only
+        /// the first of these messages counts as failed. The others are released without using up a
+        /// delivery. A process that exits without doing either is treated as crashed.
         ///
-        /// An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+        /// An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
         ///
-        /// These errors end the stream:
+        /// These errors end the subscription:
         ///
         /// * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-        /// * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-        /// * ABORTED SESSION_MOVED: another stream took over the session.
+        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+        ///  range.
+        /// * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+        ///  without `session_id`.
+        /// * ABORTED SESSION_MOVED: another subscription took over the session.
         /// * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
         /// * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         /// * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
@@ -3270,8 +3325,9 @@ pub mod consumer_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ConsumerService", "Peek"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-        /// knows only its own callers, and only in memory. Since release 0.3.0.
+        /// Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+        /// node asks all other nodes, since each knows only its own callers, and only in memory. Since
+        /// release 0.3.0.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND.
         pub async fn list_consumers(
@@ -3321,26 +3377,29 @@ pub mod consumer_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-        /// deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-        /// stream.
+        /// Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+        /// `open`, and the server answers with `opened`. The server then pushes deliveries while the
+        /// number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+        /// same subscription.
         ///
-        /// When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-        /// take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-        /// deliveries.
+        /// When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+        /// s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+        /// period or the lease ends, whichever is first, they count as failed deliveries.
         ///
-        /// If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-        /// as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-        /// crashed.
+        /// If the client ended the subscription itself, by closing its sending side or by cancelling, only
+        /// the first of these messages counts as failed. The others are released without using up a
+        /// delivery. A process that exits without doing either is treated as crashed.
         ///
-        /// An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+        /// An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
         ///
-        /// These errors end the stream:
+        /// These errors end the subscription:
         ///
         /// * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-        /// * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-        /// * ABORTED SESSION_MOVED: another stream took over the session.
+        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+        ///  range.
+        /// * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+        ///  without `session_id`.
+        /// * ABORTED SESSION_MOVED: another subscription took over the session.
         /// * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
         /// * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         /// * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
@@ -3383,8 +3442,9 @@ pub mod consumer_service_server {
             &self,
             request: tonic::Request<super::PeekRequest>,
         ) -> std::result::Result<tonic::Response<super::PeekResponse>, tonic::Status>;
-        /// Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-        /// knows only its own callers, and only in memory. Since release 0.3.0.
+        /// Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+        /// node asks all other nodes, since each knows only its own callers, and only in memory. Since
+        /// release 0.3.0.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND.
         async fn list_consumers(
@@ -3395,8 +3455,8 @@ pub mod consumer_service_server {
             tonic::Status,
         >;
     }
-    /// Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    /// acknowledged, dead-lettered, expired, or removed by its owner.
+    /// Leases messages to consumers and settles them. Delivery is at least once: a message is
+    /// redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     #[derive(Debug)]
     pub struct ConsumerServiceServer<T> {
         inner: Arc<T>,
@@ -3807,8 +3867,8 @@ pub struct QueueStats {
     /// Leased.
     #[prost(uint64, tag = "4")]
     pub in_flight: u64,
-    /// Given up on but kept here, because the dead-letter target is missing, full or not set. They move on when the target can take
-    /// them, or through DeadLetterService.
+    /// Failed permanently but kept here, because the dead-letter target is missing, full or not set.
+    /// They move on when the target can accept them, or through DeadLetterService.
     #[prost(uint64, tag = "5")]
     pub parked: u64,
     /// Arrived from producers. This field and those up to `redelivered` are totals since the queue was created.
@@ -3847,7 +3907,8 @@ pub struct QueueStats {
     /// Bytes of the messages in the queue.
     #[prost(uint64, tag = "17")]
     pub bytes: u64,
-    /// Consumers that are attached with a stream. ConsumerService.ListConsumers also knows the programs that call Receive.
+    /// Consumers with a subscription. ConsumerService.ListConsumers also lists the programs that call
+    /// Receive.
     #[prost(uint32, tag = "18")]
     pub consumers: u32,
     /// The age of the oldest ready message. Absent if no message is ready.
@@ -3856,30 +3917,32 @@ pub struct QueueStats {
     /// Delivery is paused.
     #[prost(bool, tag = "20")]
     pub paused: bool,
-    /// Messages that have failed at least twice here, and that the queue has not given up on: see Queue.first_failing.
-    /// Since release 0.3.0.
+    /// Messages that have failed at least twice here and are still being retried: see
+    /// Queue.first_failing. Since release 0.3.0.
     #[prost(uint64, tag = "21")]
     pub failing: u64,
-    /// The messages that a stream keeps. Since release 0.3.0, as are the following fields.
+    /// The messages that a stream retains. Since release 0.3.0, as are the following fields.
     #[prost(uint64, tag = "22")]
     pub kept: u64,
-    /// For a stream: removed by its retention. For a group: removed by retention or a purge before the group was done with them.
+    /// For a stream: removed by its retention. For a group: removed by retention or a purge before the
+    /// group had processed them.
     #[prost(uint64, tag = "23")]
     pub cut: u64,
-    /// Given to a group again by SeekGroup.
+    /// Replayed to a group by SeekGroup.
     #[prost(uint64, tag = "24")]
     pub replayed: u64,
-    /// Taken from a group by SeekGroup before it was done with them.
+    /// Skipped by SeekGroup before the group had processed them.
     #[prost(uint64, tag = "25")]
     pub skipped: u64,
-    /// The ready messages that wait for an earlier message of their key. They are a part of `ready`. A group counts only those that
-    /// its position has passed.
+    /// The ready messages that wait for an earlier message of their ordering key. They are a part of
+    /// `ready`. A group does not count messages that it has not reached yet.
     #[prost(uint64, tag = "26")]
     pub waiting_for_key: u64,
-    /// The keys that have a message here. A group counts only those that its position has passed.
+    /// The ordering keys that have a message here. A group does not count messages that it has not
+    /// reached yet.
     #[prost(uint64, tag = "27")]
     pub keys: u64,
-    /// The keys that a parked message holds: see KeyFailurePolicy.
+    /// The ordering keys that a parked message blocks: see KeyFailurePolicy.
     #[prost(uint64, tag = "28")]
     pub held_keys: u64,
     /// The deduplication ids that are remembered now.
@@ -4247,9 +4310,10 @@ pub mod queue_admin_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-        /// their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-        /// is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+        /// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+        /// messages become ready again at their old places, without using up a delivery. They can still be
+        /// acknowledged until they are redelivered. A consumer that is still connected then gets one
+        /// message at a time until it settles one. After an error, some leases may have ended already.
         /// Repeat the call to end the rest.
         pub async fn end_leases(
             &mut self,
@@ -4333,9 +4397,10 @@ pub mod queue_admin_service_server {
             tonic::Response<super::ListLeasesResponse>,
             tonic::Status,
         >;
-        /// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-        /// their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-        /// is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+        /// Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+        /// messages become ready again at their old places, without using up a delivery. They can still be
+        /// acknowledged until they are redelivered. A consumer that is still connected then gets one
+        /// message at a time until it settles one. After an error, some leases may have ended already.
         /// Repeat the call to end the rest.
         async fn end_leases(
             &self,
@@ -4749,7 +4814,7 @@ pub struct Namespace {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
-    /// How much it may hold. Absent without a quota. Only SetQuota sets it.
+    /// Its quota. Absent without a quota. Only SetQuota sets it.
     #[prost(message, optional, tag = "4")]
     pub quota: ::core::option::Option<Quota>,
     /// How much of its quota it uses. Absent without a quota.
@@ -4769,7 +4834,7 @@ pub struct Quota {
     #[prost(uint64, tag = "3")]
     pub max_routes: u64,
 }
-/// What a namespace holds, counted as for its Quota.
+/// The usage of a namespace, counted as for its Quota.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct QuotaUse {
     /// Its queues, streams and consumer groups.
@@ -4810,9 +4875,10 @@ pub struct SetQuotaResponse {
 }
 /// The settings of a queue. In responses, every field that has a default is filled in.
 ///
-/// A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least one of them. They are its
-/// retention: it cuts its oldest messages as soon as one of the limits is passed, whether its groups have read them or not. Other
-/// settings are refused: those about deliveries belong to each group.
+/// A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
+/// one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
+/// is exceeded, whether its groups have read them or not. Other settings are refused: those about
+/// deliveries belong to each group.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueueSettings {
     /// Default WORK. Cannot be changed later.
@@ -4822,21 +4888,24 @@ pub struct QueueSettings {
     /// another duration.
     #[prost(message, optional, tag = "2")]
     pub lease_duration: ::core::option::Option<::prost_types::Duration>,
-    /// The queue gives up on a message after this many failed deliveries. The message moves to the `dead_letter` target, or is
-    /// parked if there is none. 0 means no limit. The default is 10 with a `dead_letter` target, and no limit without one.
+    /// A message's retries are exhausted after this many failed deliveries. The message moves to the
+    /// `dead_letter` target, or is parked if there is none. 0 means no limit. The default is 10 with a
+    /// `dead_letter` target, and no limit without one.
     ///
-    /// When nearly half of this number of deliveries (4 if there is no limit) have ended without an answer, a message is delivered alone:
-    /// its consumer has no other message meanwhile. A nack does not count towards that. A crash uses up the last delivery only of a
-    /// message that was alone. With 1 there is no such protection: if a consumer crashes, the queue gives up on all its unsettled
-    /// messages. Use `prefetch` 1 then.
+    /// When nearly half of this number of deliveries (4 if there is no limit) have ended without an
+    /// answer, a message is delivered alone: its consumer has no other message meanwhile. A nack does
+    /// not count towards that. A crash uses up the last delivery only of a message that was alone.
+    /// With 1 there is no such protection: if a consumer crashes, all its unsettled messages run out
+    /// of retries. Use `prefetch` 1 then.
     #[prost(uint32, optional, tag = "3")]
     pub max_deliveries: ::core::option::Option<u32>,
     /// The wait before a failed message is ready again. By default there is no wait after the first failure, then 1 s, doubling up
     /// to 1 min. Each of these waits is shortened by up to a quarter.
     #[prost(message, optional, tag = "4")]
     pub retry_backoff: ::core::option::Option<RetryBackoff>,
-    /// The target for messages that the queue gives up on. Without one, a message that used up its deliveries is parked, and a
-    /// rejected message follows `on_reject`. A message that expired or is over the limit is dropped and counted.
+    /// The target for messages that fail permanently. Without one, a message that used up its
+    /// deliveries is parked, and a rejected message follows `on_reject`. A message that expired or is
+    /// over the limit is dropped and counted.
     #[prost(message, optional, tag = "5")]
     pub dead_letter: ::core::option::Option<DeadLetterTarget>,
     /// The time to live of messages, counted from when each is first ready: 1 ms..1 year. By default messages never expire. A change
@@ -4858,11 +4927,12 @@ pub struct QueueSettings {
     /// The queue and its messages are deleted when it has been unused for this long: 1 s..1 year; by default never.
     ///
     /// * The queue is in use while it has a consumer or a leased message.
-    /// * It is in use while something is pending: a delay, a retry, a pause, or dead letters that wait for their target or for a
-    ///   job.
+    /// * It is in use while something is pending: a delay, a retry, a pause, or dead letters that wait
+    ///   for their target or for an operation such as a redrive.
     /// * These count as use, too: receiving from it, publishing to it by name, declaring it again, and each dead letter that
     ///   arrives.
-    /// * These do not count: looking at it, a ready message that an exchange routes to it, and ready messages that nobody consumes.
+    /// * These do not count: inspecting it, a ready message that an exchange routes to it, and ready
+    ///   messages that nobody consumes.
     #[prost(message, optional, tag = "10")]
     pub idle_expiry: ::core::option::Option<::prost_types::Duration>,
     /// Only one consumer at a time gets messages, so they are processed in order. The others stand by. If the active consumer's
@@ -4871,9 +4941,9 @@ pub struct QueueSettings {
     /// is leased.
     #[prost(bool, tag = "11")]
     pub single_active_consumer: bool,
-    /// The time for which a message's `deduplication_id` is remembered: 20 s..7 days; default 5 min. It counts from the first
-    /// message, and stands still while the cluster has no leader. A change applies to later messages. Cannot be combined with
-    /// UNTIL_DONE. Since release 0.3.0.
+    /// The time for which a message's `deduplication_id` is remembered: 20 s..7 days; default 5 min.
+    /// It counts from the first message, and is suspended while the cluster has no leader. A change
+    /// applies to later messages. Cannot be combined with UNTIL_DONE. Since release 0.3.0.
     #[prost(message, optional, tag = "12")]
     pub deduplication_window: ::core::option::Option<::prost_types::Duration>,
     /// The policy for rejected messages if there is no `dead_letter` target. Default DROP.
@@ -4890,11 +4960,11 @@ pub struct QueueSettings {
     /// A stream keeps all its messages. Cannot be combined with a limit. Since release 0.3.0.
     #[prost(bool, tag = "16")]
     pub keep_forever: bool,
-    /// For how long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0.
+    /// How long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0.
     #[prost(enumeration = "DeduplicationMode", tag = "17")]
     pub deduplication: i32,
-    /// What happens to a key when the queue gives up on its message: see Properties.group_key. Default GO_ON. For work queues and
-    /// consumer groups. Since release 0.3.0.
+    /// The policy for an ordering key whose message fails permanently: see Properties.group_key.
+    /// Default GO_ON. For work queues and consumer groups. Since release 0.3.0.
     #[prost(enumeration = "KeyFailurePolicy", tag = "18")]
     pub on_key_failure: i32,
 }
@@ -4919,15 +4989,16 @@ pub struct RetryBackoff {
     #[prost(bool, tag = "5")]
     pub first_at_once: bool,
 }
-/// The target of dead letters, in the same namespace. While the target does not exist, leads to no queue or is full, dead letters
-/// are parked in their source queue. They move on as soon as the target can take them.
+/// The target of dead letters, in the same namespace. While the target does not exist, leads to no
+/// queue or is full, dead letters are parked in their source queue. They move on as soon as the
+/// target can accept them.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeadLetterTarget {
     /// The exchange. Empty means the default exchange.
     #[prost(string, tag = "1")]
     pub exchange: ::prost::alloc::string::String,
-    /// The routing key. On the default exchange it is required, and names the dead-letter queue. On other exchanges, unset means the
-    /// key that the message was published with.
+    /// The routing key. On the default exchange it is required, and names the dead-letter queue. On
+    /// other exchanges, unset means the routing key that the message was published with.
     #[prost(string, optional, tag = "2")]
     pub routing_key: ::core::option::Option<::prost::alloc::string::String>,
 }
@@ -4979,11 +5050,11 @@ pub struct Queue {
     /// ListQueues, since release 0.3.0.
     #[prost(message, optional, tag = "13")]
     pub first_failing: ::core::option::Option<FailingMessage>,
-    /// What a stream keeps. Absent for a work queue. Since release 0.3.0.
+    /// The range of messages that a stream retains. Absent for a work queue. Since release 0.3.0.
     #[prost(message, optional, tag = "14")]
     pub stream: ::core::option::Option<StreamState>,
 }
-/// What a stream keeps.
+/// The range of messages that a stream retains.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StreamState {
     /// The offset of its oldest message. Equal to `end_offset` if it keeps none.
@@ -4992,21 +5063,22 @@ pub struct StreamState {
     /// The offset that the next message gets.
     #[prost(uint64, tag = "2")]
     pub end_offset: u64,
-    /// The time at which its oldest message came (replicated UTC). Absent if it keeps none.
+    /// The time at which its oldest message arrived (replicated UTC). Absent if it keeps none.
     #[prost(message, optional, tag = "3")]
     pub first_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// The time at which its newest message came. Absent if it keeps none.
+    /// The time at which its newest message arrived. Absent if it keeps none.
     #[prost(message, optional, tag = "4")]
     pub last_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// The bytes of the messages that it keeps, each message counted once.
+    /// The bytes of the messages that it retains, each message counted once.
     #[prost(uint64, tag = "5")]
     pub bytes: u64,
     /// The number of its consumer groups.
     #[prost(uint32, tag = "6")]
     pub groups: u32,
 }
-/// A place in a stream. A place that retention has cut, or that lies beyond the end, is refused with OUT_OF_RANGE
-/// POSITION_OUT_OF_RANGE. The metadata `first_offset` and `end_offset` tell what the stream keeps.
+/// A position in a stream. A position that retention has deleted, or that lies beyond the end, is
+/// refused with OUT_OF_RANGE POSITION_OUT_OF_RANGE. The metadata `first_offset` and `end_offset`
+/// give the retained range.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StreamPosition {
     /// Exactly one kind must be set.
@@ -5018,7 +5090,7 @@ pub mod stream_position {
     /// Exactly one kind must be set.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Kind {
-        /// The oldest message that the stream keeps. Must be true.
+        /// The oldest message that the stream retains. Must be true.
         #[prost(bool, tag = "1")]
         Earliest(bool),
         /// The end of the stream: the next message that is published. Must be true.
@@ -5027,14 +5099,15 @@ pub mod stream_position {
         /// The message at this offset. It may be the end.
         #[prost(uint64, tag = "3")]
         Offset(u64),
-        /// The first message that came to the stream at this time or later (replicated UTC), or the end if there is none. The time is
-        /// refused if that message was cut, or if the time is more than a minute ahead. The time of a message in a stream is its
-        /// `published_at`: the time at which it got its offset.
+        /// The first message that arrived in the stream at this time or later (replicated UTC), or the
+        /// end if there is none. The time is refused if that message was deleted by retention, or if the
+        /// time is more than a minute ahead. The time of a message in a stream is its `published_at`:
+        /// the time at which it got its offset.
         #[prost(message, tag = "4")]
         Time(::prost_types::Timestamp),
     }
 }
-/// A message that fails again and again.
+/// A message that fails repeatedly.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct FailingMessage {
     /// Its id.
@@ -5162,13 +5235,14 @@ pub struct CreateQueueResponse {
     /// The queue.
     #[prost(message, optional, tag = "1")]
     pub queue: ::core::option::Option<Queue>,
-    /// It existed before, with settings that fit.
+    /// It existed before, with compatible settings.
     #[prost(bool, tag = "2")]
     pub already_existed: bool,
     /// The commit position of the creation. If the object existed, a position at or after its creation.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
-    /// The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0.
+    /// The settings that an operator has changed: `before` is the declared value, and `after` the one
+    /// in effect. Since release 0.4.0.
     #[prost(message, repeated, tag = "4")]
     pub tuned: ::prost::alloc::vec::Vec<SettingChange>,
 }
@@ -5334,7 +5408,8 @@ pub struct Binding {
     /// The exchange.
     #[prost(string, tag = "1")]
     pub exchange: ::prost::alloc::string::String,
-    /// On a direct exchange, the key: up to 255 bytes. On a topic exchange, a pattern such as `orders.*`. Other types ignore it.
+    /// On a direct exchange, the binding key: up to 255 bytes. On a topic exchange, a pattern such as
+    /// `orders.*`. Other types ignore it.
     #[prost(string, tag = "4")]
     pub routing_key: ::prost::alloc::string::String,
     /// The headers that a message must have: 1..16, each key once, in any order. Only on a headers exchange.
@@ -5747,7 +5822,8 @@ pub struct DeclaredGroup {
     /// Its name.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// Where it begins if it does not exist yet. Required. An existing group is not moved. Responses say `earliest`.
+    /// Where it begins if it does not exist yet. Required. An existing group is not moved. Responses
+    /// always have `earliest`.
     #[prost(message, optional, tag = "2")]
     pub start: ::core::option::Option<StreamPosition>,
     /// If absent, all settings have their defaults.
@@ -5839,10 +5915,10 @@ pub struct SettingChange {
     /// Its name, as in QueueSettings or ExchangeSettings; `labels.KEY` for a label.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// The old value, as text for people.
+    /// The old value, as human-readable text.
     #[prost(string, tag = "2")]
     pub before: ::prost::alloc::string::String,
-    /// The new value, as text for people.
+    /// The new value, as human-readable text.
     #[prost(string, tag = "3")]
     pub after: ::prost::alloc::string::String,
 }
@@ -5856,7 +5932,7 @@ pub struct ExportTopologyRequest {
 /// The topology of a namespace.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ExportTopologyResponse {
-    /// In the form that ApplyTopology takes.
+    /// In the form that ApplyTopology accepts.
     #[prost(message, optional, tag = "1")]
     pub topology: ::core::option::Option<Topology>,
 }
@@ -5965,7 +6041,7 @@ impl RejectPolicy {
         }
     }
 }
-/// For how long a queue remembers the `deduplication_id` of a message.
+/// How long a queue remembers the `deduplication_id` of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum DeduplicationMode {
@@ -6000,17 +6076,19 @@ impl DeduplicationMode {
         }
     }
 }
-/// What happens to a key when its message is rejected or has used up its deliveries.
+/// The policy for an ordering key whose message is rejected or has used up its deliveries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum KeyFailurePolicy {
     /// Means GO_ON.
     Unspecified = 0,
-    /// The message goes where any other would go, and the next message of the key is delivered.
+    /// Skip: the message is treated like any other that fails permanently, and the next message of the
+    /// key is delivered.
     GoOn = 1,
-    /// The message is parked in its place, whatever `dead_letter` and `on_reject` say. Its key waits until somebody redrives, replaces,
-    /// moves or deletes the message. A redriven or replaced message is the next one of its key. A message whose time to live ends
-    /// frees its key.
+    /// Block: the message is parked in its place, regardless of `dead_letter` and `on_reject`. Its
+    /// ordering key is blocked until somebody redrives, replaces, moves or deletes the message. A
+    /// redriven or replaced message is the next one of its ordering key. A message that expires
+    /// unblocks its key.
     Hold = 2,
 }
 impl KeyFailurePolicy {
@@ -6045,8 +6123,9 @@ pub enum ExchangeType {
     Direct = 1,
     /// Every binding matches.
     Fanout = 2,
-    /// A binding matches if its `routing_key` is a pattern that matches the key of the message. A pattern is words separated by
-    /// dots. `*` matches one word, and `#` matches zero or more words.
+    /// A binding matches if its `routing_key` is a pattern that matches the routing key of the
+    /// message. A pattern is words separated by dots. `*` matches one word, and `#` matches zero or
+    /// more words.
     Topic = 3,
     /// A binding matches if the message has its `headers`.
     Headers = 4,
@@ -6161,10 +6240,11 @@ pub mod topology_service_client {
     /// Creates, returns, changes and deletes namespaces, queues, exchanges and bindings, one by one or from a whole declaration. Reads
     /// are linearizable: they see every change that was answered before the read began.
     ///
-    /// All four kinds of object have `labels`: keys with texts, which the cluster stores but never interprets.
+    /// All four kinds of object have `labels`: key-value pairs of text, which the cluster stores but
+    /// never interprets.
     ///
     /// * A key has 1..255 bytes and no control characters.
-    /// * An object has up to 1,024 labels, with 32 KiB of keys and texts in total.
+    /// * An object has up to 1,024 labels, with 32 KiB of keys and values in total.
     /// * Labels are not settings. A Create call sets the labels that it names, even if the object exists, and keeps all others.
     /// * Labels are deleted with their object.
     /// * A call that adds labels may fail with RESOURCE_EXHAUSTED TOO_MANY_LABELS.
@@ -6332,7 +6412,7 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Deletes an empty namespace, together with its producer names and its jobs.
+        /// Deletes an empty namespace, together with its producer names and its dead-letter operations.
         ///
         /// Errors:
         ///
@@ -6364,8 +6444,8 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
-        /// Since release 0.3.0.
+        /// Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
+        /// more. Needs the permission `admin`. Since release 0.3.0.
         ///
         /// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
         /// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
@@ -6393,8 +6473,9 @@ pub mod topology_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.TopologyService", "SetQuota"));
             self.inner.unary(req, path, codec).await
         }
-        /// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
-        /// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
+        /// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
+        /// Otherwise the call is refused. A value is compatible if it is the current one, the one before
+        /// the queue's first change, or one that an earlier call has declared successfully.
         ///
         /// Errors:
         ///
@@ -6866,7 +6947,8 @@ pub mod topology_service_client {
         /// * FAILED_PRECONDITION TOPOLOGY_TOO_LARGE: the changes do not fit into a response. With `delete_others`, the whole existing
         ///  topology must fit, too.
         /// * FAILED_PRECONDITION QUEUE_NOT_EMPTY: only with `delete_others`. Nothing was done.
-        /// * The errors of the calls for the single changes. The metadata `field` has the path of the refused object.
+        /// * The errors of the calls for the individual changes. The metadata `field` has the path of the
+        ///  refused object.
         ///
         /// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
         pub async fn apply_topology(
@@ -6895,8 +6977,8 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology takes. Exclusive queues
-        /// (ConsumeOpen.exclusive) and the bindings to them are omitted.
+        /// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
         ///
         /// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
         /// then.
@@ -6967,7 +7049,7 @@ pub mod topology_service_server {
             tonic::Response<super::ListNamespacesResponse>,
             tonic::Status,
         >;
-        /// Deletes an empty namespace, together with its producer names and its jobs.
+        /// Deletes an empty namespace, together with its producer names and its dead-letter operations.
         ///
         /// Errors:
         ///
@@ -6980,8 +7062,8 @@ pub mod topology_service_server {
             tonic::Response<super::DeleteNamespaceResponse>,
             tonic::Status,
         >;
-        /// Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
-        /// Since release 0.3.0.
+        /// Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
+        /// more. Needs the permission `admin`. Since release 0.3.0.
         ///
         /// A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
         /// RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
@@ -6992,8 +7074,9 @@ pub mod topology_service_server {
             tonic::Response<super::SetQuotaResponse>,
             tonic::Status,
         >;
-        /// Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
-        /// the current one, the one before the queue's first change, or one that an earlier call has declared with success.
+        /// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
+        /// Otherwise the call is refused. A value is compatible if it is the current one, the one before
+        /// the queue's first change, or one that an earlier call has declared successfully.
         ///
         /// Errors:
         ///
@@ -7192,7 +7275,8 @@ pub mod topology_service_server {
         /// * FAILED_PRECONDITION TOPOLOGY_TOO_LARGE: the changes do not fit into a response. With `delete_others`, the whole existing
         ///  topology must fit, too.
         /// * FAILED_PRECONDITION QUEUE_NOT_EMPTY: only with `delete_others`. Nothing was done.
-        /// * The errors of the calls for the single changes. The metadata `field` has the path of the refused object.
+        /// * The errors of the calls for the individual changes. The metadata `field` has the path of the
+        ///  refused object.
         ///
         /// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
         async fn apply_topology(
@@ -7202,8 +7286,8 @@ pub mod topology_service_server {
             tonic::Response<super::ApplyTopologyResponse>,
             tonic::Status,
         >;
-        /// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology takes. Exclusive queues
-        /// (ConsumeOpen.exclusive) and the bindings to them are omitted.
+        /// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
         ///
         /// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
         /// then.
@@ -7218,10 +7302,11 @@ pub mod topology_service_server {
     /// Creates, returns, changes and deletes namespaces, queues, exchanges and bindings, one by one or from a whole declaration. Reads
     /// are linearizable: they see every change that was answered before the read began.
     ///
-    /// All four kinds of object have `labels`: keys with texts, which the cluster stores but never interprets.
+    /// All four kinds of object have `labels`: key-value pairs of text, which the cluster stores but
+    /// never interprets.
     ///
     /// * A key has 1..255 bytes and no control characters.
-    /// * An object has up to 1,024 labels, with 32 KiB of keys and texts in total.
+    /// * An object has up to 1,024 labels, with 32 KiB of keys and values in total.
     /// * Labels are not settings. A Create call sets the labels that it names, even if the object exists, and keeps all others.
     /// * Labels are deleted with their object.
     /// * A call that adds labels may fail with RESOURCE_EXHAUSTED TOO_MANY_LABELS.
@@ -8371,14 +8456,14 @@ pub struct SummarizeDeadLettersResponse {
     /// By source queue and reason.
     #[prost(message, repeated, tag = "1")]
     pub groups: ::prost::alloc::vec::Vec<DeadLetterGroup>,
-    /// The number of these dead letters that consumers have leased. Jobs skip them.
+    /// The number of these dead letters that consumers have leased. Operations skip them.
     #[prost(uint64, tag = "2")]
     pub in_flight: u64,
     /// Pass it as `page_token` to the next call. Empty after the last page.
     #[prost(string, tag = "3")]
     pub next_page_token: ::prost::alloc::string::String,
 }
-/// The dead letters whose last death was in the same queue, for the same reason.
+/// The dead letters that were last dead-lettered by the same queue, for the same reason.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeadLetterGroup {
     /// The queue.
@@ -8406,7 +8491,7 @@ pub struct DeadLetterGroup {
     /// The first 10 different reasons, with their counts.
     #[prost(message, repeated, tag = "8")]
     pub failure_reasons: ::prost::alloc::vec::Vec<FailureReasonCount>,
-    /// The consumer group that gave them up, if the queue is a stream. Since release 0.3.0.
+    /// The consumer group that dead-lettered them, if the queue is a stream. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub source_group: ::prost::alloc::string::String,
 }
@@ -8420,7 +8505,7 @@ pub struct FailureReasonCount {
     #[prost(uint64, tag = "2")]
     pub count: u64,
 }
-/// Work on dead letters.
+/// A background operation on dead letters.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Job {
     /// Unique in the cluster.
@@ -8459,7 +8544,7 @@ pub struct Job {
     /// The share of the queue that it has scanned: 0..1.
     #[prost(double, tag = "12")]
     pub progress: f64,
-    /// The full queue that the job is waiting for. Empty if it is not waiting.
+    /// The full queue that the operation is waiting for. Empty if it is not waiting.
     #[prost(string, tag = "13")]
     pub waits_for_queue: ::prost::alloc::string::String,
     /// Its start time (replicated UTC).
@@ -8472,7 +8557,7 @@ pub struct Job {
     #[prost(string, tag = "16")]
     pub group: ::prost::alloc::string::String,
 }
-/// Asks to send dead letters back.
+/// Asks to redrive dead letters.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RedriveDeadLettersRequest {
     /// The queue's namespace.
@@ -8484,8 +8569,8 @@ pub struct RedriveDeadLettersRequest {
     /// Selects the dead letters. Absent means all.
     #[prost(message, optional, tag = "3")]
     pub filter: ::core::option::Option<MessageFilter>,
-    /// The target. It must exist, and must not be the queue itself. If absent, each dead letter returns to the queue that last gave
-    /// up on it.
+    /// The target. It must exist, and must not be the queue itself. If absent, each dead letter
+    /// returns to the queue that last dead-lettered it.
     #[prost(message, optional, tag = "4")]
     pub to: ::core::option::Option<DeadLetterTarget>,
     /// The rate limit: 0.001..1,000,000. Unset means no limit.
@@ -8495,10 +8580,10 @@ pub struct RedriveDeadLettersRequest {
     #[prost(string, tag = "6")]
     pub group: ::prost::alloc::string::String,
 }
-/// The job runs.
+/// The operation runs.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RedriveDeadLettersResponse {
-    /// The job.
+    /// The operation.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
@@ -8518,10 +8603,10 @@ pub struct DeleteDeadLettersRequest {
     #[prost(string, tag = "4")]
     pub group: ::prost::alloc::string::String,
 }
-/// The job runs.
+/// The operation runs.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteDeadLettersResponse {
-    /// The job.
+    /// The operation.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
@@ -8535,10 +8620,10 @@ pub struct UndoRedriveRequest {
     #[prost(uint64, tag = "2")]
     pub job_id: u64,
 }
-/// The job runs.
+/// The operation runs.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UndoRedriveResponse {
-    /// The undo job.
+    /// The undo operation.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
@@ -8558,7 +8643,8 @@ pub struct ReplaceDeadLetterRequest {
     /// the routing key that the dead letter was published with, as a redriven message does.
     #[prost(string, tag = "4")]
     pub exchange: ::prost::alloc::string::String,
-    /// The routing key. On the default exchange, empty means the queue that last gave up on the dead letter.
+    /// The routing key. On the default exchange, empty means the queue that the dead letter last came
+    /// from.
     #[prost(string, tag = "5")]
     pub routing_key: ::prost::alloc::string::String,
     /// The message. Required.
@@ -8588,24 +8674,24 @@ pub struct ReplaceDeadLetterResponse {
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
 }
-/// Asks for a job.
+/// Asks for an operation.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetJobRequest {
     /// Its namespace.
     #[prost(string, tag = "1")]
     pub namespace: ::prost::alloc::string::String,
-    /// The id of the job.
+    /// The id of the operation.
     #[prost(uint64, tag = "2")]
     pub job_id: u64,
 }
-/// The job.
+/// The operation.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetJobResponse {
     /// Its current state.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
-/// Asks for a page of jobs.
+/// Asks for a page of operations.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListJobsRequest {
     /// Their namespace.
@@ -8618,7 +8704,7 @@ pub struct ListJobsRequest {
     #[prost(string, tag = "3")]
     pub page_token: ::prost::alloc::string::String,
 }
-/// A page of jobs.
+/// A page of operations.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListJobsResponse {
     /// The newest first.
@@ -8628,64 +8714,64 @@ pub struct ListJobsResponse {
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
 }
-/// Asks to pause a job.
+/// Asks to pause an operation.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PauseJobRequest {
     /// Its namespace.
     #[prost(string, tag = "1")]
     pub namespace: ::prost::alloc::string::String,
-    /// The id of the job.
+    /// The id of the operation.
     #[prost(uint64, tag = "2")]
     pub job_id: u64,
 }
-/// The job is paused.
+/// The operation is paused.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PauseJobResponse {
-    /// The job.
+    /// The operation.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
-/// Asks to resume a job.
+/// Asks to resume an operation.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ResumeJobRequest {
     /// Its namespace.
     #[prost(string, tag = "1")]
     pub namespace: ::prost::alloc::string::String,
-    /// The id of the job.
+    /// The id of the operation.
     #[prost(uint64, tag = "2")]
     pub job_id: u64,
 }
-/// The job is running again.
+/// The operation is running again.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ResumeJobResponse {
-    /// The job.
+    /// The operation.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
-/// Asks to cancel a job.
+/// Asks to cancel an operation.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CancelJobRequest {
     /// Its namespace.
     #[prost(string, tag = "1")]
     pub namespace: ::prost::alloc::string::String,
-    /// The id of the job.
+    /// The id of the operation.
     #[prost(uint64, tag = "2")]
     pub job_id: u64,
 }
-/// The job is cancelled.
+/// The operation is cancelled.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct CancelJobResponse {
-    /// The job.
+    /// The operation.
     #[prost(message, optional, tag = "1")]
     pub job: ::core::option::Option<Job>,
 }
-/// The kind of a job.
+/// The kind of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum JobKind {
     /// Never sent.
     Unspecified = 0,
-    /// Sends dead letters back, or to another target.
+    /// Redrives dead letters to their source queues, or to another target.
     Redrive = 1,
     /// Deletes dead letters.
     Delete = 2,
@@ -8716,19 +8802,20 @@ impl JobKind {
         }
     }
 }
-/// The state of a job.
+/// The state of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum JobState {
     /// Never sent.
     Unspecified = 0,
-    /// The job is running.
+    /// The operation is running.
     Running = 1,
-    /// The job waits for ResumeJob. After a restore, every job that was running at the time of the backup is paused.
+    /// The operation waits for ResumeJob. After a restore, every operation that was running at the
+    /// time of the backup is paused.
     Paused = 2,
-    /// The job is complete.
+    /// The operation is complete.
     Done = 3,
-    /// The job was cancelled.
+    /// The operation was cancelled.
     Cancelled = 4,
 }
 impl JobState {
@@ -8771,11 +8858,13 @@ pub mod dead_letter_service_client {
     /// Works on the dead letters of a queue: those that came from other queues, and those that are parked in it. To read them, use
     /// ConsumerService.Peek with `dead_letters_only`.
     ///
-    /// Work on many dead letters runs as a job. A job continues if the node or the client dies, does nothing twice, and reports its
-    /// progress. It skips messages that arrive after its start, and messages that a consumer has leased. Repeating a call that starts
-    /// a job starts another job.
+    /// Work on many dead letters runs as a background operation, which this API calls a `Job`. An
+    /// operation continues if the node or the client dies, does nothing twice, and reports its progress.
+    /// It skips messages that arrive after its start, and messages that a consumer has leased. Repeating
+    /// a call that starts an operation starts another operation.
     ///
-    /// Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name a job may fail with NOT_FOUND JOB_NOT_FOUND.
+    /// Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name an operation may fail with
+    /// NOT_FOUND JOB_NOT_FOUND.
     #[derive(Debug, Clone)]
     pub struct DeadLetterServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -8887,9 +8976,9 @@ pub mod dead_letter_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Starts a job that sends dead letters back to their source queues, or to another target. Parked messages become ready again at
-        /// their old places. Other dead letters move to the end of the target queue, with their history. The job waits while that queue
-        /// is full.
+        /// Starts an operation that redrives dead letters to their source queues, or to another target.
+        /// Parked messages become ready again at their old places. Other dead letters move to the end of
+        /// the target queue, with their history. The operation waits while that queue is full.
         ///
         /// Errors:
         ///
@@ -8924,7 +9013,7 @@ pub mod dead_letter_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Starts a job that deletes dead letters permanently.
+        /// Starts an operation that deletes dead letters permanently.
         ///
         /// Errors: RESOURCE_EXHAUSTED TOO_MANY_JOBS.
         pub async fn delete_dead_letters(
@@ -8956,10 +9045,12 @@ pub mod dead_letter_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Starts a job that undoes a redrive. Each redriven message that has not been delivered since becomes a dead letter again, or
-        /// is parked again, as it was before. If the redrive has not ended, it is cancelled.
+        /// Starts an operation that undoes a redrive. Each redriven message that has not been delivered
+        /// since becomes a dead letter again, or is parked again, as it was before. If the redrive has not
+        /// ended, it is cancelled.
         ///
-        /// Errors: NOT_FOUND JOB_NOT_FOUND, also if the job is not a redrive; RESOURCE_EXHAUSTED TOO_MANY_JOBS.
+        /// Errors: NOT_FOUND JOB_NOT_FOUND, also if the operation is not a redrive; RESOURCE_EXHAUSTED
+        /// TOO_MANY_JOBS.
         pub async fn undo_redrive(
             &mut self,
             request: impl tonic::IntoRequest<super::UndoRedriveRequest>,
@@ -8986,17 +9077,19 @@ pub mod dead_letter_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
-        /// headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
-        /// reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+        /// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter
+        /// with another body, other headers or another routing key. It takes effect only once, because a
+        /// repeated call does not find the dead letter. A message that reaches no queue is refused.
+        /// Consumers see the replaced dead letter in `corrected_from`.
         ///
         /// With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
         /// It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
         /// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
         /// a seek of the group is not finished.
         ///
-        /// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
-        /// the group, and the stream must still keep the original.
+        /// Since release 0.4.0 the same applies, without a `group`, for a message that a group has sent to
+        /// a dead-letter queue. That needs `operate` on the group, and the stream must still retain the
+        /// original.
         ///
         /// Errors:
         ///
@@ -9032,7 +9125,7 @@ pub mod dead_letter_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Returns a job. The last 1,000 jobs are remembered.
+        /// Returns an operation. The last 1,000 operations are remembered.
         pub async fn get_job(
             &mut self,
             request: impl tonic::IntoRequest<super::GetJobRequest>,
@@ -9054,7 +9147,7 @@ pub mod dead_letter_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.DeadLetterService", "GetJob"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists the jobs of a namespace, the newest first.
+        /// Lists the operations of a namespace, the newest first.
         pub async fn list_jobs(
             &mut self,
             request: impl tonic::IntoRequest<super::ListJobsRequest>,
@@ -9079,7 +9172,7 @@ pub mod dead_letter_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.DeadLetterService", "ListJobs"));
             self.inner.unary(req, path, codec).await
         }
-        /// Pauses a job until it is resumed. Safe to repeat.
+        /// Pauses an operation until it is resumed. Safe to repeat.
         ///
         /// Errors: FAILED_PRECONDITION JOB_ENDED. ResumeJob and CancelJob may fail with it, too.
         pub async fn pause_job(
@@ -9106,7 +9199,7 @@ pub mod dead_letter_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.DeadLetterService", "PauseJob"));
             self.inner.unary(req, path, codec).await
         }
-        /// Resumes a paused job. Safe to repeat.
+        /// Resumes a paused operation. Safe to repeat.
         pub async fn resume_job(
             &mut self,
             request: impl tonic::IntoRequest<super::ResumeJobRequest>,
@@ -9131,7 +9224,7 @@ pub mod dead_letter_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.DeadLetterService", "ResumeJob"));
             self.inner.unary(req, path, codec).await
         }
-        /// Cancels a job. Its work so far is not undone: see UndoRedrive.
+        /// Cancels an operation. Its work so far is not undone: see UndoRedrive.
         pub async fn cancel_job(
             &mut self,
             request: impl tonic::IntoRequest<super::CancelJobRequest>,
@@ -9180,9 +9273,9 @@ pub mod dead_letter_service_server {
             tonic::Response<super::SummarizeDeadLettersResponse>,
             tonic::Status,
         >;
-        /// Starts a job that sends dead letters back to their source queues, or to another target. Parked messages become ready again at
-        /// their old places. Other dead letters move to the end of the target queue, with their history. The job waits while that queue
-        /// is full.
+        /// Starts an operation that redrives dead letters to their source queues, or to another target.
+        /// Parked messages become ready again at their old places. Other dead letters move to the end of
+        /// the target queue, with their history. The operation waits while that queue is full.
         ///
         /// Errors:
         ///
@@ -9195,7 +9288,7 @@ pub mod dead_letter_service_server {
             tonic::Response<super::RedriveDeadLettersResponse>,
             tonic::Status,
         >;
-        /// Starts a job that deletes dead letters permanently.
+        /// Starts an operation that deletes dead letters permanently.
         ///
         /// Errors: RESOURCE_EXHAUSTED TOO_MANY_JOBS.
         async fn delete_dead_letters(
@@ -9205,10 +9298,12 @@ pub mod dead_letter_service_server {
             tonic::Response<super::DeleteDeadLettersResponse>,
             tonic::Status,
         >;
-        /// Starts a job that undoes a redrive. Each redriven message that has not been delivered since becomes a dead letter again, or
-        /// is parked again, as it was before. If the redrive has not ended, it is cancelled.
+        /// Starts an operation that undoes a redrive. Each redriven message that has not been delivered
+        /// since becomes a dead letter again, or is parked again, as it was before. If the redrive has not
+        /// ended, it is cancelled.
         ///
-        /// Errors: NOT_FOUND JOB_NOT_FOUND, also if the job is not a redrive; RESOURCE_EXHAUSTED TOO_MANY_JOBS.
+        /// Errors: NOT_FOUND JOB_NOT_FOUND, also if the operation is not a redrive; RESOURCE_EXHAUSTED
+        /// TOO_MANY_JOBS.
         async fn undo_redrive(
             &self,
             request: tonic::Request<super::UndoRedriveRequest>,
@@ -9216,17 +9311,19 @@ pub mod dead_letter_service_server {
             tonic::Response<super::UndoRedriveResponse>,
             tonic::Status,
         >;
-        /// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
-        /// headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
-        /// reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+        /// Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter
+        /// with another body, other headers or another routing key. It takes effect only once, because a
+        /// repeated call does not find the dead letter. A message that reaches no queue is refused.
+        /// Consumers see the replaced dead letter in `corrected_from`.
         ///
         /// With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
         /// It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
         /// INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
         /// a seek of the group is not finished.
         ///
-        /// Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
-        /// the group, and the stream must still keep the original.
+        /// Since release 0.4.0 the same applies, without a `group`, for a message that a group has sent to
+        /// a dead-letter queue. That needs `operate` on the group, and the stream must still retain the
+        /// original.
         ///
         /// Errors:
         ///
@@ -9240,12 +9337,12 @@ pub mod dead_letter_service_server {
             tonic::Response<super::ReplaceDeadLetterResponse>,
             tonic::Status,
         >;
-        /// Returns a job. The last 1,000 jobs are remembered.
+        /// Returns an operation. The last 1,000 operations are remembered.
         async fn get_job(
             &self,
             request: tonic::Request<super::GetJobRequest>,
         ) -> std::result::Result<tonic::Response<super::GetJobResponse>, tonic::Status>;
-        /// Lists the jobs of a namespace, the newest first.
+        /// Lists the operations of a namespace, the newest first.
         async fn list_jobs(
             &self,
             request: tonic::Request<super::ListJobsRequest>,
@@ -9253,7 +9350,7 @@ pub mod dead_letter_service_server {
             tonic::Response<super::ListJobsResponse>,
             tonic::Status,
         >;
-        /// Pauses a job until it is resumed. Safe to repeat.
+        /// Pauses an operation until it is resumed. Safe to repeat.
         ///
         /// Errors: FAILED_PRECONDITION JOB_ENDED. ResumeJob and CancelJob may fail with it, too.
         async fn pause_job(
@@ -9263,7 +9360,7 @@ pub mod dead_letter_service_server {
             tonic::Response<super::PauseJobResponse>,
             tonic::Status,
         >;
-        /// Resumes a paused job. Safe to repeat.
+        /// Resumes a paused operation. Safe to repeat.
         async fn resume_job(
             &self,
             request: tonic::Request<super::ResumeJobRequest>,
@@ -9271,7 +9368,7 @@ pub mod dead_letter_service_server {
             tonic::Response<super::ResumeJobResponse>,
             tonic::Status,
         >;
-        /// Cancels a job. Its work so far is not undone: see UndoRedrive.
+        /// Cancels an operation. Its work so far is not undone: see UndoRedrive.
         async fn cancel_job(
             &self,
             request: tonic::Request<super::CancelJobRequest>,
@@ -9283,11 +9380,13 @@ pub mod dead_letter_service_server {
     /// Works on the dead letters of a queue: those that came from other queues, and those that are parked in it. To read them, use
     /// ConsumerService.Peek with `dead_letters_only`.
     ///
-    /// Work on many dead letters runs as a job. A job continues if the node or the client dies, does nothing twice, and reports its
-    /// progress. It skips messages that arrive after its start, and messages that a consumer has leased. Repeating a call that starts
-    /// a job starts another job.
+    /// Work on many dead letters runs as a background operation, which this API calls a `Job`. An
+    /// operation continues if the node or the client dies, does nothing twice, and reports its progress.
+    /// It skips messages that arrive after its start, and messages that a consumer has leased. Repeating
+    /// a call that starts an operation starts another operation.
     ///
-    /// Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name a job may fail with NOT_FOUND JOB_NOT_FOUND.
+    /// Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name an operation may fail with
+    /// NOT_FOUND JOB_NOT_FOUND.
     #[derive(Debug)]
     pub struct DeadLetterServiceServer<T> {
         inner: Arc<T>,
@@ -9871,7 +9970,7 @@ pub mod dead_letter_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
-/// Asks where a text is.
+/// Asks to search messages for a text.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SearchMessagesRequest {
     /// The namespace. Must be empty with `all_namespaces`.
@@ -9888,7 +9987,7 @@ pub struct SearchMessagesRequest {
     /// does not matter. A header that is a number, a boolean or a time matches only if the text spells its whole value.
     #[prost(string, tag = "4")]
     pub text: ::prost::alloc::string::String,
-    /// The most matches in the response: 1..1,000; default 50.
+    /// The maximum number of matches in the response: 1..1,000; default 50.
     #[prost(uint32, optional, tag = "5")]
     pub page_size: ::core::option::Option<u32>,
     /// `next_page_token` of the previous response. Empty for the first call.
@@ -9901,13 +10000,13 @@ pub struct SearchMessagesResponse {
     /// The matches.
     #[prost(message, repeated, tag = "1")]
     pub matches: ::prost::alloc::vec::Vec<MessageMatch>,
-    /// The number of messages that this call looked at.
+    /// The number of messages that this call examined.
     #[prost(uint64, tag = "2")]
     pub searched_messages: u64,
-    /// About how many messages are not searched yet.
+    /// The approximate number of messages that remain to be searched.
     #[prost(uint64, tag = "3")]
     pub remaining_messages: u64,
-    /// The number of queues that are not searched to their end yet.
+    /// The number of queues that have not been searched completely.
     #[prost(uint32, tag = "4")]
     pub remaining_queues: u32,
     /// The number of messages that this call skipped, because the node could not read them.
@@ -9932,8 +10031,8 @@ pub struct MessageMatch {
     /// The first part that matched, in the order of MatchedPart.
     #[prost(enumeration = "MatchedPart", tag = "4")]
     pub part: i32,
-    /// The match with some text before and after it. For a header, it begins with the key and `=`. `…` stands for text that is
-    /// left out.
+    /// The match with some text before and after it. For a header, it begins with the key and `=`. `…`
+    /// stands for text that is omitted.
     #[prost(string, tag = "5")]
     pub excerpt: ::prost::alloc::string::String,
     /// The message is a dead letter.
@@ -9950,13 +10049,13 @@ pub struct ListMessageEventsRequest {
     #[prost(uint64, tag = "2")]
     pub message_id: u64,
 }
-/// What the answering node remembers of a message.
+/// The events of a message that the answering node remembers.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListMessageEventsResponse {
-    /// The last 1,000 events, oldest first. Events in queues that were deleted since are left out.
+    /// The last 1,000 events, oldest first. Events in queues that were deleted since are omitted.
     #[prost(message, repeated, tag = "1")]
     pub events: ::prost::alloc::vec::Vec<MessageEvent>,
-    /// The number of older events that the node remembers, too, and left out.
+    /// The number of older events that the node remembers but omitted.
     #[prost(uint64, tag = "2")]
     pub omitted: u64,
     /// The node knows all events from this time on (replicated UTC). The exception is the end of a delivery that began earlier.
@@ -9996,7 +10095,7 @@ pub struct MessageEvent {
     /// For FAILED, the consumer's reason. Empty if it gave none.
     #[prost(string, tag = "9")]
     pub failure_reason: ::prost::alloc::string::String,
-    /// For PARKED, DEAD_LETTERED and DROPPED, why the queue gave up on the message.
+    /// For PARKED, DEAD_LETTERED and DROPPED, why the message failed permanently.
     #[prost(enumeration = "DeathReason", tag = "10")]
     pub death_reason: i32,
     /// For DEAD_LETTERED and MOVED, the queue that got the message.
@@ -10034,8 +10133,8 @@ pub struct DeleteMessagesRequest {
     /// 1..1,000 messages.
     #[prost(message, repeated, tag = "3")]
     pub messages: ::prost::alloc::vec::Vec<MessageReference>,
-    /// A consumer group, if the queue is a stream. Only that group is done with the messages, which must be before its position. The
-    /// stream keeps them. Since release 0.4.0.
+    /// A consumer group, if the queue is a stream. The messages are removed only for that group, and
+    /// must be before its position. The stream keeps them. Since release 0.4.0.
     #[prost(string, tag = "4")]
     pub group: ::prost::alloc::string::String,
 }
@@ -10064,8 +10163,8 @@ pub struct MoveMessagesRequest {
     /// The target: another queue of the same namespace.
     #[prost(string, tag = "4")]
     pub to_queue: ::prost::alloc::string::String,
-    /// A consumer group, if the queue is a stream. Only that group is done with the messages, which must be before its position. The
-    /// stream keeps them. Since release 0.4.0.
+    /// A consumer group, if the queue is a stream. The messages are removed only for that group, and
+    /// must be before its position. The stream keeps them. Since release 0.4.0.
     #[prost(string, tag = "5")]
     pub group: ::prost::alloc::string::String,
 }
@@ -10108,7 +10207,7 @@ pub struct ReplaceMessageResponse {
     #[prost(message, optional, tag = "2")]
     pub position: ::core::option::Option<CommitPosition>,
 }
-/// Asks for the keys that wait.
+/// Asks for the ordering keys that are waiting.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListKeysRequest {
     /// The queue's namespace.
@@ -10120,20 +10219,20 @@ pub struct ListKeysRequest {
     /// The consumer group. Required if the queue is a stream, and not allowed otherwise: see StreamService.
     #[prost(string, tag = "3")]
     pub group: ::prost::alloc::string::String,
-    /// The most keys to list: 1..1,000; default 20.
+    /// The maximum number of keys to list: 1..1,000; default 20.
     #[prost(uint32, optional, tag = "4")]
     pub max_keys: ::core::option::Option<u32>,
     /// Which keys come first.
     #[prost(enumeration = "KeyOrder", tag = "5")]
     pub order: i32,
-    /// Only this key, also if nothing waits behind its message. Empty means all.
+    /// Only this ordering key, even if nothing waits behind its message. Empty means all.
     #[prost(string, tag = "6")]
     pub key: ::prost::alloc::string::String,
-    /// Only keys that a parked message holds.
+    /// Only keys that a parked message blocks.
     #[prost(bool, tag = "7")]
     pub held_only: bool,
 }
-/// The keys that wait.
+/// The ordering keys that are waiting.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListKeysResponse {
     /// The first of them, in the order that was asked for. There are fewer than `max_keys` if the answer would exceed 4 MiB.
@@ -10143,10 +10242,10 @@ pub struct ListKeysResponse {
     #[prost(uint64, tag = "2")]
     pub total: u64,
 }
-/// A key, and the message that it waits for.
+/// An ordering key, and the message that it waits for.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WaitingKey {
-    /// The `group_key`.
+    /// The ordering key (`group_key`).
     #[prost(string, tag = "1")]
     pub key: ::prost::alloc::string::String,
     /// The number of messages that wait behind `head`.
@@ -10155,7 +10254,8 @@ pub struct WaitingKey {
     /// The time at which the first of these was published, or at which `head` was parked if that is earlier (replicated UTC).
     #[prost(message, optional, tag = "3")]
     pub since: ::core::option::Option<::prost_types::Timestamp>,
-    /// The message that the key waits for, without its body. If its state is PARKED, it holds the key.
+    /// The message that the key waits for, without its body. If its state is PARKED, it blocks the
+    /// key.
     #[prost(message, optional, tag = "4")]
     pub head: ::core::option::Option<PeekedMessage>,
 }
@@ -10218,11 +10318,11 @@ pub enum MessageEventKind {
     Failed = 3,
     /// The message returned without using up a delivery: its consumer released it or left, or an operator ended the lease.
     Released = 4,
-    /// The queue gave up on the message and parked it: see `death_reason`.
+    /// The message failed permanently and was parked: see `death_reason`.
     Parked = 5,
     /// The message moved to `to_queue` as a dead letter: see `death_reason`.
     DeadLettered = 6,
-    /// The queue gave up on the message and deleted it: see `death_reason`.
+    /// The message failed permanently and was deleted: see `death_reason`.
     Dropped = 7,
     /// An operator moved or redrove it to `to_queue`, or undid that.
     Moved = 8,
@@ -10265,7 +10365,7 @@ impl MessageEventKind {
         }
     }
 }
-/// What became of one message of DeleteMessages or MoveMessages.
+/// The outcome for one message of DeleteMessages or MoveMessages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum RemovalOutcome {
@@ -10306,7 +10406,7 @@ impl RemovalOutcome {
         }
     }
 }
-/// The order of a list of keys.
+/// The order of a list of ordering keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum KeyOrder {
@@ -10350,8 +10450,8 @@ pub mod message_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Finds messages, tells what happened to them, and deletes, moves or replaces them. Since release 0.3.0. For many dead letters,
-    /// use the jobs of DeadLetterService.
+    /// Finds messages, reports their history, and deletes, moves or replaces them. Since release 0.3.0.
+    /// For many dead letters, use the operations of DeadLetterService.
     #[derive(Debug, Clone)]
     pub struct MessageServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -10432,9 +10532,11 @@ pub mod message_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Searches the messages of all queues for a text. A call reads for about a second, and answers with what it found and how far it
-        /// looked. Continue for as long as there is a `next_page_token`. Small queues are searched first. The node reads more slowly
-        /// while it has other work. The result is not a snapshot: a message that moves meanwhile may be missed, or found twice.
+        /// Searches the messages of all queues for a text. A call reads for about a second, and answers
+        /// with what it found and how far it searched. Continue for as long as there is a
+        /// `next_page_token`. Small queues are searched first. The node reads more slowly while it has
+        /// other work. The result is not a snapshot: a message that moves meanwhile may be missed, or
+        /// found twice.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another search.
         pub async fn search_messages(
@@ -10463,8 +10565,9 @@ pub mod message_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Lists what happened to a message, also if it has left its queue. Each node remembers the last million events of the cluster, in
-        /// memory only. So a node that has just started knows few: see `known_since`.
+        /// Lists what happened to a message, even if it has left its queue. Each node remembers the last
+        /// million events of the cluster, in memory only. So a node that has just started knows few: see
+        /// `known_since`.
         pub async fn list_message_events(
             &mut self,
             request: impl tonic::IntoRequest<super::ListMessageEventsRequest>,
@@ -10520,9 +10623,10 @@ pub mod message_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Moves messages that are ready, delayed or parked to the end of another queue, where they are ready at once. They keep their
-        /// ids, priorities and histories. The target's `message_ttl` begins anew. A full target takes none, whatever its `overflow`. Safe
-        /// to repeat: a repeated call reports them as NOT_FOUND.
+        /// Moves messages that are ready, delayed or parked to the end of another queue, where they are
+        /// ready at once. They keep their ids, priorities and histories. The target's `message_ttl`
+        /// restarts. A full target accepts none, whatever its `overflow`. Safe to repeat: a repeated call
+        /// reports them as NOT_FOUND.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND, also if the target does not exist.
         pub async fn move_messages(
@@ -10584,8 +10688,8 @@ pub mod message_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Lists the keys that wait: those that have a message behind another one, and those that a parked message holds. See
-        /// Properties.group_key. The result is not a snapshot.
+        /// Lists the ordering keys that are waiting: those that have a message behind another one, and
+        /// those that a parked message blocks. See Properties.group_key. The result is not a snapshot.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND.
         pub async fn list_keys(
@@ -10627,9 +10731,11 @@ pub mod message_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with MessageServiceServer.
     #[async_trait]
     pub trait MessageService: std::marker::Send + std::marker::Sync + 'static {
-        /// Searches the messages of all queues for a text. A call reads for about a second, and answers with what it found and how far it
-        /// looked. Continue for as long as there is a `next_page_token`. Small queues are searched first. The node reads more slowly
-        /// while it has other work. The result is not a snapshot: a message that moves meanwhile may be missed, or found twice.
+        /// Searches the messages of all queues for a text. A call reads for about a second, and answers
+        /// with what it found and how far it searched. Continue for as long as there is a
+        /// `next_page_token`. Small queues are searched first. The node reads more slowly while it has
+        /// other work. The result is not a snapshot: a message that moves meanwhile may be missed, or
+        /// found twice.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another search.
         async fn search_messages(
@@ -10639,8 +10745,9 @@ pub mod message_service_server {
             tonic::Response<super::SearchMessagesResponse>,
             tonic::Status,
         >;
-        /// Lists what happened to a message, also if it has left its queue. Each node remembers the last million events of the cluster, in
-        /// memory only. So a node that has just started knows few: see `known_since`.
+        /// Lists what happened to a message, even if it has left its queue. Each node remembers the last
+        /// million events of the cluster, in memory only. So a node that has just started knows few: see
+        /// `known_since`.
         async fn list_message_events(
             &self,
             request: tonic::Request<super::ListMessageEventsRequest>,
@@ -10658,9 +10765,10 @@ pub mod message_service_server {
             tonic::Response<super::DeleteMessagesResponse>,
             tonic::Status,
         >;
-        /// Moves messages that are ready, delayed or parked to the end of another queue, where they are ready at once. They keep their
-        /// ids, priorities and histories. The target's `message_ttl` begins anew. A full target takes none, whatever its `overflow`. Safe
-        /// to repeat: a repeated call reports them as NOT_FOUND.
+        /// Moves messages that are ready, delayed or parked to the end of another queue, where they are
+        /// ready at once. They keep their ids, priorities and histories. The target's `message_ttl`
+        /// restarts. A full target accepts none, whatever its `overflow`. Safe to repeat: a repeated call
+        /// reports them as NOT_FOUND.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND, also if the target does not exist.
         async fn move_messages(
@@ -10686,8 +10794,8 @@ pub mod message_service_server {
             tonic::Response<super::ReplaceMessageResponse>,
             tonic::Status,
         >;
-        /// Lists the keys that wait: those that have a message behind another one, and those that a parked message holds. See
-        /// Properties.group_key. The result is not a snapshot.
+        /// Lists the ordering keys that are waiting: those that have a message behind another one, and
+        /// those that a parked message blocks. See Properties.group_key. The result is not a snapshot.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND.
         async fn list_keys(
@@ -10698,8 +10806,8 @@ pub mod message_service_server {
             tonic::Status,
         >;
     }
-    /// Finds messages, tells what happened to them, and deletes, moves or replaces them. Since release 0.3.0. For many dead letters,
-    /// use the jobs of DeadLetterService.
+    /// Finds messages, reports their history, and deletes, moves or replaces them. Since release 0.3.0.
+    /// For many dead letters, use the operations of DeadLetterService.
     #[derive(Debug)]
     pub struct MessageServiceServer<T> {
         inner: Arc<T>,
@@ -11103,8 +11211,9 @@ pub struct PublishItem {
     /// If true, a message that reaches no queue is refused with UNROUTABLE. If false, it is dropped, counted, and confirmed with
     /// `queues` 0.
     ///
-    /// The default exchange refuses such a message in both cases, because its keys are queue names, and a misspelt name must not be
-    /// confirmed. It only drops a message that has an empty `routing_key` and is not `mandatory`.
+    /// The default exchange refuses such a message in both cases, because its routing keys are queue
+    /// names, and a misspelt name must not be confirmed. It only drops a message that has an empty
+    /// `routing_key` and is not `mandatory`.
     #[prost(bool, tag = "3")]
     pub mandatory: bool,
     /// The message. Required.
@@ -11350,7 +11459,8 @@ pub struct PublishFlow {
     /// An estimate of when the block ends. Absent if unknown.
     #[prost(message, optional, tag = "5")]
     pub retry_after: ::core::option::Option<::prost_types::Duration>,
-    /// A sentence for people that names the exhausted resource and the node. Empty if not blocked, and in release 0.1.0.
+    /// A human-readable sentence that names the exhausted resource and the node. Empty if not blocked,
+    /// and in release 0.1.0.
     #[prost(string, tag = "6")]
     pub message: ::prost::alloc::string::String,
 }
@@ -11647,10 +11757,11 @@ pub mod publisher_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.PublisherService", "Publish"));
             self.inner.unary(req, path, codec).await
         }
-        /// Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-        /// answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-        /// cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-        /// confirm.
+        /// Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+        /// individually. The client sends `open`, and the server answers with `opened`. Then the client
+        /// sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+        /// and arrive in the order of the sequences. If the client closes its sending side, the stream
+        /// ends after the last confirm.
         ///
         /// If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
         /// and sequences.
@@ -11662,9 +11773,9 @@ pub mod publisher_service_client {
         ///
         /// * UNAVAILABLE.
         /// * FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-        ///  bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-        ///  Nothing of the invalid frame is stored.
+        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+        ///  credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+        ///  a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
         pub async fn publish_stream(
             &mut self,
             request: impl tonic::IntoStreamingRequest<
@@ -11699,8 +11810,8 @@ pub mod publisher_service_client {
         ///
         /// Errors:
         ///
-        /// * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-        ///  `expected` says.
+        /// * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+        ///  PRODUCER_NOT_FOUND: the name does not match `expected`.
         /// * RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
         pub async fn open_producer(
             &mut self,
@@ -11864,10 +11975,11 @@ pub mod publisher_service_server {
             >
             + std::marker::Send
             + 'static;
-        /// Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-        /// answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-        /// cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-        /// confirm.
+        /// Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+        /// individually. The client sends `open`, and the server answers with `opened`. Then the client
+        /// sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+        /// and arrive in the order of the sequences. If the client closes its sending side, the stream
+        /// ends after the last confirm.
         ///
         /// If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
         /// and sequences.
@@ -11879,9 +11991,9 @@ pub mod publisher_service_server {
         ///
         /// * UNAVAILABLE.
         /// * FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-        ///  bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-        ///  Nothing of the invalid frame is stored.
+        /// * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+        ///  credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+        ///  a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
         async fn publish_stream(
             &self,
             request: tonic::Request<tonic::Streaming<super::PublishStreamRequest>>,
@@ -11895,8 +12007,8 @@ pub mod publisher_service_server {
         ///
         /// Errors:
         ///
-        /// * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-        ///  `expected` says.
+        /// * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+        ///  PRODUCER_NOT_FOUND: the name does not match `expected`.
         /// * RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
         async fn open_producer(
             &self,
@@ -12367,7 +12479,7 @@ pub struct Group {
     /// Its lag: the number of messages that are ready, leased or waiting for a retry. Exact. Scale workers by this number.
     #[prost(uint64, tag = "11")]
     pub lag: u64,
-    /// The time since the oldest of these messages came to the stream. 0 if there is none.
+    /// The time since the oldest of these messages arrived in the stream. 0 if there is none.
     #[prost(message, optional, tag = "12")]
     pub lag_time: ::core::option::Option<::prost_types::Duration>,
     /// Its counts, at the same log position.
@@ -12406,13 +12518,14 @@ pub struct CreateGroupResponse {
     /// The group.
     #[prost(message, optional, tag = "1")]
     pub group: ::core::option::Option<Group>,
-    /// It existed before, with settings that fit.
+    /// It existed before, with compatible settings.
     #[prost(bool, tag = "2")]
     pub already_existed: bool,
     /// The commit position of the creation. If the group existed, a position at or after its creation.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
-    /// The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0.
+    /// The settings that an operator has changed: `before` is the declared value, and `after` the one
+    /// in effect. Since release 0.4.0.
     #[prost(message, repeated, tag = "4")]
     pub tuned: ::prost::alloc::vec::Vec<SettingChange>,
 }
@@ -12516,20 +12629,21 @@ pub struct SeekGroupRequest {
 /// The group is moved.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SeekGroupResponse {
-    /// The offset at which it goes on.
+    /// The offset at which it continues.
     #[prost(uint64, tag = "1")]
     pub offset: u64,
     /// The time of the message at that offset. Absent at the end of the stream.
     #[prost(message, optional, tag = "2")]
     pub time: ::core::option::Option<::prost_types::Timestamp>,
-    /// The number of messages that the group was done with, and now gets again.
+    /// The number of messages that the group had processed, and now gets again.
     #[prost(uint64, tag = "3")]
     pub replayed: u64,
-    /// The number of messages that the group was not done with, and now does not get.
+    /// The number of messages that the group had not processed, and now does not get.
     #[prost(uint64, tag = "4")]
     pub skipped: u64,
-    /// The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call. A seek to it is no undo:
-    /// it also repeats the later messages that the group was done with.
+    /// The offset at which it would have continued otherwise: its `oldest_pending_offset` before the
+    /// call. A seek to it is not an undo: it also repeats the later messages that the group had
+    /// processed.
     #[prost(uint64, tag = "5")]
     pub previous_offset: u64,
     /// The commit position of the change. Absent with `validate_only`.
@@ -12594,10 +12708,11 @@ pub struct ReadStreamResponse {
     /// In the order of their offsets, without a gap. Their `state` is KEPT.
     #[prost(message, repeated, tag = "1")]
     pub messages: ::prost::alloc::vec::Vec<PeekedMessage>,
-    /// The offset at which to go on.
+    /// The offset at which to continue.
     #[prost(uint64, tag = "2")]
     pub next_offset: u64,
-    /// The offset of the oldest message that the stream keeps. Equal to `end_offset` if it keeps none.
+    /// The offset of the oldest message that the stream retains. Equal to `end_offset` if it keeps
+    /// none.
     #[prost(uint64, tag = "3")]
     pub first_offset: u64,
     /// The offset that the next published message gets.
@@ -12606,8 +12721,9 @@ pub struct ReadStreamResponse {
     /// The stream's incarnation.
     #[prost(uint64, tag = "5")]
     pub incarnation: u64,
-    /// 16 hexadecimal digits that change when the stream is created again or restored from a backup, since its offsets are then used
-    /// again. Store it with the offset. Our clients write both as `OFFSET@STREAM_ID`. Since release 0.4.0.
+    /// 16 hexadecimal digits that change when the stream is created again or restored from a backup,
+    /// since its offsets are then used again. Store it with the offset. The client libraries write
+    /// both as `OFFSET@STREAM_ID`. Since release 0.4.0.
     #[prost(string, tag = "6")]
     pub stream_id: ::prost::alloc::string::String,
 }
@@ -12706,8 +12822,8 @@ pub mod stream_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-        /// So a program may declare its group at each start.
+        /// Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+        /// call returns it and does not move it. So a program may declare its group at each start.
         ///
         /// Errors:
         ///
@@ -12815,11 +12931,13 @@ pub mod stream_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.StreamService", "UpdateGroup"));
             self.inner.unary(req, path, codec).await
         }
-        /// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        /// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-        /// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+        /// Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+        /// gets every message from the new position on, as if it had never received it, and no earlier
+        /// message. Parked messages before the new position stay parked, and no longer block their
+        /// ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
         ///
-        /// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+        /// All leases of the group end. Their consumers are notified, and their receipts have the outcome
+        /// LEASE_LOST.
         ///
         /// Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
         ///
@@ -12876,7 +12994,8 @@ pub mod stream_service_client {
         /// Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
         /// log. To follow a stream, call it again with `next_offset` and a `wait`.
         ///
-        /// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+        /// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+        /// slow reader wants next.
         pub async fn read_stream(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadStreamRequest>,
@@ -12916,8 +13035,8 @@ pub mod stream_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with StreamServiceServer.
     #[async_trait]
     pub trait StreamService: std::marker::Send + std::marker::Sync + 'static {
-        /// Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-        /// So a program may declare its group at each start.
+        /// Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+        /// call returns it and does not move it. So a program may declare its group at each start.
         ///
         /// Errors:
         ///
@@ -12957,11 +13076,13 @@ pub mod stream_service_server {
             tonic::Response<super::UpdateGroupResponse>,
             tonic::Status,
         >;
-        /// Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        /// position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-        /// no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+        /// Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+        /// gets every message from the new position on, as if it had never received it, and no earlier
+        /// message. Parked messages before the new position stay parked, and no longer block their
+        /// ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
         ///
-        /// All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+        /// All leases of the group end. Their consumers are notified, and their receipts have the outcome
+        /// LEASE_LOST.
         ///
         /// Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
         ///
@@ -12984,7 +13105,8 @@ pub mod stream_service_server {
         /// Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
         /// log. To follow a stream, call it again with `next_offset` and a `wait`.
         ///
-        /// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+        /// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+        /// slow reader wants next.
         async fn read_stream(
             &self,
             request: tonic::Request<super::ReadStreamRequest>,
@@ -13438,12 +13560,12 @@ pub struct TransactRequest {
     /// a REJECT also takes effect after that, as long as the message was not delivered again.
     #[prost(message, repeated, tag = "2")]
     pub settlements: ::prost::alloc::vec::Vec<SettleItem>,
-    /// The messages to publish, with the bounds of PublishRequest.
+    /// The messages to publish, with the limits of PublishRequest.
     #[prost(message, repeated, tag = "3")]
     pub items: ::prost::alloc::vec::Vec<PublishItem>,
-    /// Makes the call idempotent. Up to 128 bytes, such as a random UUID. Use a new id for each transaction, and the same id for its
-    /// retries. The id is remembered for 5 minutes, which stand still while the cluster has no leader. The id of a refused transaction
-    /// is not remembered.
+    /// Makes the call idempotent. Up to 128 bytes, such as a random UUID. Use a new id for each
+    /// transaction, and the same id for its retries. The id is remembered for 5 minutes, not counting
+    /// time in which the cluster has no leader. The id of a refused transaction is not remembered.
     #[prost(string, tag = "4")]
     pub request_id: ::prost::alloc::string::String,
 }
@@ -13460,8 +13582,9 @@ pub struct TransactResponse {
     #[prost(bool, tag = "3")]
     pub duplicate: bool,
 }
-/// Why a transaction was refused. It has the first 20 refused items of each list, each with its reason. Sentences and metadata are left
-/// out of some items if the status would exceed the 8 KiB of trailers that many gRPC libraries accept.
+/// Why a transaction was refused. It has the first 20 refused items of each list, each with its
+/// reason. Error messages and metadata are omitted of some items if the status would exceed the 8
+/// KiB of trailers that many gRPC libraries accept.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TransactionRefusal {
     /// Of `settlements`. The reasons are LEASE_LOST, ALREADY_SETTLED and MESSAGE_NOT_FOUND: see SettleOutcome.
@@ -13492,7 +13615,7 @@ pub mod transaction_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Finishes the input and sends the output together. Since release 0.3.0.
+    /// Settles input messages and publishes output messages atomically. Since release 0.3.0.
     #[derive(Debug, Clone)]
     pub struct TransactionServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -13652,7 +13775,7 @@ pub mod transaction_service_server {
             tonic::Status,
         >;
     }
-    /// Finishes the input and sends the output together. Since release 0.3.0.
+    /// Settles input messages and publishes output messages atomically. Since release 0.3.0.
     #[derive(Debug)]
     pub struct TransactionServiceServer<T> {
         inner: Arc<T>,
@@ -13814,13 +13937,15 @@ pub mod transaction_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
-/// A right on some names. A pattern is a name, or the beginning of names followed by `*`. A `*` elsewhere is an ordinary character.
+/// Grants one kind of access to the names that match its patterns. A pattern is a name, or a prefix
+/// followed by `*`. A `*` elsewhere is an ordinary character.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Permission {
-    /// The right.
+    /// The kind of access.
     #[prost(enumeration = "Right", tag = "1")]
     pub right: i32,
-    /// A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN and its parts it means `*`, which is all that it may be.
+    /// A pattern of namespaces. Empty means `default`; for RIGHT_ADMIN and its parts it means `*`,
+    /// which is the only value allowed.
     #[prost(string, tag = "2")]
     pub namespace: ::prost::alloc::string::String,
     /// A pattern of the names of queues and exchanges. Required; for RIGHT_ADMIN and its parts it is empty or `*`.
@@ -13830,7 +13955,8 @@ pub struct Permission {
     #[prost(string, tag = "4")]
     pub group: ::prost::alloc::string::String,
 }
-/// One way for a user to log in. Its value cannot be read back.
+/// A credential: a token, a password or the name of a client certificate. Its value cannot be read
+/// back.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Secret {
     /// 16 hexadecimal digits. A token contains its id.
@@ -13842,7 +13968,7 @@ pub struct Secret {
     /// When it was added.
     #[prost(message, optional, tag = "3")]
     pub created_at: ::core::option::Option<::prost_types::Timestamp>,
-    /// When it stops working. Absent if it has no end.
+    /// When it expires. Absent if it never expires.
     #[prost(message, optional, tag = "4")]
     pub ends_at: ::core::option::Option<::prost_types::Timestamp>,
     /// For a certificate, the name that it must have.
@@ -13852,11 +13978,11 @@ pub struct Secret {
     #[prost(string, tag = "6")]
     pub session_of: ::prost::alloc::string::String,
 }
-/// A secret to add.
+/// A credential to add.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct NewSecret {
-    /// How long it works. Absent means without end.
+    /// How long it is valid. If absent, it never expires.
     #[prost(message, optional, tag = "4")]
     pub valid_for: ::core::option::Option<::prost_types::Duration>,
     /// Its kind. Required.
@@ -13869,7 +13995,7 @@ pub mod new_secret {
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     #[prost(skip_debug)]
     pub enum Kind {
-        /// The cluster makes a token, and returns it once. Must be true.
+        /// The cluster generates a token, and returns it once. Must be true.
         #[prost(bool, tag = "1")]
         Token(bool),
         /// A password of 8 to 1,024 bytes.
@@ -13886,16 +14012,17 @@ pub struct User {
     /// 1..128 bytes, without `:` and control characters.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// Text for people, up to 1,024 bytes.
+    /// Human-readable text, up to 1,024 bytes.
     #[prost(string, tag = "2")]
     pub description: ::prost::alloc::string::String,
-    /// A disabled user cannot log in, and keeps its rights and secrets.
+    /// A disabled user cannot authenticate, and keeps its permissions and credentials.
     #[prost(bool, tag = "3")]
     pub disabled: bool,
     /// Up to 100 permissions. The user may do what any of them allows.
     #[prost(message, repeated, tag = "4")]
     pub permissions: ::prost::alloc::vec::Vec<Permission>,
-    /// Its secrets, the oldest first. One that has ended is listed until the next change of the user.
+    /// Its credentials, the oldest first. One that has expired or was revoked is listed until the next
+    /// change of the user.
     #[prost(message, repeated, tag = "5")]
     pub secrets: ::prost::alloc::vec::Vec<Secret>,
     /// How many connections it may have on each node. 0 means no limit of its own.
@@ -13914,10 +14041,11 @@ pub struct WhoAmIResponse {
     /// Its user.
     #[prost(message, optional, tag = "1")]
     pub user: ::core::option::Option<User>,
-    /// The secret with which it logged in. Empty for `anonymous`, and on a node's admin socket.
+    /// The credential with which it authenticated. Empty for `anonymous`, and on a node's admin
+    /// socket.
     #[prost(string, tag = "2")]
     pub secret_id: ::prost::alloc::string::String,
-    /// `anonymous` has at least one right in this cluster.
+    /// The cluster allows anonymous access: `anonymous` has at least one permission.
     #[prost(bool, tag = "3")]
     pub open: bool,
 }
@@ -13933,7 +14061,7 @@ pub struct CreateUserRequest {
     /// Its first permissions.
     #[prost(message, repeated, tag = "3")]
     pub permissions: ::prost::alloc::vec::Vec<Permission>,
-    /// Its first secret. Without one it cannot log in yet.
+    /// Its first credential. Without one it cannot authenticate yet.
     #[prost(message, optional, tag = "4")]
     pub secret: ::core::option::Option<NewSecret>,
     /// See User.
@@ -13988,7 +14116,7 @@ pub struct ListUsersResponse {
     #[prost(string, tag = "2")]
     pub next_page_token: ::prost::alloc::string::String,
 }
-/// Asks to change a user. What is absent stays as it is.
+/// Asks to change a user. Absent fields are left unchanged.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct UpdateUserRequest {
     /// Its name.
@@ -13997,7 +14125,7 @@ pub struct UpdateUserRequest {
     /// See User.
     #[prost(string, optional, tag = "2")]
     pub description: ::core::option::Option<::prost::alloc::string::String>,
-    /// See User. `anonymous` cannot be disabled: take its rights instead.
+    /// See User. `anonymous` cannot be disabled: revoke its permissions instead.
     #[prost(bool, optional, tag = "3")]
     pub disabled: ::core::option::Option<bool>,
     /// See User.
@@ -14006,7 +14134,8 @@ pub struct UpdateUserRequest {
     /// Permissions to add. One that the user has already changes nothing.
     #[prost(message, repeated, tag = "5")]
     pub allow: ::prost::alloc::vec::Vec<Permission>,
-    /// Permissions to remove, before `allow` is added. Only an equal permission is removed: there are no rules that forbid.
+    /// Permissions to remove, before `allow` is added. Only an equal permission is removed: there are
+    /// no deny rules.
     #[prost(message, repeated, tag = "6")]
     pub disallow: ::prost::alloc::vec::Vec<Permission>,
     /// Remove all permissions before `allow` is added.
@@ -14019,7 +14148,7 @@ pub struct UpdateUserResponse {
     /// The user, after the change.
     #[prost(message, optional, tag = "1")]
     pub user: ::core::option::Option<User>,
-    /// False if the user was like that already.
+    /// False if nothing had to be changed.
     #[prost(bool, tag = "2")]
     pub changed: bool,
     /// The commit position of the change.
@@ -14040,27 +14169,28 @@ pub struct DeleteUserResponse {
     #[prost(message, optional, tag = "1")]
     pub position: ::core::option::Option<CommitPosition>,
 }
-/// Asks for another secret.
+/// Asks for another credential.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AddSecretRequest {
     /// The user's name.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
-    /// The secret. Required.
+    /// The credential. Required.
     #[prost(message, optional, tag = "2")]
     pub secret: ::core::option::Option<NewSecret>,
-    /// End the user's other secrets of the same kind after this time, or at once if it is zero. An earlier end stays.
+    /// Revoke the user's other credentials of the same kind after this time, or at once if it is zero.
+    /// An earlier expiry is kept.
     #[prost(message, optional, tag = "3")]
     pub end_others_after: ::core::option::Option<::prost_types::Duration>,
 }
-/// The secret is added.
+/// The credential is added.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct AddSecretResponse {
     /// The user, after the change.
     #[prost(message, optional, tag = "1")]
     pub user: ::core::option::Option<User>,
-    /// The id of the new secret.
+    /// The id of the new credential.
     #[prost(string, tag = "2")]
     pub secret_id: ::prost::alloc::string::String,
     /// The token, if one was asked for. No call returns it again.
@@ -14070,20 +14200,21 @@ pub struct AddSecretResponse {
     #[prost(message, optional, tag = "4")]
     pub position: ::core::option::Option<CommitPosition>,
 }
-/// Asks to end a secret.
+/// Asks to revoke a credential.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct EndSecretRequest {
     /// The user's name.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
-    /// The id of the secret.
+    /// The id of the credential.
     #[prost(string, tag = "2")]
     pub secret_id: ::prost::alloc::string::String,
-    /// End it after this time, in place of the end that it has. Absent means at once. A secret that has ended stays so.
+    /// Revoke it after this time, which replaces its current expiry. Absent means immediately. An
+    /// expired or revoked credential stays invalid.
     #[prost(message, optional, tag = "3")]
     pub after: ::core::option::Option<::prost_types::Duration>,
 }
-/// The secret has its end.
+/// The credential is revoked, or its expiry is set.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct EndSecretResponse {
     /// The user, after the change.
@@ -14099,7 +14230,7 @@ pub struct ExplainAccessRequest {
     /// The user's name.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
-    /// What it wants to do. The fields are names here, not patterns.
+    /// The access to check. The fields are names here, not patterns.
     #[prost(message, optional, tag = "2")]
     pub wanted: ::core::option::Option<Permission>,
 }
@@ -14119,7 +14250,7 @@ pub struct ExplainAccessResponse {
 /// Asks for a page of the audit log. Empty fields match every entry.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListAuditEntriesRequest {
-    /// Only what this user did.
+    /// Only the entries of this user.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
     /// A pattern of namespaces.
@@ -14160,10 +14291,10 @@ pub struct ListAuditEntriesResponse {
     #[prost(message, optional, tag = "3")]
     pub kept_since: ::core::option::Option<::prost_types::Timestamp>,
 }
-/// Something that a user changed.
+/// A change that a user made.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditEntry {
-    /// Counts the entries of the cluster from 1.
+    /// The entry's sequence number in the cluster, from 1.
     #[prost(uint64, tag = "1")]
     pub number: u64,
     /// When it took effect, by the cluster's clock.
@@ -14175,7 +14306,7 @@ pub struct AuditEntry {
     /// The client's address as the node saw it, `host:port`; or `admin socket`.
     #[prost(string, tag = "4")]
     pub address: ::prost::alloc::string::String,
-    /// The node that took the call.
+    /// The node that received the call.
     #[prost(uint64, tag = "5")]
     pub node_id: u64,
     /// The name of the call, such as `PurgeQueue`.
@@ -14190,18 +14321,19 @@ pub struct AuditEntry {
     /// The consumer group, if it was about one.
     #[prost(string, tag = "9")]
     pub group: ::prost::alloc::string::String,
-    /// More about it, for people. Never a secret or a part of a message.
+    /// Human-readable details. Never a credential or a part of a message.
     #[prost(string, tag = "10")]
     pub detail: ::prost::alloc::string::String,
 }
-/// Asks what a node has seen.
+/// Asks for a node's authentication activity.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetLoginActivityRequest {
-    /// Only what concerns this user. Empty means all users.
+    /// Only the activity of this user. Empty means all users.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
 }
-/// What a node has seen since its start. Each list has the newest first, and at most 1,000 items.
+/// A node's authentication activity since its start. Each list has the newest first, and at most
+/// 1,000 items.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct GetLoginActivityResponse {
     /// The node that answers.
@@ -14210,36 +14342,37 @@ pub struct GetLoginActivityResponse {
     /// When it started.
     #[prost(message, optional, tag = "2")]
     pub since: ::core::option::Option<::prost_types::Timestamp>,
-    /// The last use of each secret.
+    /// The last use of each credential.
     #[prost(message, repeated, tag = "3")]
     pub secret_uses: ::prost::alloc::vec::Vec<SecretUse>,
-    /// The rights that `anonymous` used, while the cluster had other users.
+    /// The permissions that `anonymous` used, while the cluster had other users.
     #[prost(message, repeated, tag = "4")]
     pub anonymous_uses: ::prost::alloc::vec::Vec<AccessCount>,
-    /// The calls and logins that it refused.
+    /// The calls and authentication attempts that it refused.
     #[prost(message, repeated, tag = "5")]
     pub refusals: ::prost::alloc::vec::Vec<AccessCount>,
 }
-/// The last use of a secret.
+/// The last use of a credential.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SecretUse {
     /// The user's name.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
-    /// The id of the secret.
+    /// The id of the credential.
     #[prost(string, tag = "2")]
     pub secret_id: ::prost::alloc::string::String,
-    /// When it was last used, to about ten seconds. An open connection that logged in with it counts as a use.
+    /// When it was last used, to about ten seconds. An open connection that authenticated with it
+    /// counts as a use.
     #[prost(message, optional, tag = "3")]
     pub last_at: ::core::option::Option<::prost_types::Timestamp>,
     /// The client's host.
     #[prost(string, tag = "4")]
     pub host: ::prost::alloc::string::String,
 }
-/// How often one user wanted one thing from one host.
+/// How often one user requested one permission from one host.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AccessCount {
-    /// The user's name. For a failed login it is empty, unless a user of that name exists.
+    /// The user's name. For an authentication failure it is empty, unless a user of that name exists.
     #[prost(string, tag = "1")]
     pub user: ::prost::alloc::string::String,
     /// The client's host.
@@ -14248,13 +14381,13 @@ pub struct AccessCount {
     /// The client's user agent.
     #[prost(string, tag = "3")]
     pub program: ::prost::alloc::string::String,
-    /// The right, and the names that it was wanted on. Absent for a failed login.
+    /// The permission, and the names that it was requested on. Absent for an authentication failure.
     #[prost(message, optional, tag = "4")]
     pub wanted: ::core::option::Option<Permission>,
-    /// For a failed login, the cause, as text for people.
+    /// For an authentication failure, the cause, as human-readable text.
     #[prost(string, tag = "5")]
     pub login_failure: ::prost::alloc::string::String,
-    /// How often.
+    /// The number of requests.
     #[prost(uint64, tag = "6")]
     pub count: u64,
     /// The first time.
@@ -14264,19 +14397,21 @@ pub struct AccessCount {
     #[prost(message, optional, tag = "8")]
     pub last_at: ::core::option::Option<::prost_types::Timestamp>,
 }
-/// A kind of access. Each right except `backup` and `audit` includes `watch` on the same names.
+/// A kind of access that a permission grants. Each kind except `backup` and `audit` includes `watch`
+/// on the same names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Right {
-    /// Not a right.
+    /// Never valid.
     Unspecified = 0,
-    /// See that a queue or exchange exists, its settings, counts and consumers. No message.
+    /// See that a queue or exchange exists, its settings, counts and consumers. Gives no access to
+    /// messages.
     Watch = 1,
     /// Publish messages.
     Publish = 2,
     /// Receive and settle messages. On an exchange: bind something to it.
     Consume = 3,
-    /// Read messages and dead letters without taking them.
+    /// Read messages and dead letters without consuming them.
     Peek = 4,
     /// Create, change and delete queues, exchanges and bindings.
     Configure = 5,
@@ -14288,9 +14423,9 @@ pub enum Right {
     Redrive = 8,
     /// A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases.
     Pause = 9,
-    /// A part of RIGHT_ADMIN: make a backup, which contains all messages.
+    /// A part of RIGHT_ADMIN: create a backup, which contains all messages.
     Backup = 10,
-    /// A part of RIGHT_ADMIN: read the audit log and the activity of logins.
+    /// A part of RIGHT_ADMIN: read the audit log and the authentication activity.
     Audit = 11,
 }
 impl Right {
@@ -14333,15 +14468,15 @@ impl Right {
         }
     }
 }
-/// A kind of secret.
+/// A kind of credential.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum SecretKind {
     /// A kind that this version of the API does not know.
     Unspecified = 0,
-    /// 256 random bits that the cluster chose: `trk1_ID_SECRET`.
+    /// 256 random bits that the cluster generated: `trk1_ID_SECRET`.
     Token = 1,
-    /// A password that somebody chose.
+    /// A password.
     Password = 2,
     /// A client certificate with a certain name.
     Certificate = 3,
@@ -14381,21 +14516,26 @@ pub mod user_service_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    /// Manages users, their credentials (`Secret`) and permissions, and the audit log. Since release
+    /// 0.3.0.
     ///
-    /// A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
-    /// metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
-    /// all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    /// A call authenticates with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and
+    /// password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
+    /// its connection. A call with neither is made by the user `anonymous`, who has all permissions
+    /// until they are revoked. A node refuses a password or token on an unencrypted connection, unless
+    /// that is on loopback.
     ///
-    /// Each call of every service can give these errors:
+    /// Any call of any service may fail with these errors:
     ///
-    /// * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
-    ///  `missing`, `refused` or `unencrypted`.
-    /// * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    /// * UNAUTHENTICATED NOT_LOGGED_IN: the credentials are wrong, or there are none and `anonymous`
+    ///  lacks the permission. The metadata `login` is `missing`, `refused` or `unencrypted`.
+    /// * PERMISSION_DENIED NOT_ALLOWED: the user lacks a permission. The metadata `user`, `right`,
+    ///  `namespace`, `name` and `group` identify it.
     ///
-    /// The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
-    /// if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
-    /// administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    /// The calls of this service need the permission `admin`, unless noted otherwise. Those that name a
+    /// user fail with NOT_FOUND USER_NOT_FOUND if there is none. Those that change something fail with
+    /// FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could authenticate as an administrator, and
+    /// FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would revoke `admin` from itself.
     #[derive(Debug, Clone)]
     pub struct UserServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -14476,7 +14616,7 @@ pub mod user_service_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Says which user the caller is, and what that user may do. Needs no right.
+        /// Returns the caller's user and its permissions. Needs no permission.
         pub async fn who_am_i(
             &mut self,
             request: impl tonic::IntoRequest<super::WhoAmIRequest>,
@@ -14528,7 +14668,7 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "CreateUser"));
             self.inner.unary(req, path, codec).await
         }
-        /// Returns a user, without the values of its secrets.
+        /// Returns a user, without the values of its credentials.
         pub async fn get_user(
             &mut self,
             request: impl tonic::IntoRequest<super::GetUserRequest>,
@@ -14578,8 +14718,9 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "ListUsers"));
             self.inner.unary(req, path, codec).await
         }
-        /// Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
-        /// Open streams that lose their right end with NOT_ALLOWED.
+        /// Changes a user's description, connection limit and permissions, or disables it. All changes of
+        /// a call take effect together. Open streaming calls that lose their permission end with
+        /// NOT_ALLOWED.
         pub async fn update_user(
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateUserRequest>,
@@ -14604,7 +14745,7 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "UpdateUser"));
             self.inner.unary(req, path, codec).await
         }
-        /// Deletes a user. `anonymous` stays, and loses all its rights.
+        /// Deletes a user. `anonymous` stays, and loses all its permissions.
         pub async fn delete_user(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteUserRequest>,
@@ -14629,13 +14770,14 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "DeleteUser"));
             self.inner.unary(req, path, codec).await
         }
-        /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+        /// Adds a credential to a user. The earlier ones stay valid, unless `end_others_after` is given.
         ///
-        /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        /// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+        /// A user who authenticated with a password needs no permission to give itself a new password, or
+        /// a token that expires within 30 days. These expire no later than that password does. Such a
+        /// token is a session: it also becomes invalid when that password is replaced or revoked.
         ///
-        /// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
-        /// secrets of one kind, the oldest of them ends.
+        /// A user with 32 credentials besides its sessions gets another one only with `end_others_after`.
+        /// Beyond 64 sessions, or 64 other credentials of one kind, the oldest of them is revoked.
         pub async fn add_secret(
             &mut self,
             request: impl tonic::IntoRequest<super::AddSecretRequest>,
@@ -14660,14 +14802,15 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "AddSecret"));
             self.inner.unary(req, path, codec).await
         }
-        /// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+        /// Revokes a credential, immediately or at a later time. Open streaming calls that authenticated
+        /// with it end at that time, with NOT_LOGGED_IN.
         ///
-        /// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
-        /// of its tokens.
+        /// A user needs no permission to immediately revoke the token with which it authenticated. With a
+        /// password, it may bring forward the expiry of any of its tokens.
         ///
         /// Errors:
         ///
-        /// * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+        /// * NOT_FOUND SECRET_NOT_FOUND: the user has no such credential.
         pub async fn end_secret(
             &mut self,
             request: impl tonic::IntoRequest<super::EndSecretRequest>,
@@ -14692,7 +14835,7 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "EndSecret"));
             self.inner.unary(req, path, codec).await
         }
-        /// Says whether a user has a right on a name, and by which permission.
+        /// Reports whether a user has a kind of access to a name, and which permission grants it.
         pub async fn explain_access(
             &mut self,
             request: impl tonic::IntoRequest<super::ExplainAccessRequest>,
@@ -14717,8 +14860,8 @@ pub mod user_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.UserService", "ExplainAccess"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
-        /// Needs the right `audit`.
+        /// Lists the changes that users made, newest first. The cluster keeps the last 100,000 entries in
+        /// its replicated state. Needs the permission `audit`.
         pub async fn list_audit_entries(
             &mut self,
             request: impl tonic::IntoRequest<super::ListAuditEntriesRequest>,
@@ -14745,8 +14888,8 @@ pub mod user_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
-        /// Needs the right `audit`.
+        /// Returns the authentication activity on the answering node since its start. Ask each node, and
+        /// add the answers up. Needs the permission `audit`.
         pub async fn get_login_activity(
             &mut self,
             request: impl tonic::IntoRequest<super::GetLoginActivityRequest>,
@@ -14788,7 +14931,7 @@ pub mod user_service_server {
     /// Generated trait containing gRPC methods that should be implemented for use with UserServiceServer.
     #[async_trait]
     pub trait UserService: std::marker::Send + std::marker::Sync + 'static {
-        /// Says which user the caller is, and what that user may do. Needs no right.
+        /// Returns the caller's user and its permissions. Needs no permission.
         async fn who_am_i(
             &self,
             request: tonic::Request<super::WhoAmIRequest>,
@@ -14806,7 +14949,7 @@ pub mod user_service_server {
             tonic::Response<super::CreateUserResponse>,
             tonic::Status,
         >;
-        /// Returns a user, without the values of its secrets.
+        /// Returns a user, without the values of its credentials.
         async fn get_user(
             &self,
             request: tonic::Request<super::GetUserRequest>,
@@ -14819,8 +14962,9 @@ pub mod user_service_server {
             tonic::Response<super::ListUsersResponse>,
             tonic::Status,
         >;
-        /// Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
-        /// Open streams that lose their right end with NOT_ALLOWED.
+        /// Changes a user's description, connection limit and permissions, or disables it. All changes of
+        /// a call take effect together. Open streaming calls that lose their permission end with
+        /// NOT_ALLOWED.
         async fn update_user(
             &self,
             request: tonic::Request<super::UpdateUserRequest>,
@@ -14828,7 +14972,7 @@ pub mod user_service_server {
             tonic::Response<super::UpdateUserResponse>,
             tonic::Status,
         >;
-        /// Deletes a user. `anonymous` stays, and loses all its rights.
+        /// Deletes a user. `anonymous` stays, and loses all its permissions.
         async fn delete_user(
             &self,
             request: tonic::Request<super::DeleteUserRequest>,
@@ -14836,13 +14980,14 @@ pub mod user_service_server {
             tonic::Response<super::DeleteUserResponse>,
             tonic::Status,
         >;
-        /// Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+        /// Adds a credential to a user. The earlier ones stay valid, unless `end_others_after` is given.
         ///
-        /// A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        /// These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+        /// A user who authenticated with a password needs no permission to give itself a new password, or
+        /// a token that expires within 30 days. These expire no later than that password does. Such a
+        /// token is a session: it also becomes invalid when that password is replaced or revoked.
         ///
-        /// A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
-        /// secrets of one kind, the oldest of them ends.
+        /// A user with 32 credentials besides its sessions gets another one only with `end_others_after`.
+        /// Beyond 64 sessions, or 64 other credentials of one kind, the oldest of them is revoked.
         async fn add_secret(
             &self,
             request: tonic::Request<super::AddSecretRequest>,
@@ -14850,14 +14995,15 @@ pub mod user_service_server {
             tonic::Response<super::AddSecretResponse>,
             tonic::Status,
         >;
-        /// Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+        /// Revokes a credential, immediately or at a later time. Open streaming calls that authenticated
+        /// with it end at that time, with NOT_LOGGED_IN.
         ///
-        /// A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
-        /// of its tokens.
+        /// A user needs no permission to immediately revoke the token with which it authenticated. With a
+        /// password, it may bring forward the expiry of any of its tokens.
         ///
         /// Errors:
         ///
-        /// * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+        /// * NOT_FOUND SECRET_NOT_FOUND: the user has no such credential.
         async fn end_secret(
             &self,
             request: tonic::Request<super::EndSecretRequest>,
@@ -14865,7 +15011,7 @@ pub mod user_service_server {
             tonic::Response<super::EndSecretResponse>,
             tonic::Status,
         >;
-        /// Says whether a user has a right on a name, and by which permission.
+        /// Reports whether a user has a kind of access to a name, and which permission grants it.
         async fn explain_access(
             &self,
             request: tonic::Request<super::ExplainAccessRequest>,
@@ -14873,8 +15019,8 @@ pub mod user_service_server {
             tonic::Response<super::ExplainAccessResponse>,
             tonic::Status,
         >;
-        /// Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
-        /// Needs the right `audit`.
+        /// Lists the changes that users made, newest first. The cluster keeps the last 100,000 entries in
+        /// its replicated state. Needs the permission `audit`.
         async fn list_audit_entries(
             &self,
             request: tonic::Request<super::ListAuditEntriesRequest>,
@@ -14882,8 +15028,8 @@ pub mod user_service_server {
             tonic::Response<super::ListAuditEntriesResponse>,
             tonic::Status,
         >;
-        /// Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
-        /// Needs the right `audit`.
+        /// Returns the authentication activity on the answering node since its start. Ask each node, and
+        /// add the answers up. Needs the permission `audit`.
         async fn get_login_activity(
             &self,
             request: tonic::Request<super::GetLoginActivityRequest>,
@@ -14892,21 +15038,26 @@ pub mod user_service_server {
             tonic::Status,
         >;
     }
-    /// Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    /// Manages users, their credentials (`Secret`) and permissions, and the audit log. Since release
+    /// 0.3.0.
     ///
-    /// A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
-    /// metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
-    /// all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    /// A call authenticates with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and
+    /// password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
+    /// its connection. A call with neither is made by the user `anonymous`, who has all permissions
+    /// until they are revoked. A node refuses a password or token on an unencrypted connection, unless
+    /// that is on loopback.
     ///
-    /// Each call of every service can give these errors:
+    /// Any call of any service may fail with these errors:
     ///
-    /// * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
-    ///  `missing`, `refused` or `unencrypted`.
-    /// * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    /// * UNAUTHENTICATED NOT_LOGGED_IN: the credentials are wrong, or there are none and `anonymous`
+    ///  lacks the permission. The metadata `login` is `missing`, `refused` or `unencrypted`.
+    /// * PERMISSION_DENIED NOT_ALLOWED: the user lacks a permission. The metadata `user`, `right`,
+    ///  `namespace`, `name` and `group` identify it.
     ///
-    /// The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
-    /// if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
-    /// administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    /// The calls of this service need the permission `admin`, unless noted otherwise. Those that name a
+    /// user fail with NOT_FOUND USER_NOT_FOUND if there is none. Those that change something fail with
+    /// FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could authenticate as an administrator, and
+    /// FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would revoke `admin` from itself.
     #[derive(Debug)]
     pub struct UserServiceServer<T> {
         inner: Arc<T>,

@@ -39,7 +39,7 @@ class _TlsPolicyEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._Enum
     TLS_POLICY_REQUIRE_FOR_CLIENTS: _TlsPolicy.ValueType  # 2
     """Clients must use TLS. Nodes need not."""
     TLS_POLICY_REQUIRE: _TlsPolicy.ValueType  # 3
-    """Clients must use TLS, and nodes must show the certificate of a node."""
+    """Clients must use TLS, and nodes must present a node certificate."""
 
 class TlsPolicy(_TlsPolicy, metaclass=_TlsPolicyEnumTypeWrapper):
     """Which connections a node accepts without TLS. Where TLS is required, every other call is refused with TLS_REQUIRED. Health checks
@@ -53,7 +53,7 @@ TLS_POLICY_ALLOW_PLAIN: TlsPolicy.ValueType  # 1
 TLS_POLICY_REQUIRE_FOR_CLIENTS: TlsPolicy.ValueType  # 2
 """Clients must use TLS. Nodes need not."""
 TLS_POLICY_REQUIRE: TlsPolicy.ValueType  # 3
-"""Clients must use TLS, and nodes must show the certificate of a node."""
+"""Clients must use TLS, and nodes must present a node certificate."""
 global___TlsPolicy = TlsPolicy
 
 class _CertificateUse:
@@ -65,21 +65,21 @@ class _CertificateUseEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper.
     CERTIFICATE_USE_UNSPECIFIED: _CertificateUse.ValueType  # 0
     """Never sent."""
     CERTIFICATE_USE_CLIENTS: _CertificateUse.ValueType  # 1
-    """The node shows it to clients."""
+    """The node presents it to clients."""
     CERTIFICATE_USE_NODES: _CertificateUse.ValueType  # 2
-    """The node shows it to other nodes. It may be the same as that for clients."""
+    """The node presents it to other nodes. It may be the same as that for clients."""
     CERTIFICATE_USE_CA: _CertificateUse.ValueType  # 3
     """The certificate authority (CA) that issued the node's certificate."""
 
 class CertificateUse(_CertificateUse, metaclass=_CertificateUseEnumTypeWrapper):
-    """What a node uses a certificate for."""
+    """The purpose of a node's certificate."""
 
 CERTIFICATE_USE_UNSPECIFIED: CertificateUse.ValueType  # 0
 """Never sent."""
 CERTIFICATE_USE_CLIENTS: CertificateUse.ValueType  # 1
-"""The node shows it to clients."""
+"""The node presents it to clients."""
 CERTIFICATE_USE_NODES: CertificateUse.ValueType  # 2
-"""The node shows it to other nodes. It may be the same as that for clients."""
+"""The node presents it to other nodes. It may be the same as that for clients."""
 CERTIFICATE_USE_CA: CertificateUse.ValueType  # 3
 """The certificate authority (CA) that issued the node's certificate."""
 global___CertificateUse = CertificateUse
@@ -171,9 +171,9 @@ class GetClusterResponse(google.protobuf.message.Message):
     lease_now_ms: builtins.int
     """Replicated lease time: the milliseconds since bootstrap during which the cluster had a leader."""
     server_version: builtins.str
-    """The version of the answering node's program, such as `0.1.0`."""
+    """The version of the answering node's binary, such as `0.1.0`."""
     state_machine_version: builtins.int
-    """The version of the replicated state machine in force on all nodes."""
+    """The version of the replicated state machine in effect on all nodes."""
     changing_voters: builtins.bool
     """A change of the voters is in progress. The old and the new voters decide together until it is complete."""
     next_node_id: builtins.int
@@ -181,8 +181,9 @@ class GetClusterResponse(google.protobuf.message.Message):
     applied.
     """
     why_not_well: builtins.str
-    """The reason why the answering node is unhealthy, as text for people. Empty if it is healthy. A healthy node has all confirmed
-    data and keeps receiving new data, so another node may be stopped. Releases up to 0.2.0 leave this empty.
+    """The reason why the answering node is unhealthy, as human-readable text. Empty if it is healthy.
+    A healthy node has all confirmed data and keeps receiving new data, so another node may be
+    stopped. Releases up to 0.2.0 leave this empty.
     """
     @property
     def digest(self) -> global___OutcomeDigest:
@@ -212,21 +213,28 @@ class GetClusterResponse(google.protobuf.message.Message):
 
     @property
     def tls(self) -> global___NodeTls:
-        """The TLS of the answering node. Absent if it has no certificate. Releases up to 0.2.0 have none."""
+        """The TLS configuration of the answering node. Absent if it has no certificate. Releases up to
+        0.2.0 have none.
+        """
 
     @property
     def openness(self) -> global___Openness:
-        """What a client without a login may do. Releases up to 0.2.0 omit it: they let everybody do everything."""
+        """The access that unauthenticated clients have. Releases up to 0.2.0 omit it: they have no access
+        control.
+        """
 
     @property
     def went_on_without_node_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
-        """Voters that the cluster stopped waiting for after a restart of machines, and that have been away since. If a disk was put
-        back to an older state, they may have confirmed messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
+        """Voters that the cluster stopped waiting for after a restart of machines, and that have been
+        unreachable since. If a disk was rolled back to an older state, they may have confirmed
+        messages that the cluster lacks. Releases up to 0.3.0 leave this empty.
         """
 
     @property
     def restart_check(self) -> global___RestartCheck:
-        """Whether the answering node would come back after a restart. Absent up to 0.3.0, and for a node that has no file to check."""
+        """Whether the answering node would rejoin the cluster after a restart. Absent up to 0.3.0, and
+        for a node that has no file to check.
+        """
 
     def __init__(
         self,
@@ -261,7 +269,9 @@ global___GetClusterResponse = GetClusterResponse
 
 @typing.final
 class RestartCheck(google.protobuf.message.Message):
-    """What a node makes of its settings file and certificates as they are now. It checks them every second."""
+    """The result of validating a node's configuration file and certificates as they are on disk. The
+    node checks them every second.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -269,14 +279,18 @@ class RestartCheck(google.protobuf.message.Message):
     AGE_FIELD_NUMBER: builtins.int
     TLS_FIELD_NUMBER: builtins.int
     failure: builtins.str
-    """Why the node would not start with them, or would be refused, as text for people. Empty if it found nothing."""
+    """Why the node would not start with them, or would be refused, as human-readable text. Empty if
+    it found no problem.
+    """
     @property
     def age(self) -> google.protobuf.duration_pb2.Duration:
         """The time since it read the files."""
 
     @property
     def tls(self) -> global___NodeTls:
-        """The TLS that it would have: only `between_nodes`, `certificates` and `trusted_cas` are set. Absent if it would have none."""
+        """The TLS configuration that it would have: only `between_nodes`, `certificates` and
+        `trusted_cas` are set. Absent if it would have none.
+        """
 
     def __init__(
         self,
@@ -292,17 +306,19 @@ global___RestartCheck = RestartCheck
 
 @typing.final
 class Openness(google.protobuf.message.Message):
-    """What a client without a login may do."""
+    """The access that unauthenticated clients have."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
     ANONYMOUS_RIGHTS_FIELD_NUMBER: builtins.int
     REACHABLE_BY_OTHERS_FIELD_NUMBER: builtins.int
     reachable_by_others: builtins.bool
-    """The answering node listens for clients on another address than loopback."""
+    """The answering node listens for clients on an address other than loopback."""
     @property
     def anonymous_rights(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """The rights that the user `anonymous` has on any name, such as `publish`. Empty in a closed cluster."""
+        """The permissions that the user `anonymous` has on any name, such as `publish`. Empty if the
+        cluster requires authentication.
+        """
 
     def __init__(
         self,
@@ -316,7 +332,7 @@ global___Openness = Openness
 
 @typing.final
 class NodeTls(google.protobuf.message.Message):
-    """The TLS of one node."""
+    """The TLS configuration of one node."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -332,8 +348,8 @@ class NodeTls(google.protobuf.message.Message):
     between_nodes: builtins.bool
     """The node uses TLS with other nodes, and not only with clients."""
     reload_failure: builtins.str
-    """The reason why the node does not use the files that are there now, as text for people. It keeps its certificates meanwhile.
-    Empty if there is no such reason.
+    """The reason why the node does not use the files that are now on disk, as human-readable text. It
+    keeps its current certificates meanwhile. Empty if there is no such reason.
     """
     plain_client_count: builtins.int
     """The number of open client connections that TLS_POLICY_REQUIRE refuses. Those that only check the health do not count."""
@@ -378,11 +394,11 @@ class CertificateInUse(google.protobuf.message.Message):
     EXPIRES_AT_FIELD_NUMBER: builtins.int
     VALID_FROM_FIELD_NUMBER: builtins.int
     used_for: global___CertificateUse.ValueType
-    """What the node uses it for."""
+    """Its purpose."""
     subject: builtins.str
-    """Its subject, for people."""
+    """Its subject, as human-readable text."""
     issuer: builtins.str
-    """The subject of the CA that issued it, for people."""
+    """The subject of the CA that issued it, as human-readable text."""
     serial_number: builtins.str
     """Its serial number, in hexadecimal."""
     @property
@@ -395,7 +411,9 @@ class CertificateInUse(google.protobuf.message.Message):
 
     @property
     def valid_from(self) -> google.protobuf.timestamp_pb2.Timestamp:
-        """When it became valid. A certificate with a short life is always near its end, which is no reason for a warning."""
+        """When it became valid. A short-lived certificate is always close to expiry, which does not
+        warrant a warning.
+        """
 
     def __init__(
         self,
@@ -424,7 +442,7 @@ class PlainPeer(google.protobuf.message.Message):
     node_id: builtins.int
     """The member."""
     why: builtins.str
-    """The reason why TLS failed, as text for people."""
+    """The reason why TLS failed, as human-readable text."""
     def __init__(
         self,
         *,
@@ -461,7 +479,7 @@ class SetTlsPolicyResponse(google.protobuf.message.Message):
 
     UNCHANGED_FIELD_NUMBER: builtins.int
     unchanged: builtins.bool
-    """The cluster had been given this policy before."""
+    """The cluster already had this policy."""
     def __init__(
         self,
         *,
@@ -487,7 +505,7 @@ class PublishesRefused(google.protobuf.message.Message):
     bound: builtins.str
     """The resource: `memory`, `disk` or `apply_lag`."""
     setting: builtins.str
-    """The setting that controls the bound."""
+    """The setting that controls the limit."""
     short_node_id: builtins.int
     """The node that is short of the resource; 0 if the answering node does not know."""
     message: builtins.str
@@ -648,9 +666,10 @@ class ListClientsResponse(google.protobuf.message.Message):
 
     @property
     def plain_clients(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PlainClient]:
-        """The programs that have called this node without TLS since it started, the most recent first; at most 1,000. It includes those
-        that have disconnected and those that were refused. It leaves out health checks, and clients that `tls.plain_loopback` allows.
-        Empty if the node has no certificate.
+        """The programs that have called this node without TLS since it started, the most recent first; at
+        most 1,000. It includes those that have disconnected and those that were refused. It omits
+        health checks, and clients that `tls.plain_loopback` allows. Empty if the node has no
+        certificate.
         """
 
     def __init__(
@@ -685,14 +704,14 @@ class PlainClient(google.protobuf.message.Message):
     connections: builtins.int
     """The number of its connections that are open."""
     calls: builtins.int
-    """The number of calls and streams that it has started."""
+    """The number of unary and streaming calls that it has started."""
     last_call: builtins.str
     """The method of its last call, such as `Publish`."""
     refused_calls: builtins.int
     """How many of its calls were refused with TLS_REQUIRED."""
     @property
     def gone_for(self) -> google.protobuf.duration_pb2.Duration:
-        """The time since its last connection ended. 0 while one is open."""
+        """The time since its last connection closed. 0 while one is open."""
 
     def __init__(
         self,
@@ -730,7 +749,7 @@ class Client(google.protobuf.message.Message):
     program: builtins.str
     """The client's user agent."""
     calls: builtins.int
-    """The number of calls and streams that it has started."""
+    """The number of unary and streaming calls that it has started."""
     publishes: builtins.bool
     """It has published, or tried to."""
     encrypted: builtins.bool
@@ -1133,7 +1152,7 @@ class BackupBegun(google.protobuf.message.Message):
     cluster_id: builtins.bytes
     """The cluster."""
     node_id: builtins.int
-    """The node that makes the backup."""
+    """The node that creates the backup."""
     last_index: builtins.int
     """The backup contains everything up to this log index, and nothing after it."""
     last_term: builtins.int
@@ -1309,12 +1328,14 @@ class Node(google.protobuf.message.Message):
     leader.
     """
     state_machine_version_max: builtins.int
-    """The newest state machine version that its program supports; 0 while the answering node does not hear from it. The leader
-    hears from all members, and raises the version in force when all of them support a newer one.
+    """The newest state machine version that its binary supports; 0 while the answering node does not
+    hear from it. The leader hears from all members, and raises the version in effect when all of
+    them support a newer one.
     """
     leader_finding: builtins.str
-    """The problem that the leader sees with this other member, as text for people. Empty if there is none, or if the answering node
-    is not the leader. The member's own GetClusterResponse.why_not_well has more detail.
+    """The problem that the leader sees with this other member, as human-readable text. Empty if there
+    is none, or if the answering node is not the leader. The member's own
+    GetClusterResponse.why_not_well has more detail.
     """
     @property
     def last_contact(self) -> google.protobuf.duration_pb2.Duration:

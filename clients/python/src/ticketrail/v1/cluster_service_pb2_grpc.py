@@ -6,7 +6,7 @@ from ticketrail.v1 import cluster_service_pb2 as ticketrail_dot_v1_dot_cluster__
 
 
 class ClusterServiceStub(object):
-    """Shows the cluster, changes its members, and makes backups.
+    """Reports the cluster's state, changes its membership, and creates backups.
     """
 
     def __init__(self, channel):
@@ -68,7 +68,7 @@ class ClusterServiceStub(object):
 
 
 class ClusterServiceServicer(object):
-    """Shows the cluster, changes its members, and makes backups.
+    """Reports the cluster's state, changes its membership, and creates backups.
     """
 
     def GetCluster(self, request, context):
@@ -139,8 +139,9 @@ class ClusterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def SetTlsPolicy(self, request, context):
-        """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-        longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+        """Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+        and closes the connections that it no longer accepts. From then on the policy overrides the
+        nodes' setting `tls.require`. A restored backup does not keep it.
 
         A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
         reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
@@ -150,12 +151,14 @@ class ClusterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Backup(self, request, context):
-        """Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-        node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-        without `ended` is incomplete and unusable.
+        """Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+        before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+        order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+        unusable.
 
-        A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-        cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+        A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+        `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+        It also ends the stream if the client reads nothing for a minute.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -222,7 +225,7 @@ def add_ClusterServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ClusterService(object):
-    """Shows the cluster, changes its members, and makes backups.
+    """Reports the cluster's state, changes its membership, and creates backups.
     """
 
     @staticmethod

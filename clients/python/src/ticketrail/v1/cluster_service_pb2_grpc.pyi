@@ -23,7 +23,7 @@ class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type:
     ...
 
 class ClusterServiceStub:
-    """Shows the cluster, changes its members, and makes backups."""
+    """Reports the cluster's state, changes its membership, and creates backups."""
 
     def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
     GetCluster: grpc.UnaryUnaryMultiCallable[
@@ -96,8 +96,9 @@ class ClusterServiceStub:
         ticketrail.v1.cluster_service_pb2.SetTlsPolicyRequest,
         ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse,
     ]
-    """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-    longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+    """Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+    and closes the connections that it no longer accepts. From then on the policy overrides the
+    nodes' setting `tls.require`. A restored backup does not keep it.
 
     A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
     reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
@@ -107,16 +108,18 @@ class ClusterServiceStub:
         ticketrail.v1.cluster_service_pb2.BackupRequest,
         ticketrail.v1.cluster_service_pb2.BackupResponse,
     ]
-    """Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-    node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-    without `ended` is incomplete and unusable.
+    """Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+    before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+    order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+    unusable.
 
-    A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-    cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+    A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+    `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+    It also ends the stream if the client reads nothing for a minute.
     """
 
 class ClusterServiceAsyncStub:
-    """Shows the cluster, changes its members, and makes backups."""
+    """Reports the cluster's state, changes its membership, and creates backups."""
 
     GetCluster: grpc.aio.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.GetClusterRequest,
@@ -188,8 +191,9 @@ class ClusterServiceAsyncStub:
         ticketrail.v1.cluster_service_pb2.SetTlsPolicyRequest,
         ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse,
     ]
-    """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-    longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+    """Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+    and closes the connections that it no longer accepts. From then on the policy overrides the
+    nodes' setting `tls.require`. A restored backup does not keep it.
 
     A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
     reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
@@ -199,16 +203,18 @@ class ClusterServiceAsyncStub:
         ticketrail.v1.cluster_service_pb2.BackupRequest,
         ticketrail.v1.cluster_service_pb2.BackupResponse,
     ]
-    """Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-    node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-    without `ended` is incomplete and unusable.
+    """Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+    before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+    order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+    unusable.
 
-    A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-    cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+    A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+    `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+    It also ends the stream if the client reads nothing for a minute.
     """
 
 class ClusterServiceServicer(metaclass=abc.ABCMeta):
-    """Shows the cluster, changes its members, and makes backups."""
+    """Reports the cluster's state, changes its membership, and creates backups."""
 
     @abc.abstractmethod
     def GetCluster(
@@ -298,8 +304,9 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.cluster_service_pb2.SetTlsPolicyRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.SetTlsPolicyResponse]]:
-        """Sets whether the nodes accept connections without TLS. Each node follows within a second, and ends the connections that it no
-        longer accepts. From then on the policy takes the place of the nodes' setting `tls.require`. A restored backup does not keep it.
+        """Sets whether the nodes accept connections without TLS. Each node applies it within a second,
+        and closes the connections that it no longer accepts. From then on the policy overrides the
+        nodes' setting `tls.require`. A restored backup does not keep it.
 
         A policy that requires TLS is refused (TLS_NOT_READY) if a member does not answer or has no certificate, if two members cannot
         reach each other with TLS, or if it would refuse the connection of this call. Since release 0.3.0.
@@ -311,12 +318,14 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.cluster_service_pb2.BackupRequest,
         context: _ServicerContext,
     ) -> typing.Union[collections.abc.Iterator[ticketrail.v1.cluster_service_pb2.BackupResponse], collections.abc.AsyncIterator[ticketrail.v1.cluster_service_pb2.BackupResponse]]:
-        """Streams a consistent backup of the whole cluster. It contains everything that was confirmed before the call. The answering
-        node makes it, so prefer a follower. The frames arrive in this order: `begun`, `state`..., `bodies`..., `ended`. A backup
-        without `ended` is incomplete and unusable.
+        """Streams a consistent backup of the whole cluster. It contains everything that was confirmed
+        before the call. The answering node creates it, so prefer a follower. The frames arrive in this
+        order: `begun`, `state`..., `bodies`..., `ended`. A backup without `ended` is incomplete and
+        unusable.
 
-        A node makes one backup at a time (OVERLOADED). It ends the stream if more than `snapshots.hold_bytes_max` are written to the
-        cluster while the client reads (BACKUP_TOO_SLOW). It also ends the stream if the client reads nothing for a minute.
+        A node creates one backup at a time (OVERLOADED). It ends the stream if more than
+        `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
+        It also ends the stream if the client reads nothing for a minute.
         """
 
 def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

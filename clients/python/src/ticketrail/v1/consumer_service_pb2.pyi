@@ -3,13 +3,14 @@
 isort:skip_file
 Consuming: how messages get out of queues.
 
-A delivery is a lease: one consumer's exclusive right to work on one message for a limited time. A lease ends when the consumer
-settles it (see SettleKind), or when it expires. A receipt identifies the lease. Every node and every call of this service
-accepts the receipt until the lease ends.
+A delivery is a lease: one consumer's exclusive claim on one message for a limited time. A lease
+ends when the consumer settles it (see SettleKind), or when it expires. A receipt identifies the
+lease. Every node and every call of this service accepts the receipt until the lease ends.
 
-The lease duration is the time that a consumer has to settle or extend a delivery. A settlement on a stream, or an extension,
-renews the leases of all messages that were delivered after the settled one, because a consumer that works in order has not
-started those. So the lease duration need not account for the prefetch.
+The lease duration is the time that a consumer has to settle or extend a delivery. A settlement
+on a subscription, or an extension, renews the leases of all messages that were delivered after
+the settled one, because a consumer that works in order has not started those. So the lease
+duration need not account for the prefetch.
 
 After a consumer's lease has expired, it gets one message at a time, and only if no other consumer has credit. That lasts until
 it settles or extends a delivery.
@@ -104,8 +105,8 @@ class _SettleOutcomeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._
     is from an earlier queue with the same name. Nothing changed.
     """
     SETTLE_OUTCOME_INVALID: _SettleOutcome.ValueType  # 5
-    """The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues. Only on streams: Settle refuses
-    the whole call instead.
+    """The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues.
+    Only on subscriptions: Settle refuses the whole call instead.
     """
 
 class SettleOutcome(_SettleOutcome, metaclass=_SettleOutcomeEnumTypeWrapper):
@@ -131,8 +132,8 @@ SETTLE_OUTCOME_NOT_FOUND: SettleOutcome.ValueType  # 4
 is from an earlier queue with the same name. Nothing changed.
 """
 SETTLE_OUTCOME_INVALID: SettleOutcome.ValueType  # 5
-"""The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues. Only on streams: Settle refuses
-the whole call instead.
+"""The settlement is invalid, and `refusal` says why. Nothing changed, and the lease continues.
+Only on subscriptions: Settle refuses the whole call instead.
 """
 global___SettleOutcome = SettleOutcome
 
@@ -153,14 +154,16 @@ class _FateKindEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumT
     FATE_KIND_PARKED: _FateKind.ValueType  # 4
     """The message is parked, because the dead-letter queue is missing, full or not set."""
     FATE_KIND_HELD: _FateKind.ValueType  # 5
-    """The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy."""
+    """The message is parked, and blocks the later messages of its ordering key: see KeyFailurePolicy."""
     FATE_KIND_DROPPED: _FateKind.ValueType  # 6
     """The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy."""
     FATE_KIND_CUT: _FateKind.ValueType  # 7
-    """The message is gone, because retention or a purge cut it from its stream while it was leased."""
+    """The message is gone, because retention or a purge deleted it from its stream while it was
+    leased.
+    """
 
 class FateKind(_FateKind, metaclass=_FateKindEnumTypeWrapper):
-    """What can become of a message after a NACK or a REJECT."""
+    """The possible outcomes for a message after a NACK or a REJECT."""
 
 FATE_KIND_UNSPECIFIED: FateKind.ValueType  # 0
 """Never sent."""
@@ -173,11 +176,13 @@ FATE_KIND_FORWARDED: FateKind.ValueType  # 3
 FATE_KIND_PARKED: FateKind.ValueType  # 4
 """The message is parked, because the dead-letter queue is missing, full or not set."""
 FATE_KIND_HELD: FateKind.ValueType  # 5
-"""The message is parked, and the later messages of its key wait for it: see KeyFailurePolicy."""
+"""The message is parked, and blocks the later messages of its ordering key: see KeyFailurePolicy."""
 FATE_KIND_DROPPED: FateKind.ValueType  # 6
 """The message is deleted, because it was rejected and the queue has no dead-letter target: see RejectPolicy."""
 FATE_KIND_CUT: FateKind.ValueType  # 7
-"""The message is gone, because retention or a purge cut it from its stream while it was leased."""
+"""The message is gone, because retention or a purge deleted it from its stream while it was
+leased.
+"""
 global___FateKind = FateKind
 
 class _LeaseLostReason:
@@ -189,13 +194,16 @@ class _LeaseLostReasonEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper
     LEASE_LOST_REASON_UNSPECIFIED: _LeaseLostReason.ValueType  # 0
     """Never sent."""
     LEASE_LOST_REASON_EXPIRED: _LeaseLostReason.ValueType  # 1
-    """The lease expired, an operator ended it, an older lease of the message was settled, an earlier message of its key came
-    back, its group was moved, or the queue was deleted. This is the only reason that this release sends.
+    """The lease expired, an operator ended it, an older lease of the message was settled, an earlier
+    message of its ordering key returned to the queue, its group was moved, or the queue was
+    deleted. This is the only reason that this release sends.
     """
     LEASE_LOST_REASON_SESSION_ENDED: _LeaseLostReason.ValueType  # 2
-    """The session ended. Not sent, because the stream ends too, with its own reason."""
+    """The session ended. Not sent, because the subscription ends too, with its own reason."""
     LEASE_LOST_REASON_MESSAGE_REMOVED: _LeaseLostReason.ValueType  # 3
-    """The message was removed. Not sent: a leased message is removed only with its whole queue, which ends the stream."""
+    """The message was removed. Not sent: a leased message is removed only with its whole queue, which
+    ends the subscription.
+    """
     LEASE_LOST_REASON_SETTLED_ELSEWHERE: _LeaseLostReason.ValueType  # 4
     """Another call settled the delivery with its receipt. Not sent, because the owner of the receipt knows that."""
 
@@ -205,13 +213,16 @@ class LeaseLostReason(_LeaseLostReason, metaclass=_LeaseLostReasonEnumTypeWrappe
 LEASE_LOST_REASON_UNSPECIFIED: LeaseLostReason.ValueType  # 0
 """Never sent."""
 LEASE_LOST_REASON_EXPIRED: LeaseLostReason.ValueType  # 1
-"""The lease expired, an operator ended it, an older lease of the message was settled, an earlier message of its key came
-back, its group was moved, or the queue was deleted. This is the only reason that this release sends.
+"""The lease expired, an operator ended it, an older lease of the message was settled, an earlier
+message of its ordering key returned to the queue, its group was moved, or the queue was
+deleted. This is the only reason that this release sends.
 """
 LEASE_LOST_REASON_SESSION_ENDED: LeaseLostReason.ValueType  # 2
-"""The session ended. Not sent, because the stream ends too, with its own reason."""
+"""The session ended. Not sent, because the subscription ends too, with its own reason."""
 LEASE_LOST_REASON_MESSAGE_REMOVED: LeaseLostReason.ValueType  # 3
-"""The message was removed. Not sent: a leased message is removed only with its whole queue, which ends the stream."""
+"""The message was removed. Not sent: a leased message is removed only with its whole queue, which
+ends the subscription.
+"""
 LEASE_LOST_REASON_SETTLED_ELSEWHERE: LeaseLostReason.ValueType  # 4
 """Another call settled the delivery with its receipt. Not sent, because the owner of the receipt knows that."""
 global___LeaseLostReason = LeaseLostReason
@@ -231,11 +242,11 @@ class _MessageStateEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._E
     MESSAGE_STATE_DELAYED: _MessageState.ValueType  # 3
     """Waiting for its delivery time: after a failure, or because it was published or released with a `delay`."""
     MESSAGE_STATE_PARKED: _MessageState.ValueType  # 4
-    """The queue gave up on the message but keeps it, because its dead-letter target is missing, full or not set. It is not
-    delivered.
+    """Failed permanently but kept in the queue, because its dead-letter target is missing, full or
+    not set. It is not delivered.
     """
     MESSAGE_STATE_KEPT: _MessageState.ValueType  # 5
-    """Kept by a stream, and looked at without a group. Since release 0.3.0."""
+    """Retained by a stream, and viewed without a group. Since release 0.3.0."""
 
 class MessageState(_MessageState, metaclass=_MessageStateEnumTypeWrapper):
     """The state of a message in a queue."""
@@ -249,11 +260,11 @@ MESSAGE_STATE_IN_FLIGHT: MessageState.ValueType  # 2
 MESSAGE_STATE_DELAYED: MessageState.ValueType  # 3
 """Waiting for its delivery time: after a failure, or because it was published or released with a `delay`."""
 MESSAGE_STATE_PARKED: MessageState.ValueType  # 4
-"""The queue gave up on the message but keeps it, because its dead-letter target is missing, full or not set. It is not
-delivered.
+"""Failed permanently but kept in the queue, because its dead-letter target is missing, full or
+not set. It is not delivered.
 """
 MESSAGE_STATE_KEPT: MessageState.ValueType  # 5
-"""Kept by a stream, and looked at without a group. Since release 0.3.0."""
+"""Retained by a stream, and viewed without a group. Since release 0.3.0."""
 global___MessageState = MessageState
 
 @typing.final
@@ -278,8 +289,8 @@ class Delivery(google.protobuf.message.Message):
     CORRECTED_FROM_FIELD_NUMBER: builtins.int
     FAILURES_FIELD_NUMBER: builtins.int
     delivery_id: builtins.int
-    """On a Consume stream, the number of this delivery, counted from 1. A delivery that is sent again gets a new id. 0 in responses
-    of Receive.
+    """On a subscription, the number of this delivery, counted from 1. A delivery that is sent again
+    gets a new id. 0 in responses of Receive.
     """
     receipt: builtins.bytes
     """The token of the lease: opaque, up to 128 bytes. Valid on any node and in any call until the lease ends."""
@@ -296,8 +307,8 @@ class Delivery(google.protobuf.message.Message):
     routing_key: builtins.str
     """The routing key that it was published with."""
     redelivered_to_session: builtins.bool
-    """This session got the same lease before, on an earlier stream. The delivery is sent again with the same receipt and the same
-    `delivery_count`.
+    """This session got the same lease before, on an earlier subscription. The delivery is sent again
+    with the same receipt and the same `delivery_count`.
     """
     @property
     def lease_remaining(self) -> google.protobuf.duration_pb2.Duration:
@@ -319,7 +330,7 @@ class Delivery(google.protobuf.message.Message):
 
     @property
     def deaths(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.message_pb2.DeathRecord]:
-        """Its earlier deaths, oldest first; empty for a message that was never dead-lettered."""
+        """Its dead-letter history, oldest first; empty for a message that was never dead-lettered."""
 
     @property
     def corrected_from(self) -> ticketrail.v1.message_pb2.CorrectedFrom:
@@ -355,7 +366,8 @@ global___Delivery = Delivery
 
 @typing.final
 class Fate(google.protobuf.message.Message):
-    """What a NACK or a REJECT did with its message. It is meant for logs: a settlement takes effect whether or not its fate is reported.
+    """The effect of a NACK or a REJECT on its message. It is meant for logs: a settlement takes effect
+    whether or not its fate is reported.
 
     A settlement that changed nothing has no fate, such as a repeated NACK, or one after the end of its lease. Nodes before release
     0.4.0 report none.
@@ -368,7 +380,7 @@ class Fate(google.protobuf.message.Message):
     MAX_DELIVERIES_FIELD_NUMBER: builtins.int
     DEAD_LETTER_TARGET_FIELD_NUMBER: builtins.int
     kind: global___FateKind.ValueType
-    """What became of the message. Treat a kind that you do not know like a missing fate."""
+    """The outcome for the message. Treat a kind that you do not know like a missing fate."""
     max_deliveries: builtins.int
     """The queue's `max_deliveries` at the time of the settlement; 0 means no limit."""
     dead_letter_target: builtins.str
@@ -432,7 +444,7 @@ global___ConsumeRequest = ConsumeRequest
 
 @typing.final
 class ConsumeOpen(google.protobuf.message.Message):
-    """Opens a consume stream."""
+    """Opens a subscription."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -460,33 +472,38 @@ class ConsumeOpen(google.protobuf.message.Message):
     prefetch_bytes: builtins.int
     """The maximum bytes of unsettled deliveries: at least 1; by default no limit. A larger message is delivered alone."""
     auto_ack: builtins.bool
-    """Deliver at most once. Each delivery is acknowledged, and the acknowledgement is committed, before the delivery is sent. A
-    message that is lost in transit is not delivered again. Settling such a delivery returns ALREADY_SETTLED. The stream
-    continues after the client closes its sending side, until it is cancelled.
+    """Deliver at most once. Each delivery is acknowledged, and the acknowledgement is committed,
+    before the delivery is sent. A message that is lost in transit is not delivered again. Settling
+    such a delivery returns ALREADY_SETTLED. The subscription continues after the client closes its
+    sending side, until it is cancelled.
     """
     consumer_priority: builtins.int
     """-1,000..1,000; default 0. Consumers with a higher priority get messages first, as long as they have credit."""
     session_id: builtins.bytes
-    """Empty to begin a new session. To resume a session, pass the 16 bytes of `opened.session_id` from an earlier stream of the
-    same queue. This stream takes over its leases, and their deliveries are sent again with `redelivered_to_session`.
+    """Empty to begin a new session. To resume a session, pass the 16 bytes of `opened.session_id`
+    from an earlier subscription of the same queue. This subscription takes over its leases, and
+    their deliveries are sent again with `redelivered_to_session`.
     """
     group: builtins.str
     """The consumer group. Required if the queue is a stream, and not allowed otherwise: see StreamService."""
     consumer_name: builtins.str
-    """A name for people: up to 255 bytes, may be empty. ListConsumers shows it."""
+    """A human-readable name: up to 255 bytes, may be empty. ListConsumers shows it."""
     exclusive: builtins.bool
-    """Creates a queue with default settings for this consumer alone, such as for replies or for a copy of an exchange's messages.
-    The queue and its messages are deleted when the session ends. `queue` is its name. If `queue` is empty, the cluster generates
-    a name and returns it in `opened.queue`. The stream fails with ALREADY_EXISTS if a queue has that name. With `session_id`,
-    the stream resumes the queue of that session.
+    """Creates a queue with default settings for this consumer alone, such as for replies or for a
+    copy of an exchange's messages. The queue and its messages are deleted when the session ends.
+    `queue` is its name. If `queue` is empty, the cluster generates a name and returns it in
+    `opened.queue`. The subscription fails with ALREADY_EXISTS if a queue has that name. With
+    `session_id`, the subscription resumes the queue of that session.
 
     Other clients may publish to the queue, bind it and peek at it. Their Consume and Receive calls are refused with
     QUEUE_IS_EXCLUSIVE.
     """
     key_prefetch: builtins.int
-    """The most messages of one key that this consumer has at a time: 1..1,000; default 1. It gets them in order, and must work on them
-    in order. If one of them fails or is released, the leases of those behind it end, without using up a delivery. No other consumer
-    gets a message of the key meanwhile. A session keeps the value of its first stream. See Properties.group_key. Since release 0.3.0.
+    """The maximum number of messages of one ordering key that this consumer has at a time: 1..1,000;
+    default 1. It gets them in order, and must work on them in order. If one of them fails or is
+    released, the leases of those behind it end, without using up a delivery. No other consumer
+    gets a message of the key meanwhile. A session keeps the value of its first subscription. See
+    Properties.group_key. Since release 0.3.0.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -528,7 +545,9 @@ global___ConsumeOpen = ConsumeOpen
 
 @typing.final
 class ConsumeCredit(google.protobuf.message.Message):
-    """Sets the credit. It takes effect before any settlement that follows it on the stream. It has no effect after `drain`."""
+    """Sets the credit. It takes effect before any settlement that follows it on the subscription. It
+    has no effect after `drain`.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -554,11 +573,13 @@ global___ConsumeCredit = ConsumeCredit
 
 @typing.final
 class ConsumeSettlement(google.protobuf.message.Message):
-    """Settles deliveries by `delivery_id` or by receipt. A `delivery_id` is valid only on this stream, and a receipt on every stream.
-    Use receipts in threads that may finish after the stream was reopened.
+    """Settles deliveries by `delivery_id` or by receipt. A `delivery_id` is valid only on this
+    subscription, and a receipt on every subscription. Use receipts in threads that may finish after
+    the subscription was reopened.
 
-    Settlement frames are numbered from 1 on each stream: see ConsumeSettled. While at most half of `prefetch` is unsettled, an
-    acknowledgement may wait a few milliseconds, to be committed together with other work.
+    Settlement frames are numbered from 1 on each subscription: see ConsumeSettled. While at most
+    half of `prefetch` is unsettled, an acknowledgement may wait a few milliseconds, to be committed
+    together with other work.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -571,8 +592,9 @@ class ConsumeSettlement(google.protobuf.message.Message):
 
     @property
     def items(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettleItem]:
-        """Up to 1,000 items, applied after the ranges. They may have receipts of any delivery from this stream's queue, including those
-        of earlier streams and of Receive. `ranges` and `items` must not both be empty.
+        """Up to 1,000 items, applied after the ranges. They may have receipts of any delivery from this
+        subscription's queue, including those of earlier subscriptions and of Receive. `ranges` and
+        `items` must not both be empty.
         """
 
     def __init__(
@@ -635,9 +657,10 @@ global___SettleRange = SettleRange
 
 @typing.final
 class ConsumeDrain(google.protobuf.message.Message):
-    """Stops the deliveries. The server answers with `drained` after the last one. Then settle the remaining deliveries, and close the
-    sending side. After the last settlement is answered, the stream ends with OK, and the session ends too. Deliveries that are
-    still unsettled get the session's grace period, as when any stream ends.
+    """Stops the deliveries. The server answers with `drained` after the last one. Then settle the
+    remaining deliveries, and close the sending side. After the last settlement is answered, the
+    subscription ends with OK, and the session ends too. Deliveries that are still unsettled get the
+    session's grace period, as when any subscription ends.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -683,7 +706,7 @@ class ConsumeResponse(google.protobuf.message.Message):
 
     @property
     def lease_lost(self) -> global___ConsumeLeaseLost:
-        """Leases of this stream ended without a settlement. Stop working on those messages."""
+        """Leases of this subscription ended without a settlement. Stop working on those messages."""
 
     @property
     def drained(self) -> global___ConsumeDrained:
@@ -691,12 +714,13 @@ class ConsumeResponse(google.protobuf.message.Message):
 
     @property
     def cancelled(self) -> global___ConsumeCancelled:
-        """The server ends the stream. The status that follows has the same reason."""
+        """The server ends the subscription. The status that follows has the same reason."""
 
     @property
     def go_away(self) -> ticketrail.v1.message_pb2.GoAway:
-        """The node is stopping, and no new delivery follows. Either open a stream on another node with the session id, which takes
-        over the leases, or settle the remaining deliveries here. This stream answers settlements for a few more seconds.
+        """The node is stopping, and no new delivery follows. Either open a subscription on another node
+        with the session id, which takes over the leases, or settle the remaining deliveries here.
+        This subscription answers settlements for a few more seconds.
         """
 
     def __init__(
@@ -718,7 +742,7 @@ global___ConsumeResponse = ConsumeResponse
 
 @typing.final
 class ConsumeOpened(google.protobuf.message.Message):
-    """The stream is open."""
+    """The subscription is open."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -729,20 +753,22 @@ class ConsumeOpened(google.protobuf.message.Message):
     RESUMED_FIELD_NUMBER: builtins.int
     QUEUE_FIELD_NUMBER: builtins.int
     session_id: builtins.bytes
-    """16 bytes. If the stream breaks, pass them in ConsumeOpen to take over the session's leases."""
+    """16 bytes. If the subscription breaks, pass them in ConsumeOpen to take over the session's
+    leases.
+    """
     prefetch: builtins.int
-    """The credit in force."""
+    """The credit in effect."""
     resumed: builtins.bool
     """True if an existing session was taken over. Its deliveries follow."""
     queue: builtins.str
     """The name of the queue."""
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
-        """The lease duration in force."""
+        """The lease duration in effect."""
 
     @property
     def session_grace(self) -> google.protobuf.duration_pb2.Duration:
-        """The time for which the session outlives a broken stream."""
+        """The time for which the session outlives a broken subscription."""
 
     def __init__(
         self,
@@ -790,8 +816,9 @@ class ConsumeSettled(google.protobuf.message.Message):
     POSITION_FIELD_NUMBER: builtins.int
     FATES_FIELD_NUMBER: builtins.int
     through_settlement: builtins.int
-    """All settlement frames of this stream up to this number are committed. The first frame is 1. Each delivery in them has the
-    outcome OK, unless an exception in this or an earlier `settled` names it.
+    """All settlement frames of this subscription up to this number are committed. The first frame is
+    1. Each delivery in them has the outcome OK, unless an exception in this or an earlier
+    `settled` names it.
     """
     @property
     def exceptions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettleException]:
@@ -803,8 +830,8 @@ class ConsumeSettled(google.protobuf.message.Message):
 
     @property
     def fates(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___DeliveryFate]:
-        """What became of the messages that were nacked or rejected. If many are answered together, only the first 1,000 entries are
-        sent. Since release 0.4.0.
+        """The outcome for the messages that were nacked or rejected. If many are answered together, only
+        the first 1,000 entries are sent. Since release 0.4.0.
         """
 
     def __init__(
@@ -838,7 +865,7 @@ class DeliveryFate(google.protobuf.message.Message):
     """The receipt of an item."""
     @property
     def fate(self) -> global___Fate:
-        """What became of each of the messages."""
+        """The outcome for each of the messages."""
 
     def __init__(
         self,
@@ -898,7 +925,9 @@ global___SettleException = SettleException
 
 @typing.final
 class ConsumeLeaseLost(google.protobuf.message.Message):
-    """Leases that ended without a settlement on this stream. They no longer count against the credit."""
+    """Leases that ended without a settlement on this subscription. They no longer count against the
+    credit.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -908,7 +937,9 @@ class ConsumeLeaseLost(google.protobuf.message.Message):
     reason: global___LeaseLostReason.ValueType
     """The reason."""
     revoked: builtins.bool
-    """`EndLeases` ended them: an operator wants the messages back, so give up a handler that hangs. Nodes before 0.4.0 never set it."""
+    """`EndLeases` ended them: an operator wants the messages back, so abandon a handler that hangs.
+    Nodes before 0.4.0 never set it.
+    """
     @property
     def delivery_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
         """Their `delivery_id`s, in ascending order."""
@@ -926,7 +957,7 @@ global___ConsumeLeaseLost = ConsumeLeaseLost
 
 @typing.final
 class ConsumeDrained(google.protobuf.message.Message):
-    """No delivery will follow on this stream."""
+    """No delivery will follow on this subscription."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -944,7 +975,7 @@ global___ConsumeDrained = ConsumeDrained
 
 @typing.final
 class ConsumeCancelled(google.protobuf.message.Message):
-    """Why the server ends the stream."""
+    """Why the server ends the subscription."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -995,9 +1026,11 @@ class ReceiveRequest(google.protobuf.message.Message):
     group: builtins.str
     """The consumer group. Required if the queue is a stream, and not allowed otherwise: see StreamService."""
     consumer_name: builtins.str
-    """A name for people, as in ConsumeOpen. Since release 0.3.0."""
+    """A human-readable name, as in ConsumeOpen. Since release 0.3.0."""
     key_prefetch: builtins.int
-    """The most messages of one key in the response, as in ConsumeOpen. Since release 0.3.0."""
+    """The maximum number of messages of one ordering key in the response, as in ConsumeOpen. Since
+    release 0.3.0.
+    """
     @property
     def wait(self) -> google.protobuf.duration_pb2.Duration:
         """The longest wait for the first message: 0..20 s; default 0."""
@@ -1177,7 +1210,9 @@ class SettleResponse(google.protobuf.message.Message):
 
     @property
     def fates(self) -> google.protobuf.internal.containers.MessageMap[builtins.int, global___Fate]:
-        """What became of the messages that were nacked or rejected, by the index of the item, from 0. Since release 0.4.0."""
+        """The outcome for the messages that were nacked or rejected, by the index of the item, from 0.
+        Since release 0.4.0.
+        """
 
     def __init__(
         self,
@@ -1341,7 +1376,7 @@ class PeekedMessage(google.protobuf.message.Message):
     body_bytes: builtins.int
     """The size of the body in bytes, also with `without_bodies`."""
     redriven_by: builtins.int
-    """The job of DeadLetterService that redrove the message to this queue; 0 if there is none."""
+    """The operation of DeadLetterService that redrove the message to this queue; 0 if there is none."""
     @property
     def published_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time of publishing (replicated UTC, milliseconds). A dead letter keeps it."""
@@ -1356,7 +1391,9 @@ class PeekedMessage(google.protobuf.message.Message):
 
     @property
     def deaths(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.message_pb2.DeathRecord]:
-        """Its earlier deaths, oldest first. For a parked message, the last one shows why it is parked."""
+        """Its dead-letter history, oldest first. For a parked message, the last one shows why it is
+        parked.
+        """
 
     @property
     def time_remaining(self) -> google.protobuf.duration_pb2.Duration:
@@ -1403,7 +1440,7 @@ global___PeekedMessage = PeekedMessage
 
 @typing.final
 class ListConsumersRequest(google.protobuf.message.Message):
-    """Asks who works on queues."""
+    """Asks for the consumers of queues."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1419,7 +1456,9 @@ class ListConsumersRequest(google.protobuf.message.Message):
     all_namespaces: builtins.bool
     """List the queues of all namespaces."""
     consumers_per_queue: builtins.int
-    """The most consumers to list for each queue: 0..1,000; default 1,000 with `queue`, and 3 without."""
+    """The maximum number of consumers to list for each queue: 0..1,000; default 1,000 with `queue`,
+    and 3 without.
+    """
     group: builtins.str
     """The consumer group, if the queue is a stream: see StreamService. Since release 0.3.0."""
     def __init__(
@@ -1439,7 +1478,7 @@ global___ListConsumersRequest = ListConsumersRequest
 
 @typing.final
 class ListConsumersResponse(google.protobuf.message.Message):
-    """Who works on queues."""
+    """The consumers of queues."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1455,8 +1494,8 @@ class ListConsumersResponse(google.protobuf.message.Message):
 
     @property
     def unanswered_node_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
-        """The nodes that did not answer, or are older than release 0.3.0. Their consumers with a stream are listed without name, program
-        and counts. Their callers of Receive are missing.
+        """The nodes that did not answer, or are older than release 0.3.0. Their consumers with a
+        subscription are listed without name, program and counts. Their callers of Receive are missing.
         """
 
     @property
@@ -1478,7 +1517,7 @@ global___ListConsumersResponse = ListConsumersResponse
 
 @typing.final
 class QueueConsumers(google.protobuf.message.Message):
-    """Who works on one queue."""
+    """The consumers of one queue."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1497,7 +1536,7 @@ class QueueConsumers(google.protobuf.message.Message):
     incarnation: builtins.int
     """Its incarnation."""
     stream_count: builtins.int
-    """The number of consumers with a stream."""
+    """The number of consumers with a subscription."""
     receiver_count: builtins.int
     """The number of programs that call Receive. A program counts while a call waits or it holds a message, and for 30 s after its last
     call.
@@ -1531,8 +1570,8 @@ global___QueueConsumers = QueueConsumers
 
 @typing.final
 class QueueConsumer(google.protobuf.message.Message):
-    """A consumer with a stream, or a program that calls Receive. Calls of Receive with the same `consumer_name`, program and host count
-    as one program.
+    """A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
+    `consumer_name`, program and host count as one program.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -1565,10 +1604,10 @@ class QueueConsumer(google.protobuf.message.Message):
     in_flight: builtins.int
     """The number of messages that it has leased now."""
     prefetch: builtins.int
-    """The credit of a stream; 0 for a program that calls Receive."""
+    """The credit of a subscription; 0 for a program that calls Receive."""
     @property
     def since(self) -> google.protobuf.timestamp_pb2.Timestamp:
-        """The time at which it opened its stream, or made its first call (replicated UTC)."""
+        """The time at which it opened its subscription, or made its first call (replicated UTC)."""
 
     @property
     def until(self) -> google.protobuf.timestamp_pb2.Timestamp:

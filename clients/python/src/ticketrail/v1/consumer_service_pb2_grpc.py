@@ -6,8 +6,8 @@ from ticketrail.v1 import consumer_service_pb2 as ticketrail_dot_v1_dot_consumer
 
 
 class ConsumerServiceStub(object):
-    """Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    acknowledged, dead-lettered, expired, or removed by its owner.
+    """Leases messages to consumers and settles them. Delivery is at least once: a message is
+    redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     """
 
     def __init__(self, channel):
@@ -44,31 +44,34 @@ class ConsumerServiceStub(object):
 
 
 class ConsumerServiceServicer(object):
-    """Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    acknowledged, dead-lettered, expired, or removed by its owner.
+    """Leases messages to consumers and settles them. Delivery is at least once: a message is
+    redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     """
 
     def Consume(self, request_iterator, context):
-        """Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-        deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-        stream.
+        """Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+        `open`, and the server answers with `opened`. The server then pushes deliveries while the
+        number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+        same subscription.
 
-        When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-        take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-        deliveries.
+        When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+        s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+        period or the lease ends, whichever is first, they count as failed deliveries.
 
-        If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-        as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-        crashed.
+        If the client ended the subscription itself, by closing its sending side or by cancelling, only
+        the first of these messages counts as failed. The others are released without using up a
+        delivery. A process that exits without doing either is treated as crashed.
 
-        An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+        An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
 
-        These errors end the stream:
+        These errors end the subscription:
 
         * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-        * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-        * ABORTED SESSION_MOVED: another stream took over the session.
+        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+        range.
+        * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+        without `session_id`.
+        * ABORTED SESSION_MOVED: another subscription took over the session.
         * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
         * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
@@ -119,8 +122,9 @@ class ConsumerServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ListConsumers(self, request, context):
-        """Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-        knows only its own callers, and only in memory. Since release 0.3.0.
+        """Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+        node asks all other nodes, since each knows only its own callers, and only in memory. Since
+        release 0.3.0.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND.
         """
@@ -164,8 +168,8 @@ def add_ConsumerServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class ConsumerService(object):
-    """Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    acknowledged, dead-lettered, expired, or removed by its owner.
+    """Leases messages to consumers and settles them. Delivery is at least once: a message is
+    redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     """
 
     @staticmethod

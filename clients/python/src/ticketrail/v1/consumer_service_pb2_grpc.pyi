@@ -3,13 +3,14 @@
 isort:skip_file
 Consuming: how messages get out of queues.
 
-A delivery is a lease: one consumer's exclusive right to work on one message for a limited time. A lease ends when the consumer
-settles it (see SettleKind), or when it expires. A receipt identifies the lease. Every node and every call of this service
-accepts the receipt until the lease ends.
+A delivery is a lease: one consumer's exclusive claim on one message for a limited time. A lease
+ends when the consumer settles it (see SettleKind), or when it expires. A receipt identifies the
+lease. Every node and every call of this service accepts the receipt until the lease ends.
 
-The lease duration is the time that a consumer has to settle or extend a delivery. A settlement on a stream, or an extension,
-renews the leases of all messages that were delivered after the settled one, because a consumer that works in order has not
-started those. So the lease duration need not account for the prefetch.
+The lease duration is the time that a consumer has to settle or extend a delivery. A settlement
+on a subscription, or an extension, renews the leases of all messages that were delivered after
+the settled one, because a consumer that works in order has not started those. So the lease
+duration need not account for the prefetch.
 
 After a consumer's lease has expired, it gets one message at a time, and only if no other consumer has credit. That lasts until
 it settles or extends a delivery.
@@ -30,8 +31,8 @@ class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type:
     ...
 
 class ConsumerServiceStub:
-    """Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    acknowledged, dead-lettered, expired, or removed by its owner.
+    """Leases messages to consumers and settles them. Delivery is at least once: a message is
+    redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     """
 
     def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
@@ -39,26 +40,29 @@ class ConsumerServiceStub:
         ticketrail.v1.consumer_service_pb2.ConsumeRequest,
         ticketrail.v1.consumer_service_pb2.ConsumeResponse,
     ]
-    """Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-    deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-    stream.
+    """Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+    `open`, and the server answers with `opened`. The server then pushes deliveries while the
+    number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+    same subscription.
 
-    When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-    take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-    deliveries.
+    When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+    s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+    period or the lease ends, whichever is first, they count as failed deliveries.
 
-    If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-    as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-    crashed.
+    If the client ended the subscription itself, by closing its sending side or by cancelling, only
+    the first of these messages counts as failed. The others are released without using up a
+    delivery. A process that exits without doing either is treated as crashed.
 
-    An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+    An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
 
-    These errors end the stream:
+    These errors end the subscription:
 
     * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-    * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-    * ABORTED SESSION_MOVED: another stream took over the session.
+    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+      range.
+    * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+      without `session_id`.
+    * ABORTED SESSION_MOVED: another subscription took over the session.
     * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
     * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
     * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
@@ -109,41 +113,45 @@ class ConsumerServiceStub:
         ticketrail.v1.consumer_service_pb2.ListConsumersRequest,
         ticketrail.v1.consumer_service_pb2.ListConsumersResponse,
     ]
-    """Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-    knows only its own callers, and only in memory. Since release 0.3.0.
+    """Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+    node asks all other nodes, since each knows only its own callers, and only in memory. Since
+    release 0.3.0.
 
     Errors: NOT_FOUND QUEUE_NOT_FOUND.
     """
 
 class ConsumerServiceAsyncStub:
-    """Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    acknowledged, dead-lettered, expired, or removed by its owner.
+    """Leases messages to consumers and settles them. Delivery is at least once: a message is
+    redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     """
 
     Consume: grpc.aio.StreamStreamMultiCallable[
         ticketrail.v1.consumer_service_pb2.ConsumeRequest,
         ticketrail.v1.consumer_service_pb2.ConsumeResponse,
     ]
-    """Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-    deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-    stream.
+    """Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+    `open`, and the server answers with `opened`. The server then pushes deliveries while the
+    number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+    same subscription.
 
-    When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-    take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-    deliveries.
+    When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+    s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+    period or the lease ends, whichever is first, they count as failed deliveries.
 
-    If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-    as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-    crashed.
+    If the client ended the subscription itself, by closing its sending side or by cancelling, only
+    the first of these messages counts as failed. The others are released without using up a
+    delivery. A process that exits without doing either is treated as crashed.
 
-    An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+    An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
 
-    These errors end the stream:
+    These errors end the subscription:
 
     * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-    * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-    * ABORTED SESSION_MOVED: another stream took over the session.
+    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+      range.
+    * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+      without `session_id`.
+    * ABORTED SESSION_MOVED: another subscription took over the session.
     * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
     * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
     * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
@@ -194,15 +202,16 @@ class ConsumerServiceAsyncStub:
         ticketrail.v1.consumer_service_pb2.ListConsumersRequest,
         ticketrail.v1.consumer_service_pb2.ListConsumersResponse,
     ]
-    """Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-    knows only its own callers, and only in memory. Since release 0.3.0.
+    """Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+    node asks all other nodes, since each knows only its own callers, and only in memory. Since
+    release 0.3.0.
 
     Errors: NOT_FOUND QUEUE_NOT_FOUND.
     """
 
 class ConsumerServiceServicer(metaclass=abc.ABCMeta):
-    """Leases messages to consumers and settles them. Delivery is at least once: a message is delivered again until it is
-    acknowledged, dead-lettered, expired, or removed by its owner.
+    """Leases messages to consumers and settles them. Delivery is at least once: a message is
+    redelivered until it is acknowledged, dead-lettered, expired, or removed by its owner.
     """
 
     @abc.abstractmethod
@@ -211,26 +220,29 @@ class ConsumerServiceServicer(metaclass=abc.ABCMeta):
         request_iterator: _MaybeAsyncIterator[ticketrail.v1.consumer_service_pb2.ConsumeRequest],
         context: _ServicerContext,
     ) -> typing.Union[collections.abc.Iterator[ticketrail.v1.consumer_service_pb2.ConsumeResponse], collections.abc.AsyncIterator[ticketrail.v1.consumer_service_pb2.ConsumeResponse]]:
-        """Consumes a queue over a stream. The client sends `open`, and the server answers with `opened`. The server then pushes
-        deliveries while the number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the same
-        stream.
+        """Opens a subscription: a bidirectional gRPC stream that consumes a queue. The client sends
+        `open`, and the server answers with `opened`. The server then pushes deliveries while the
+        number of unsettled ones is below the credit (`prefetch`). The client sends settlements on the
+        same subscription.
 
-        When a stream ends, its unsettled messages stay leased for the session's grace period (5 s). Another stream, on any node, may
-        take them over with the `session_id`. When the grace period or the lease ends, whichever is first, they count as failed
-        deliveries.
+        When a subscription ends, its unsettled messages stay leased for the session's grace period (5
+        s). Another subscription, on any node, may take them over with the `session_id`. When the grace
+        period or the lease ends, whichever is first, they count as failed deliveries.
 
-        If the client ended the stream itself, by closing its sending side or by cancelling, only the first of these messages counts
-        as failed. The others are released without using up a delivery. A process that ends without doing either is treated as
-        crashed.
+        If the client ended the subscription itself, by closing its sending side or by cancelling, only
+        the first of these messages counts as failed. The others are released without using up a
+        delivery. A process that exits without doing either is treated as crashed.
 
-        An invalid settlement is answered with INVALID in `settled`, and the stream continues.
+        An invalid settlement is answered with INVALID in `settled`, and the subscription continues.
 
-        These errors end the stream:
+        These errors end the subscription:
 
         * NOT_FOUND QUEUE_NOT_FOUND: the queue does not exist, or was deleted.
-        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of bounds.
-        * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the stream without `session_id`.
-        * ABORTED SESSION_MOVED: another stream took over the session.
+        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order, or an `open` or `credit` is out of
+          range.
+        * NOT_FOUND SESSION_NOT_FOUND: the session to take over has ended. Open the subscription
+          without `session_id`.
+        * ABORTED SESSION_MOVED: another subscription took over the session.
         * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
         * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
@@ -289,8 +301,9 @@ class ConsumerServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.consumer_service_pb2.ListConsumersRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.consumer_service_pb2.ListConsumersResponse, collections.abc.Awaitable[ticketrail.v1.consumer_service_pb2.ListConsumersResponse]]:
-        """Lists who works on queues: consumers with a stream, and programs that call Receive. The node asks all other nodes, since each
-        knows only its own callers, and only in memory. Since release 0.3.0.
+        """Lists the consumers of queues: those with a subscription, and programs that call Receive. The
+        node asks all other nodes, since each knows only its own callers, and only in memory. Since
+        release 0.3.0.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND.
         """

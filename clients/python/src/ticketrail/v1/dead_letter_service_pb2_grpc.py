@@ -9,11 +9,13 @@ class DeadLetterServiceStub(object):
     """Works on the dead letters of a queue: those that came from other queues, and those that are parked in it. To read them, use
     ConsumerService.Peek with `dead_letters_only`.
 
-    Work on many dead letters runs as a job. A job continues if the node or the client dies, does nothing twice, and reports its
-    progress. It skips messages that arrive after its start, and messages that a consumer has leased. Repeating a call that starts
-    a job starts another job.
+    Work on many dead letters runs as a background operation, which this API calls a `Job`. An
+    operation continues if the node or the client dies, does nothing twice, and reports its progress.
+    It skips messages that arrive after its start, and messages that a consumer has leased. Repeating
+    a call that starts an operation starts another operation.
 
-    Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name a job may fail with NOT_FOUND JOB_NOT_FOUND.
+    Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name an operation may fail with
+    NOT_FOUND JOB_NOT_FOUND.
     """
 
     def __init__(self, channel):
@@ -78,11 +80,13 @@ class DeadLetterServiceServicer(object):
     """Works on the dead letters of a queue: those that came from other queues, and those that are parked in it. To read them, use
     ConsumerService.Peek with `dead_letters_only`.
 
-    Work on many dead letters runs as a job. A job continues if the node or the client dies, does nothing twice, and reports its
-    progress. It skips messages that arrive after its start, and messages that a consumer has leased. Repeating a call that starts
-    a job starts another job.
+    Work on many dead letters runs as a background operation, which this API calls a `Job`. An
+    operation continues if the node or the client dies, does nothing twice, and reports its progress.
+    It skips messages that arrive after its start, and messages that a consumer has leased. Repeating
+    a call that starts an operation starts another operation.
 
-    Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name a job may fail with NOT_FOUND JOB_NOT_FOUND.
+    Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name an operation may fail with
+    NOT_FOUND JOB_NOT_FOUND.
     """
 
     def SummarizeDeadLetters(self, request, context):
@@ -94,9 +98,9 @@ class DeadLetterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def RedriveDeadLetters(self, request, context):
-        """Starts a job that sends dead letters back to their source queues, or to another target. Parked messages become ready again at
-        their old places. Other dead letters move to the end of the target queue, with their history. The job waits while that queue
-        is full.
+        """Starts an operation that redrives dead letters to their source queues, or to another target.
+        Parked messages become ready again at their old places. Other dead letters move to the end of
+        the target queue, with their history. The operation waits while that queue is full.
 
         Errors:
 
@@ -108,7 +112,7 @@ class DeadLetterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def DeleteDeadLetters(self, request, context):
-        """Starts a job that deletes dead letters permanently.
+        """Starts an operation that deletes dead letters permanently.
 
         Errors: RESOURCE_EXHAUSTED TOO_MANY_JOBS.
         """
@@ -117,27 +121,31 @@ class DeadLetterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def UndoRedrive(self, request, context):
-        """Starts a job that undoes a redrive. Each redriven message that has not been delivered since becomes a dead letter again, or
-        is parked again, as it was before. If the redrive has not ended, it is cancelled.
+        """Starts an operation that undoes a redrive. Each redriven message that has not been delivered
+        since becomes a dead letter again, or is parked again, as it was before. If the redrive has not
+        ended, it is cancelled.
 
-        Errors: NOT_FOUND JOB_NOT_FOUND, also if the job is not a redrive; RESOURCE_EXHAUSTED TOO_MANY_JOBS.
+        Errors: NOT_FOUND JOB_NOT_FOUND, also if the operation is not a redrive; RESOURCE_EXHAUSTED
+        TOO_MANY_JOBS.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReplaceDeadLetter(self, request, context):
-        """Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter with another body, other
-        headers or another key. It takes effect only once, because a repeated call does not find the dead letter. A message that
-        reaches no queue is refused. Consumers see the replaced dead letter in `corrected_from`.
+        """Publishes a message and removes a dead letter, in one command. Use it to resend a dead letter
+        with another body, other headers or another routing key. It takes effect only once, because a
+        repeated call does not find the dead letter. A message that reaches no queue is refused.
+        Consumers see the replaced dead letter in `corrected_from`.
 
         With a `group` and without `exchange` and `routing_key`, the new message takes the place of one that is parked in that group.
         It has that one's offset, `group_key` and times. The stream and its other groups do not change. This is refused with
         INVALID_FIELD for another `group_key`, for times of its own without `keep_times`, after the old message has expired, and while
         a seek of the group is not finished.
 
-        Since release 0.4.0 the same holds, without a `group`, for a letter that a group has sent to a dead-letter queue. That needs `operate` on
-        the group, and the stream must still keep the original.
+        Since release 0.4.0 the same applies, without a `group`, for a message that a group has sent to
+        a dead-letter queue. That needs `operate` on the group, and the stream must still retain the
+        original.
 
         Errors:
 
@@ -150,21 +158,21 @@ class DeadLetterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def GetJob(self, request, context):
-        """Returns a job. The last 1,000 jobs are remembered.
+        """Returns an operation. The last 1,000 operations are remembered.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListJobs(self, request, context):
-        """Lists the jobs of a namespace, the newest first.
+        """Lists the operations of a namespace, the newest first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def PauseJob(self, request, context):
-        """Pauses a job until it is resumed. Safe to repeat.
+        """Pauses an operation until it is resumed. Safe to repeat.
 
         Errors: FAILED_PRECONDITION JOB_ENDED. ResumeJob and CancelJob may fail with it, too.
         """
@@ -173,14 +181,14 @@ class DeadLetterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ResumeJob(self, request, context):
-        """Resumes a paused job. Safe to repeat.
+        """Resumes a paused operation. Safe to repeat.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def CancelJob(self, request, context):
-        """Cancels a job. Its work so far is not undone: see UndoRedrive.
+        """Cancels an operation. Its work so far is not undone: see UndoRedrive.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -250,11 +258,13 @@ class DeadLetterService(object):
     """Works on the dead letters of a queue: those that came from other queues, and those that are parked in it. To read them, use
     ConsumerService.Peek with `dead_letters_only`.
 
-    Work on many dead letters runs as a job. A job continues if the node or the client dies, does nothing twice, and reports its
-    progress. It skips messages that arrive after its start, and messages that a consumer has leased. Repeating a call that starts
-    a job starts another job.
+    Work on many dead letters runs as a background operation, which this API calls a `Job`. An
+    operation continues if the node or the client dies, does nothing twice, and reports its progress.
+    It skips messages that arrive after its start, and messages that a consumer has leased. Repeating
+    a call that starts an operation starts another operation.
 
-    Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name a job may fail with NOT_FOUND JOB_NOT_FOUND.
+    Every call may fail with NOT_FOUND QUEUE_NOT_FOUND. Calls that name an operation may fail with
+    NOT_FOUND JOB_NOT_FOUND.
     """
 
     @staticmethod

@@ -21,14 +21,15 @@ Conventions of the whole package:
 * Durations in requests are rounded to whole milliseconds. A duration above 0 becomes at least 1 ms. A year has 366 days.
 * A call without a deadline gets one of 30 s. At its deadline a call ends with NO_LEADER, OUTCOME_UNKNOWN or DEADLINE_EXCEEDED.
   DEADLINE_EXCEEDED usually comes from the client's own library and has no reason: treat it as OUTCOME_UNKNOWN.
-* The first frame of a stream must arrive within 10 s. A stream whose client neither reads nor sends for a minute is closed
-  with OUTCOME_UNKNOWN. For a consumer, that time is its lease duration if that is longer. A connection is closed when the
-  client's machine does not answer over TCP for 30 s.
+* The first frame of a streaming call must arrive within 10 s. A streaming call whose client
+  neither reads nor sends for a minute is closed with OUTCOME_UNKNOWN. For a consumer, that time
+  is its lease duration if that is longer. A connection is closed when the client's machine does
+  not answer over TCP for 30 s.
 * "NOT_YET" in the comment of a field means that this release refuses the field if it is set.
 
 Any call may fail with these errors, which the comments of the calls do not repeat:
 
-* INVALID_ARGUMENT INVALID_FIELD: a field is out of bounds, or an enum value is unknown.
+* INVALID_ARGUMENT INVALID_FIELD: a field is out of range, or an enum value is unknown.
 * NOT_FOUND NAMESPACE_NOT_FOUND.
 * RESOURCE_EXHAUSTED OVERLOADED: the node is over its budget. Nothing was done.
 * UNAVAILABLE NO_LEADER: nothing was done.
@@ -69,21 +70,21 @@ class _DeathReasonEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._En
     DEATH_REASON_REJECTED: _DeathReason.ValueType  # 1
     """A consumer rejected it."""
     DEATH_REASON_EXPIRED: _DeathReason.ValueType  # 2
-    """Its time to live ended."""
+    """Its time to live expired."""
     DEATH_REASON_MAX_DELIVERIES: _DeathReason.ValueType  # 3
     """It was delivered `max_deliveries` times without an acknowledgement."""
     DEATH_REASON_MAX_LENGTH: _DeathReason.ValueType  # 4
     """The queue was over its length limit."""
 
 class DeathReason(_DeathReason, metaclass=_DeathReasonEnumTypeWrapper):
-    """Why a queue gave up on a message."""
+    """The reason why a message failed permanently."""
 
 DEATH_REASON_UNSPECIFIED: DeathReason.ValueType  # 0
 """Never sent."""
 DEATH_REASON_REJECTED: DeathReason.ValueType  # 1
 """A consumer rejected it."""
 DEATH_REASON_EXPIRED: DeathReason.ValueType  # 2
-"""Its time to live ended."""
+"""Its time to live expired."""
 DEATH_REASON_MAX_DELIVERIES: DeathReason.ValueType  # 3
 """It was delivered `max_deliveries` times without an acknowledgement."""
 DEATH_REASON_MAX_LENGTH: DeathReason.ValueType  # 4
@@ -238,21 +239,24 @@ class Properties(google.protobuf.message.Message):
     CORRELATION_ID_FIELD_NUMBER: builtins.int
     REPLY_TO_FIELD_NUMBER: builtins.int
     priority: builtins.int
-    """0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first in, first out, also when one is
-    delivered again.
+    """0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first
+    in, first out, also when one is redelivered.
     """
     group_key: builtins.str
-    """The message's key: up to 128 bytes; empty means none. Messages with the same key are delivered in the order of their offsets,
-    one at a time, to any consumer. The next one is delivered when the one before has left the queue or is parked: see
-    QueueSettings.on_key_failure. A key that waits holds up no other message. In a stream, this holds in each consumer group.
+    """The message's ordering key, which is unrelated to consumer groups: up to 128 bytes; empty means
+    none. Messages with the same ordering key are delivered in the order of their offsets, one at a
+    time, to any consumer. The next one is delivered when the one before has left the queue or is
+    parked: see QueueSettings.on_key_failure. A blocked key delays no other message. In a stream,
+    this applies within each consumer group.
 
-    Within a key, order beats priority, and a delayed message takes its place when it is due. A work queue has up to 1,000,000
-    keys at a time. Since release 0.3.0.
+    Within an ordering key, order takes precedence over priority, and a delayed message takes its
+    place when it is due. A work queue has up to 1,000,000 keys at a time. Since release 0.3.0.
     """
     deduplication_id: builtins.str
-    """Up to 128 bytes; empty means none. A queue or stream that remembers this id does not store the message, whatever its body. The
-    publish succeeds, with `duplicate` and the id of the first message. QueueSettings.deduplication says for how long a queue
-    remembers. Through an exchange, only the queues that remember the id are left out.
+    """Up to 128 bytes; empty means none. A queue or stream that remembers this id does not store the
+    message, whatever its body. The publish succeeds, with `duplicate` and the id of the first
+    message. QueueSettings.deduplication determines how long a queue remembers. Through an
+    exchange, only the queues that remember the id are skipped.
 
     A cluster remembers up to 4,000,000 ids, and a namespace up to half of them. Since release 0.3.0.
     """
@@ -370,7 +374,7 @@ class MessageFilter(google.protobuf.message.Message):
     FAILURE_PATTERN_FIELD_NUMBER: builtins.int
     SOURCE_GROUP_FIELD_NUMBER: builtins.int
     source_queue: builtins.str
-    """This queue was the last one to give up on the message."""
+    """This queue was the last one to dead-letter the message."""
     body_text: builtins.str
     """The body contains this text, of up to 1,024 bytes of UTF-8. The match is case-sensitive."""
     failure_reason: builtins.str
@@ -380,7 +384,9 @@ class MessageFilter(google.protobuf.message.Message):
     failure_pattern: builtins.str
     """The reason of the last failed delivery has this pattern: see `failure_pattern` in DeadLetterGroup."""
     source_group: builtins.str
-    """This consumer group of the stream `source_queue` was the last one to give up on the message. Since release 0.3.0."""
+    """This consumer group of the stream `source_queue` was the last one to dead-letter the message.
+    Since release 0.3.0.
+    """
     @property
     def message_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
         """The message has one of these ids; up to 1,000. All copies of a message have the same id, so an id may match several dead
@@ -407,16 +413,18 @@ class MessageFilter(google.protobuf.message.Message):
 
     @property
     def offsets(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
-        """The message is at one of these offsets of the queue; up to 1,000. An offset identifies one message for as long as its queue
-        exists. Set `message_ids`, too: a queue that is created again restarts at offset 0, and a node of release 0.2.0 ignores this
-        field. A job with offsets is refused with NOT_YET until the cluster is upgraded.
+        """The message is at one of these offsets of the queue; up to 1,000. An offset identifies one
+        message for as long as its queue exists. Set `message_ids`, too: a queue that is created again
+        restarts at offset 0, and a node of release 0.2.0 ignores this field. An operation with offsets
+        is refused with NOT_YET until the cluster is upgraded.
         """
 
     @property
     def failure_kinds(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[global___FailureKind.ValueType]:
-        """The last failed delivery of the message was of one of these kinds. Since release 0.3.0, as are the next two fields: a job with
-        one of them is refused with NOT_YET until the cluster is upgraded, and a node of release 0.2.0 ignores them. UNSPECIFIED
-        matches messages without a recorded failure.
+        """The last failed delivery of the message was of one of these kinds. Since release 0.3.0, as are
+        the next two fields: an operation with one of them is refused with NOT_YET until the cluster is
+        upgraded, and a node of release 0.2.0 ignores them. UNSPECIFIED matches messages without a
+        recorded failure.
         """
 
     def __init__(
@@ -472,8 +480,9 @@ global___CorrectedFrom = CorrectedFrom
 
 @typing.final
 class DeathRecord(google.protobuf.message.Message):
-    """One record of a dead letter's history: all its deaths in one queue for one reason. The record with `is_last` shows why the
-    message is a dead letter now. The last 32 records are kept.
+    """One record of a dead letter's history: all the times ("deaths") that one queue dead-lettered it
+    for one reason. The record with `is_last` shows why the message is a dead letter now. The last 32
+    records are kept.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -488,7 +497,7 @@ class DeathRecord(google.protobuf.message.Message):
     IS_LAST_FIELD_NUMBER: builtins.int
     GROUP_FIELD_NUMBER: builtins.int
     queue: builtins.str
-    """The queue that gave up on the message."""
+    """The queue that dead-lettered the message."""
     reason: global___DeathReason.ValueType
     """The reason."""
     count: builtins.int
@@ -500,7 +509,7 @@ class DeathRecord(google.protobuf.message.Message):
     is_last: builtins.bool
     """This record includes the most recent death. True for exactly one record of a history."""
     group: builtins.str
-    """The consumer group that gave up on the message, if `queue` is a stream. Since release 0.3.0."""
+    """The consumer group that dead-lettered the message, if `queue` is a stream. Since release 0.3.0."""
     @property
     def first_time(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time of the first of these deaths (replicated UTC, milliseconds)."""
@@ -529,7 +538,9 @@ global___DeathRecord = DeathRecord
 
 @typing.final
 class Refusal(google.protobuf.message.Message):
-    """The refusal of one item of a batch or a stream. It has the same content as an error status."""
+    """The refusal of one item of a batch or a streaming call. It has the same content as an error
+    status.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -560,7 +571,7 @@ class Refusal(google.protobuf.message.Message):
     reason: builtins.str
     """The stable UPPER_SNAKE reason, as in google.rpc.ErrorInfo."""
     message: builtins.str
-    """A sentence for people, which names the object and says what to do."""
+    """A human-readable sentence, which names the object and says what to do."""
     field: builtins.str
     """The invalid field, as a path from the item or the frame. Empty if no field is invalid."""
     @property
@@ -588,9 +599,10 @@ global___Refusal = Refusal
 
 @typing.final
 class GoAway(google.protobuf.message.Message):
-    """The node is stopping: open the stream again on another node. This stream ends with UNAVAILABLE SHUTTING_DOWN, or with
-    OUTCOME_UNKNOWN if messages were still leased or in progress. New calls and streams are refused with SHUTTING_DOWN. The
-    metadata `nodes` of these errors lists the addresses, separated by commas.
+    """The node is stopping: reopen the streaming call on another node. This call ends with UNAVAILABLE
+    SHUTTING_DOWN, or with OUTCOME_UNKNOWN if messages were still leased or in progress. New calls
+    are refused with SHUTTING_DOWN. The metadata `nodes` of these errors lists the addresses,
+    separated by commas.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor

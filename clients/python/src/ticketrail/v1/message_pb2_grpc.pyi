@@ -21,14 +21,15 @@ Conventions of the whole package:
 * Durations in requests are rounded to whole milliseconds. A duration above 0 becomes at least 1 ms. A year has 366 days.
 * A call without a deadline gets one of 30 s. At its deadline a call ends with NO_LEADER, OUTCOME_UNKNOWN or DEADLINE_EXCEEDED.
   DEADLINE_EXCEEDED usually comes from the client's own library and has no reason: treat it as OUTCOME_UNKNOWN.
-* The first frame of a stream must arrive within 10 s. A stream whose client neither reads nor sends for a minute is closed
-  with OUTCOME_UNKNOWN. For a consumer, that time is its lease duration if that is longer. A connection is closed when the
-  client's machine does not answer over TCP for 30 s.
+* The first frame of a streaming call must arrive within 10 s. A streaming call whose client
+  neither reads nor sends for a minute is closed with OUTCOME_UNKNOWN. For a consumer, that time
+  is its lease duration if that is longer. A connection is closed when the client's machine does
+  not answer over TCP for 30 s.
 * "NOT_YET" in the comment of a field means that this release refuses the field if it is set.
 
 Any call may fail with these errors, which the comments of the calls do not repeat:
 
-* INVALID_ARGUMENT INVALID_FIELD: a field is out of bounds, or an enum value is unknown.
+* INVALID_ARGUMENT INVALID_FIELD: a field is out of range, or an enum value is unknown.
 * NOT_FOUND NAMESPACE_NOT_FOUND.
 * RESOURCE_EXHAUSTED OVERLOADED: the node is over its budget. Nothing was done.
 * UNAVAILABLE NO_LEADER: nothing was done.

@@ -6,8 +6,8 @@ from ticketrail.v1 import message_service_pb2 as ticketrail_dot_v1_dot_message__
 
 
 class MessageServiceStub(object):
-    """Finds messages, tells what happened to them, and deletes, moves or replaces them. Since release 0.3.0. For many dead letters,
-    use the jobs of DeadLetterService.
+    """Finds messages, reports their history, and deletes, moves or replaces them. Since release 0.3.0.
+    For many dead letters, use the operations of DeadLetterService.
     """
 
     def __init__(self, channel):
@@ -49,14 +49,16 @@ class MessageServiceStub(object):
 
 
 class MessageServiceServicer(object):
-    """Finds messages, tells what happened to them, and deletes, moves or replaces them. Since release 0.3.0. For many dead letters,
-    use the jobs of DeadLetterService.
+    """Finds messages, reports their history, and deletes, moves or replaces them. Since release 0.3.0.
+    For many dead letters, use the operations of DeadLetterService.
     """
 
     def SearchMessages(self, request, context):
-        """Searches the messages of all queues for a text. A call reads for about a second, and answers with what it found and how far it
-        looked. Continue for as long as there is a `next_page_token`. Small queues are searched first. The node reads more slowly
-        while it has other work. The result is not a snapshot: a message that moves meanwhile may be missed, or found twice.
+        """Searches the messages of all queues for a text. A call reads for about a second, and answers
+        with what it found and how far it searched. Continue for as long as there is a
+        `next_page_token`. Small queues are searched first. The node reads more slowly while it has
+        other work. The result is not a snapshot: a message that moves meanwhile may be missed, or
+        found twice.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: the `page_token` is from another search.
         """
@@ -65,8 +67,9 @@ class MessageServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ListMessageEvents(self, request, context):
-        """Lists what happened to a message, also if it has left its queue. Each node remembers the last million events of the cluster, in
-        memory only. So a node that has just started knows few: see `known_since`.
+        """Lists what happened to a message, even if it has left its queue. Each node remembers the last
+        million events of the cluster, in memory only. So a node that has just started knows few: see
+        `known_since`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -82,9 +85,10 @@ class MessageServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def MoveMessages(self, request, context):
-        """Moves messages that are ready, delayed or parked to the end of another queue, where they are ready at once. They keep their
-        ids, priorities and histories. The target's `message_ttl` begins anew. A full target takes none, whatever its `overflow`. Safe
-        to repeat: a repeated call reports them as NOT_FOUND.
+        """Moves messages that are ready, delayed or parked to the end of another queue, where they are
+        ready at once. They keep their ids, priorities and histories. The target's `message_ttl`
+        restarts. A full target accepts none, whatever its `overflow`. Safe to repeat: a repeated call
+        reports them as NOT_FOUND.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND, also if the target does not exist.
         """
@@ -108,8 +112,8 @@ class MessageServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ListKeys(self, request, context):
-        """Lists the keys that wait: those that have a message behind another one, and those that a parked message holds. See
-        Properties.group_key. The result is not a snapshot.
+        """Lists the ordering keys that are waiting: those that have a message behind another one, and
+        those that a parked message blocks. See Properties.group_key. The result is not a snapshot.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND.
         """
@@ -158,8 +162,8 @@ def add_MessageServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class MessageService(object):
-    """Finds messages, tells what happened to them, and deletes, moves or replaces them. Since release 0.3.0. For many dead letters,
-    use the jobs of DeadLetterService.
+    """Finds messages, reports their history, and deletes, moves or replaces them. Since release 0.3.0.
+    For many dead letters, use the operations of DeadLetterService.
     """
 
     @staticmethod

@@ -66,8 +66,9 @@ class PublishItem(google.protobuf.message.Message):
     """If true, a message that reaches no queue is refused with UNROUTABLE. If false, it is dropped, counted, and confirmed with
     `queues` 0.
 
-    The default exchange refuses such a message in both cases, because its keys are queue names, and a misspelt name must not be
-    confirmed. It only drops a message that has an empty `routing_key` and is not `mandatory`.
+    The default exchange refuses such a message in both cases, because its routing keys are queue
+    names, and a misspelt name must not be confirmed. It only drops a message that has an empty
+    `routing_key` and is not `mandatory`.
     """
     @property
     def message(self) -> ticketrail.v1.message_pb2.Message:
@@ -511,7 +512,9 @@ class PublishFlow(google.protobuf.message.Message):
     reason: builtins.str
     """The stable reason for `blocked`, such as OVERLOADED. Empty if not blocked."""
     message: builtins.str
-    """A sentence for people that names the exhausted resource and the node. Empty if not blocked, and in release 0.1.0."""
+    """A human-readable sentence that names the exhausted resource and the node. Empty if not blocked,
+    and in release 0.1.0.
+    """
     @property
     def retry_after(self) -> google.protobuf.duration_pb2.Duration:
         """An estimate of when the block ends. Absent if unknown."""

@@ -82,10 +82,11 @@ class PublisherServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def PublishStream(self, request_iterator, context):
-        """Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-        answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-        cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-        confirm.
+        """Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+        individually. The client sends `open`, and the server answers with `opened`. Then the client
+        sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+        and arrive in the order of the sequences. If the client closes its sending side, the stream
+        ends after the last confirm.
 
         If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
         and sequences.
@@ -97,9 +98,9 @@ class PublisherServiceServicer(object):
 
         * UNAVAILABLE.
         * FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-        bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-        Nothing of the invalid frame is stored.
+        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+        credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+        a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -112,8 +113,8 @@ class PublisherServiceServicer(object):
 
         Errors:
 
-        * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-        `expected` says.
+        * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+        PRODUCER_NOT_FOUND: the name does not match `expected`.
         * RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

@@ -55,10 +55,11 @@ class PublisherServiceStub:
         ticketrail.v1.publisher_service_pb2.PublishStreamRequest,
         ticketrail.v1.publisher_service_pb2.PublishStreamResponse,
     ]
-    """Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-    answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-    cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-    confirm.
+    """Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+    individually. The client sends `open`, and the server answers with `opened`. Then the client
+    sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+    and arrive in the order of the sequences. If the client closes its sending side, the stream
+    ends after the last confirm.
 
     If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
     and sequences.
@@ -70,9 +71,9 @@ class PublisherServiceStub:
 
     * UNAVAILABLE.
     * FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-      bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-      Nothing of the invalid frame is stored.
+    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+      credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+      a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
     """
 
     OpenProducer: grpc.UnaryUnaryMultiCallable[
@@ -85,8 +86,8 @@ class PublisherServiceStub:
 
     Errors:
 
-    * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-      `expected` says.
+    * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+      PRODUCER_NOT_FOUND: the name does not match `expected`.
     * RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
     """
 
@@ -153,10 +154,11 @@ class PublisherServiceAsyncStub:
         ticketrail.v1.publisher_service_pb2.PublishStreamRequest,
         ticketrail.v1.publisher_service_pb2.PublishStreamResponse,
     ]
-    """Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-    answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-    cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-    confirm.
+    """Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+    individually. The client sends `open`, and the server answers with `opened`. Then the client
+    sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+    and arrive in the order of the sequences. If the client closes its sending side, the stream
+    ends after the last confirm.
 
     If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
     and sequences.
@@ -168,9 +170,9 @@ class PublisherServiceAsyncStub:
 
     * UNAVAILABLE.
     * FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-      bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-      Nothing of the invalid frame is stored.
+    * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+      credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+      a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
     """
 
     OpenProducer: grpc.aio.UnaryUnaryMultiCallable[
@@ -183,8 +185,8 @@ class PublisherServiceAsyncStub:
 
     Errors:
 
-    * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-      `expected` says.
+    * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+      PRODUCER_NOT_FOUND: the name does not match `expected`.
     * RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
     """
 
@@ -255,10 +257,11 @@ class PublisherServiceServicer(metaclass=abc.ABCMeta):
         request_iterator: _MaybeAsyncIterator[ticketrail.v1.publisher_service_pb2.PublishStreamRequest],
         context: _ServicerContext,
     ) -> typing.Union[collections.abc.Iterator[ticketrail.v1.publisher_service_pb2.PublishStreamResponse], collections.abc.AsyncIterator[ticketrail.v1.publisher_service_pb2.PublishStreamResponse]]:
-        """Publishes a stream of batches. Each message is stored or refused individually. The client sends `open`, and the server
-        answers with `opened`. Then the client sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are
-        cumulative and arrive in the order of the sequences. If the client closes its sending side, the stream ends after the last
-        confirm.
+        """Publishes batches over a bidirectional gRPC stream. Each message is stored or refused
+        individually. The client sends `open`, and the server answers with `opened`. Then the client
+        sends `batch` frames, and the server sends `confirm` and `flow` frames. Confirms are cumulative
+        and arrive in the order of the sequences. If the client closes its sending side, the stream
+        ends after the last confirm.
 
         If the stream breaks, its unconfirmed messages may or may not be stored. Send them again to any node, with the same producer
         and sequences.
@@ -270,9 +273,9 @@ class PublisherServiceServicer(metaclass=abc.ABCMeta):
 
         * UNAVAILABLE.
         * FAILED_PRECONDITION UNKNOWN_PRODUCER or PRODUCER_FENCED, in answer to `open`. Later they are exceptions in confirms.
-        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the credit, has a batch out of
-          bounds, or has a `first_sequence` that is neither the next one nor a repetition. All earlier frames are confirmed first.
-          Nothing of the invalid frame is stored.
+        * INVALID_ARGUMENT INVALID_FIELD: a frame is out of order or too large to read, exceeds the
+          credit, has a batch out of range, or has a `first_sequence` that is neither the next one nor
+          a repetition. All earlier frames are confirmed first. Nothing of the invalid frame is stored.
         """
 
     @abc.abstractmethod
@@ -287,8 +290,8 @@ class PublisherServiceServicer(metaclass=abc.ABCMeta):
 
         Errors:
 
-        * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND PRODUCER_NOT_FOUND: the name is not as
-          `expected` says.
+        * ALREADY_EXISTS PRODUCER_EXISTS (with the metadata `last_sequence`) or NOT_FOUND
+          PRODUCER_NOT_FOUND: the name does not match `expected`.
         * RESOURCE_EXHAUSTED TOO_MANY_PRODUCERS: 100,000 producers were used in the last 7 days, or there are 1,000,000 names.
         """
 

@@ -165,8 +165,8 @@ class QueueStats(google.protobuf.message.Message):
     in_flight: builtins.int
     """Leased."""
     parked: builtins.int
-    """Given up on but kept here, because the dead-letter target is missing, full or not set. They move on when the target can take
-    them, or through DeadLetterService.
+    """Failed permanently but kept here, because the dead-letter target is missing, full or not set.
+    They move on when the target can accept them, or through DeadLetterService.
     """
     published: builtins.int
     """Arrived from producers. This field and those up to `redelivered` are totals since the queue was created."""
@@ -193,29 +193,35 @@ class QueueStats(google.protobuf.message.Message):
     bytes: builtins.int
     """Bytes of the messages in the queue."""
     consumers: builtins.int
-    """Consumers that are attached with a stream. ConsumerService.ListConsumers also knows the programs that call Receive."""
+    """Consumers with a subscription. ConsumerService.ListConsumers also lists the programs that call
+    Receive.
+    """
     paused: builtins.bool
     """Delivery is paused."""
     failing: builtins.int
-    """Messages that have failed at least twice here, and that the queue has not given up on: see Queue.first_failing.
-    Since release 0.3.0.
+    """Messages that have failed at least twice here and are still being retried: see
+    Queue.first_failing. Since release 0.3.0.
     """
     kept: builtins.int
-    """The messages that a stream keeps. Since release 0.3.0, as are the following fields."""
+    """The messages that a stream retains. Since release 0.3.0, as are the following fields."""
     cut: builtins.int
-    """For a stream: removed by its retention. For a group: removed by retention or a purge before the group was done with them."""
+    """For a stream: removed by its retention. For a group: removed by retention or a purge before the
+    group had processed them.
+    """
     replayed: builtins.int
-    """Given to a group again by SeekGroup."""
+    """Replayed to a group by SeekGroup."""
     skipped: builtins.int
-    """Taken from a group by SeekGroup before it was done with them."""
+    """Skipped by SeekGroup before the group had processed them."""
     waiting_for_key: builtins.int
-    """The ready messages that wait for an earlier message of their key. They are a part of `ready`. A group counts only those that
-    its position has passed.
+    """The ready messages that wait for an earlier message of their ordering key. They are a part of
+    `ready`. A group does not count messages that it has not reached yet.
     """
     keys: builtins.int
-    """The keys that have a message here. A group counts only those that its position has passed."""
+    """The ordering keys that have a message here. A group does not count messages that it has not
+    reached yet.
+    """
     held_keys: builtins.int
-    """The keys that a parked message holds: see KeyFailurePolicy."""
+    """The ordering keys that a parked message blocks: see KeyFailurePolicy."""
     deduplication_ids: builtins.int
     """The deduplication ids that are remembered now."""
     deduplicated: builtins.int

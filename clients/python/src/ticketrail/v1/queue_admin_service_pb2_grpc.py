@@ -90,9 +90,10 @@ class QueueAdminServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def EndLeases(self, request, context):
-        """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-        their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-        is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+        """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+        messages become ready again at their old places, without using up a delivery. They can still be
+        acknowledged until they are redelivered. A consumer that is still connected then gets one
+        message at a time until it settles one. After an error, some leases may have ended already.
         Repeat the call to end the rest.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

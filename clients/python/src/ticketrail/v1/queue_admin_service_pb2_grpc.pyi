@@ -60,9 +60,10 @@ class QueueAdminServiceStub:
         ticketrail.v1.queue_admin_service_pb2.EndLeasesRequest,
         ticketrail.v1.queue_admin_service_pb2.EndLeasesResponse,
     ]
-    """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-    their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-    is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+    """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+    messages become ready again at their old places, without using up a delivery. They can still be
+    acknowledged until they are redelivered. A consumer that is still connected then gets one
+    message at a time until it settles one. After an error, some leases may have ended already.
     Repeat the call to end the rest.
     """
 
@@ -108,9 +109,10 @@ class QueueAdminServiceAsyncStub:
         ticketrail.v1.queue_admin_service_pb2.EndLeasesRequest,
         ticketrail.v1.queue_admin_service_pb2.EndLeasesResponse,
     ]
-    """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-    their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-    is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+    """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+    messages become ready again at their old places, without using up a delivery. They can still be
+    acknowledged until they are redelivered. A consumer that is still connected then gets one
+    message at a time until it settles one. After an error, some leases may have ended already.
     Repeat the call to end the rest.
     """
 
@@ -168,9 +170,10 @@ class QueueAdminServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.queue_admin_service_pb2.EndLeasesRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.queue_admin_service_pb2.EndLeasesResponse, collections.abc.Awaitable[ticketrail.v1.queue_admin_service_pb2.EndLeasesResponse]]:
-        """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The messages become ready again at
-        their old places, without using up a delivery. They can still be acknowledged until they are delivered again. A consumer that
-        is still connected then gets one message at a time until it settles one. After an error, some leases may have ended already.
+        """Ends the leases of a consumer, or of a Receive call whose messages will never be settled. The
+        messages become ready again at their old places, without using up a delivery. They can still be
+        acknowledged until they are redelivered. A consumer that is still connected then gets one
+        message at a time until it settles one. After an error, some leases may have ended already.
         Repeat the call to end the rest.
         """
 

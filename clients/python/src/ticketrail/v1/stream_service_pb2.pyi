@@ -3,13 +3,16 @@
 isort:skip_file
 Streams: queues that keep their messages, and the consumer groups that read them.
 
-A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges publish to it as to any queue.
-Its messages get offsets from 0, without gaps. They stay until the stream's retention cuts them, the oldest first.
+A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges
+publish to it as to any queue. Its messages get offsets from 0, without gaps. They stay until the
+stream's retention deletes them, oldest first.
 
-A consumer group reads a stream at its own pace. Each group gets every message, and gives each message to one of its consumers.
-Consumers name the stream in `queue`, and their group in `group`. Leases, retries, dead letters, rates and pauses are those of
-a work queue, for each group by itself. An acknowledgement removes nothing from the stream.
-Consume, Receive and other calls about deliveries fail with FAILED_PRECONDITION GROUP_REQUIRED if they name a stream and no group.
+A consumer group reads a stream at its own pace. Each group gets every message, and gives each
+message to one of its consumers. Consumers name the stream in `queue`, and their group in
+`group`. Leases, retries, dead letters, rates and pauses are those of a work queue, separately
+for each group. An acknowledgement removes nothing from the stream. Consume, Receive and other
+calls about deliveries fail with FAILED_PRECONDITION GROUP_REQUIRED if they name a stream and no
+group.
 
 Since release 0.3.0. Until the cluster is upgraded, a stream is refused with NOT_YET.
 """
@@ -79,7 +82,7 @@ class Group(google.protobuf.message.Message):
 
     @property
     def lag_time(self) -> google.protobuf.duration_pb2.Duration:
-        """The time since the oldest of these messages came to the stream. 0 if there is none."""
+        """The time since the oldest of these messages arrived in the stream. 0 if there is none."""
 
     @property
     def stats(self) -> ticketrail.v1.queue_admin_service_pb2.QueueStats:
@@ -169,7 +172,7 @@ class CreateGroupResponse(google.protobuf.message.Message):
     POSITION_FIELD_NUMBER: builtins.int
     TUNED_FIELD_NUMBER: builtins.int
     already_existed: builtins.bool
-    """It existed before, with settings that fit."""
+    """It existed before, with compatible settings."""
     @property
     def group(self) -> global___Group:
         """The group."""
@@ -180,7 +183,9 @@ class CreateGroupResponse(google.protobuf.message.Message):
 
     @property
     def tuned(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.topology_service_pb2.SettingChange]:
-        """The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0."""
+        """The settings that an operator has changed: `before` is the declared value, and `after` the one
+        in effect. Since release 0.4.0.
+        """
 
     def __init__(
         self,
@@ -418,14 +423,15 @@ class SeekGroupResponse(google.protobuf.message.Message):
     PREVIOUS_OFFSET_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
     offset: builtins.int
-    """The offset at which it goes on."""
+    """The offset at which it continues."""
     replayed: builtins.int
-    """The number of messages that the group was done with, and now gets again."""
+    """The number of messages that the group had processed, and now gets again."""
     skipped: builtins.int
-    """The number of messages that the group was not done with, and now does not get."""
+    """The number of messages that the group had not processed, and now does not get."""
     previous_offset: builtins.int
-    """The offset at which it would have gone on otherwise: its `oldest_pending_offset` before the call. A seek to it is no undo:
-    it also repeats the later messages that the group was done with.
+    """The offset at which it would have continued otherwise: its `oldest_pending_offset` before the
+    call. A seek to it is not an undo: it also repeats the later messages that the group had
+    processed.
     """
     @property
     def time(self) -> google.protobuf.timestamp_pb2.Timestamp:
@@ -569,16 +575,19 @@ class ReadStreamResponse(google.protobuf.message.Message):
     INCARNATION_FIELD_NUMBER: builtins.int
     STREAM_ID_FIELD_NUMBER: builtins.int
     next_offset: builtins.int
-    """The offset at which to go on."""
+    """The offset at which to continue."""
     first_offset: builtins.int
-    """The offset of the oldest message that the stream keeps. Equal to `end_offset` if it keeps none."""
+    """The offset of the oldest message that the stream retains. Equal to `end_offset` if it keeps
+    none.
+    """
     end_offset: builtins.int
     """The offset that the next published message gets."""
     incarnation: builtins.int
     """The stream's incarnation."""
     stream_id: builtins.str
-    """16 hexadecimal digits that change when the stream is created again or restored from a backup, since its offsets are then used
-    again. Store it with the offset. Our clients write both as `OFFSET@STREAM_ID`. Since release 0.4.0.
+    """16 hexadecimal digits that change when the stream is created again or restored from a backup,
+    since its offsets are then used again. Store it with the offset. The client libraries write
+    both as `OFFSET@STREAM_ID`. Since release 0.4.0.
     """
     @property
     def messages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.consumer_service_pb2.PeekedMessage]:

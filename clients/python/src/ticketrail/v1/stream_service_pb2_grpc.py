@@ -63,8 +63,8 @@ class StreamServiceServicer(object):
     """
 
     def CreateGroup(self, request, context):
-        """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-        So a program may declare its group at each start.
+        """Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+        call returns it and does not move it. So a program may declare its group at each start.
 
         Errors:
 
@@ -100,11 +100,13 @@ class StreamServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def SeekGroup(self, request, context):
-        """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-        no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+        """Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+        gets every message from the new position on, as if it had never received it, and no earlier
+        message. Parked messages before the new position stay parked, and no longer block their
+        ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
 
-        All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+        All leases of the group end. Their consumers are notified, and their receipts have the outcome
+        LEASE_LOST.
 
         Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
 
@@ -125,7 +127,8 @@ class StreamServiceServicer(object):
         """Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
         log. To follow a stream, call it again with `next_offset` and a `wait`.
 
-        Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+        Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+        slow reader wants next.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -3,13 +3,16 @@
 isort:skip_file
 Streams: queues that keep their messages, and the consumer groups that read them.
 
-A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges publish to it as to any queue.
-Its messages get offsets from 0, without gaps. They stay until the stream's retention cuts them, the oldest first.
+A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges
+publish to it as to any queue. Its messages get offsets from 0, without gaps. They stay until the
+stream's retention deletes them, oldest first.
 
-A consumer group reads a stream at its own pace. Each group gets every message, and gives each message to one of its consumers.
-Consumers name the stream in `queue`, and their group in `group`. Leases, retries, dead letters, rates and pauses are those of
-a work queue, for each group by itself. An acknowledgement removes nothing from the stream.
-Consume, Receive and other calls about deliveries fail with FAILED_PRECONDITION GROUP_REQUIRED if they name a stream and no group.
+A consumer group reads a stream at its own pace. Each group gets every message, and gives each
+message to one of its consumers. Consumers name the stream in `queue`, and their group in
+`group`. Leases, retries, dead letters, rates and pauses are those of a work queue, separately
+for each group. An acknowledgement removes nothing from the stream. Consume, Receive and other
+calls about deliveries fail with FAILED_PRECONDITION GROUP_REQUIRED if they name a stream and no
+group.
 
 Since release 0.3.0. Until the cluster is upgraded, a stream is refused with NOT_YET.
 """
@@ -40,8 +43,8 @@ class StreamServiceStub:
         ticketrail.v1.stream_service_pb2.CreateGroupRequest,
         ticketrail.v1.stream_service_pb2.CreateGroupResponse,
     ]
-    """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-    So a program may declare its group at each start.
+    """Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+    call returns it and does not move it. So a program may declare its group at each start.
 
     Errors:
 
@@ -75,11 +78,13 @@ class StreamServiceStub:
         ticketrail.v1.stream_service_pb2.SeekGroupRequest,
         ticketrail.v1.stream_service_pb2.SeekGroupResponse,
     ]
-    """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-    position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-    no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+    """Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+    gets every message from the new position on, as if it had never received it, and no earlier
+    message. Parked messages before the new position stay parked, and no longer block their
+    ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
 
-    All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+    All leases of the group end. Their consumers are notified, and their receipts have the outcome
+    LEASE_LOST.
 
     Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
 
@@ -99,7 +104,8 @@ class StreamServiceStub:
     """Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
     log. To follow a stream, call it again with `next_offset` and a `wait`.
 
-    Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+    Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+    slow reader wants next.
     """
 
 class StreamServiceAsyncStub:
@@ -113,8 +119,8 @@ class StreamServiceAsyncStub:
         ticketrail.v1.stream_service_pb2.CreateGroupRequest,
         ticketrail.v1.stream_service_pb2.CreateGroupResponse,
     ]
-    """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-    So a program may declare its group at each start.
+    """Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+    call returns it and does not move it. So a program may declare its group at each start.
 
     Errors:
 
@@ -148,11 +154,13 @@ class StreamServiceAsyncStub:
         ticketrail.v1.stream_service_pb2.SeekGroupRequest,
         ticketrail.v1.stream_service_pb2.SeekGroupResponse,
     ]
-    """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-    position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-    no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+    """Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+    gets every message from the new position on, as if it had never received it, and no earlier
+    message. Parked messages before the new position stay parked, and no longer block their
+    ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
 
-    All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+    All leases of the group end. Their consumers are notified, and their receipts have the outcome
+    LEASE_LOST.
 
     Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
 
@@ -172,7 +180,8 @@ class StreamServiceAsyncStub:
     """Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
     log. To follow a stream, call it again with `next_offset` and a `wait`.
 
-    Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+    Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+    slow reader wants next.
     """
 
 class StreamServiceServicer(metaclass=abc.ABCMeta):
@@ -188,8 +197,8 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.stream_service_pb2.CreateGroupRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.stream_service_pb2.CreateGroupResponse, collections.abc.Awaitable[ticketrail.v1.stream_service_pb2.CreateGroupResponse]]:
-        """Creates a group. If it exists with settings that fit, as in TopologyService.CreateQueue, the call returns it and does not move it.
-        So a program may declare its group at each start.
+        """Creates a group. If it exists with compatible settings, as in TopologyService.CreateQueue, the
+        call returns it and does not move it. So a program may declare its group at each start.
 
         Errors:
 
@@ -231,11 +240,13 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.stream_service_pb2.SeekGroupRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.stream_service_pb2.SeekGroupResponse, collections.abc.Awaitable[ticketrail.v1.stream_service_pb2.SeekGroupResponse]]:
-        """Moves a group backwards or forwards, also while its consumers work. Afterwards the group gets every message from the new
-        position on, as if it had never got it, and no earlier message. Parked messages before the new position stay parked, and
-        no longer hold their keys. Earlier messages that it is not done with are skipped, also by a seek backwards.
+        """Moves a group backwards or forwards, even while its consumers are running. Afterwards the group
+        gets every message from the new position on, as if it had never received it, and no earlier
+        message. Parked messages before the new position stay parked, and no longer block their
+        ordering keys. Earlier messages that it has not processed are skipped, even by a backward seek.
 
-        All leases of the group end. Their consumers are told, and their receipts have the outcome LEASE_LOST.
+        All leases of the group end. Their consumers are notified, and their receipts have the outcome
+        LEASE_LOST.
 
         Do not repeat the call blindly after OUTCOME_UNKNOWN: a second call moves the group a second time.
 
@@ -259,7 +270,8 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
         """Returns messages of a stream in the order of their offsets, without a group. The call changes nothing and writes nothing to the
         log. To follow a stream, call it again with `next_offset` and a `wait`.
 
-        Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has cut the messages that a slow reader wants next.
+        Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
+        slow reader wants next.
         """
 
 def add_StreamServiceServicer_to_server(servicer: StreamServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

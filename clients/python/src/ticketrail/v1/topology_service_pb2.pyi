@@ -126,7 +126,7 @@ class _DeduplicationModeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapp
     """
 
 class DeduplicationMode(_DeduplicationMode, metaclass=_DeduplicationModeEnumTypeWrapper):
-    """For how long a queue remembers the `deduplication_id` of a message."""
+    """How long a queue remembers the `deduplication_id` of a message."""
 
 DEDUPLICATION_MODE_UNSPECIFIED: DeduplicationMode.ValueType  # 0
 """Means WINDOW."""
@@ -149,24 +149,30 @@ class _KeyFailurePolicyEnumTypeWrapper(google.protobuf.internal.enum_type_wrappe
     KEY_FAILURE_POLICY_UNSPECIFIED: _KeyFailurePolicy.ValueType  # 0
     """Means GO_ON."""
     KEY_FAILURE_POLICY_GO_ON: _KeyFailurePolicy.ValueType  # 1
-    """The message goes where any other would go, and the next message of the key is delivered."""
+    """Skip: the message is treated like any other that fails permanently, and the next message of the
+    key is delivered.
+    """
     KEY_FAILURE_POLICY_HOLD: _KeyFailurePolicy.ValueType  # 2
-    """The message is parked in its place, whatever `dead_letter` and `on_reject` say. Its key waits until somebody redrives, replaces,
-    moves or deletes the message. A redriven or replaced message is the next one of its key. A message whose time to live ends
-    frees its key.
+    """Block: the message is parked in its place, regardless of `dead_letter` and `on_reject`. Its
+    ordering key is blocked until somebody redrives, replaces, moves or deletes the message. A
+    redriven or replaced message is the next one of its ordering key. A message that expires
+    unblocks its key.
     """
 
 class KeyFailurePolicy(_KeyFailurePolicy, metaclass=_KeyFailurePolicyEnumTypeWrapper):
-    """What happens to a key when its message is rejected or has used up its deliveries."""
+    """The policy for an ordering key whose message is rejected or has used up its deliveries."""
 
 KEY_FAILURE_POLICY_UNSPECIFIED: KeyFailurePolicy.ValueType  # 0
 """Means GO_ON."""
 KEY_FAILURE_POLICY_GO_ON: KeyFailurePolicy.ValueType  # 1
-"""The message goes where any other would go, and the next message of the key is delivered."""
+"""Skip: the message is treated like any other that fails permanently, and the next message of the
+key is delivered.
+"""
 KEY_FAILURE_POLICY_HOLD: KeyFailurePolicy.ValueType  # 2
-"""The message is parked in its place, whatever `dead_letter` and `on_reject` say. Its key waits until somebody redrives, replaces,
-moves or deletes the message. A redriven or replaced message is the next one of its key. A message whose time to live ends
-frees its key.
+"""Block: the message is parked in its place, regardless of `dead_letter` and `on_reject`. Its
+ordering key is blocked until somebody redrives, replaces, moves or deletes the message. A
+redriven or replaced message is the next one of its ordering key. A message that expires
+unblocks its key.
 """
 global___KeyFailurePolicy = KeyFailurePolicy
 
@@ -183,8 +189,9 @@ class _ExchangeTypeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._E
     EXCHANGE_TYPE_FANOUT: _ExchangeType.ValueType  # 2
     """Every binding matches."""
     EXCHANGE_TYPE_TOPIC: _ExchangeType.ValueType  # 3
-    """A binding matches if its `routing_key` is a pattern that matches the key of the message. A pattern is words separated by
-    dots. `*` matches one word, and `#` matches zero or more words.
+    """A binding matches if its `routing_key` is a pattern that matches the routing key of the
+    message. A pattern is words separated by dots. `*` matches one word, and `#` matches zero or
+    more words.
     """
     EXCHANGE_TYPE_HEADERS: _ExchangeType.ValueType  # 4
     """A binding matches if the message has its `headers`."""
@@ -199,8 +206,9 @@ EXCHANGE_TYPE_DIRECT: ExchangeType.ValueType  # 1
 EXCHANGE_TYPE_FANOUT: ExchangeType.ValueType  # 2
 """Every binding matches."""
 EXCHANGE_TYPE_TOPIC: ExchangeType.ValueType  # 3
-"""A binding matches if its `routing_key` is a pattern that matches the key of the message. A pattern is words separated by
-dots. `*` matches one word, and `#` matches zero or more words.
+"""A binding matches if its `routing_key` is a pattern that matches the routing key of the
+message. A pattern is words separated by dots. `*` matches one word, and `#` matches zero or
+more words.
 """
 EXCHANGE_TYPE_HEADERS: ExchangeType.ValueType  # 4
 """A binding matches if the message has its `headers`."""
@@ -297,7 +305,7 @@ class Namespace(google.protobuf.message.Message):
 
     @property
     def quota(self) -> global___Quota:
-        """How much it may hold. Absent without a quota. Only SetQuota sets it."""
+        """Its quota. Absent without a quota. Only SetQuota sets it."""
 
     @property
     def quota_use(self) -> global___QuotaUse:
@@ -345,7 +353,7 @@ global___Quota = Quota
 
 @typing.final
 class QuotaUse(google.protobuf.message.Message):
-    """What a namespace holds, counted as for its Quota."""
+    """The usage of a namespace, counted as for its Quota."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -437,9 +445,10 @@ global___SetQuotaResponse = SetQuotaResponse
 class QueueSettings(google.protobuf.message.Message):
     """The settings of a queue. In responses, every field that has a default is filled in.
 
-    A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least one of them. They are its
-    retention: it cuts its oldest messages as soon as one of the limits is passed, whether its groups have read them or not. Other
-    settings are refused: those about deliveries belong to each group.
+    A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
+    one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
+    is exceeded, whether its groups have read them or not. Other settings are refused: those about
+    deliveries belong to each group.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -465,13 +474,15 @@ class QueueSettings(google.protobuf.message.Message):
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
-    """The queue gives up on a message after this many failed deliveries. The message moves to the `dead_letter` target, or is
-    parked if there is none. 0 means no limit. The default is 10 with a `dead_letter` target, and no limit without one.
+    """A message's retries are exhausted after this many failed deliveries. The message moves to the
+    `dead_letter` target, or is parked if there is none. 0 means no limit. The default is 10 with a
+    `dead_letter` target, and no limit without one.
 
-    When nearly half of this number of deliveries (4 if there is no limit) have ended without an answer, a message is delivered alone:
-    its consumer has no other message meanwhile. A nack does not count towards that. A crash uses up the last delivery only of a
-    message that was alone. With 1 there is no such protection: if a consumer crashes, the queue gives up on all its unsettled
-    messages. Use `prefetch` 1 then.
+    When nearly half of this number of deliveries (4 if there is no limit) have ended without an
+    answer, a message is delivered alone: its consumer has no other message meanwhile. A nack does
+    not count towards that. A crash uses up the last delivery only of a message that was alone.
+    With 1 there is no such protection: if a consumer crashes, all its unsettled messages run out
+    of retries. Use `prefetch` 1 then.
     """
     max_messages: builtins.int
     """The maximum number of messages: at least 1; by default no limit. Ready, delayed and in-flight messages count. Parked messages
@@ -500,10 +511,10 @@ class QueueSettings(google.protobuf.message.Message):
     keep_forever: builtins.bool
     """A stream keeps all its messages. Cannot be combined with a limit. Since release 0.3.0."""
     deduplication: global___DeduplicationMode.ValueType
-    """For how long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0."""
+    """How long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0."""
     on_key_failure: global___KeyFailurePolicy.ValueType
-    """What happens to a key when the queue gives up on its message: see Properties.group_key. Default GO_ON. For work queues and
-    consumer groups. Since release 0.3.0.
+    """The policy for an ordering key whose message fails permanently: see Properties.group_key.
+    Default GO_ON. For work queues and consumer groups. Since release 0.3.0.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -519,8 +530,9 @@ class QueueSettings(google.protobuf.message.Message):
 
     @property
     def dead_letter(self) -> global___DeadLetterTarget:
-        """The target for messages that the queue gives up on. Without one, a message that used up its deliveries is parked, and a
-        rejected message follows `on_reject`. A message that expired or is over the limit is dropped and counted.
+        """The target for messages that fail permanently. Without one, a message that used up its
+        deliveries is parked, and a rejected message follows `on_reject`. A message that expired or is
+        over the limit is dropped and counted.
         """
 
     @property
@@ -534,18 +546,19 @@ class QueueSettings(google.protobuf.message.Message):
         """The queue and its messages are deleted when it has been unused for this long: 1 s..1 year; by default never.
 
         * The queue is in use while it has a consumer or a leased message.
-        * It is in use while something is pending: a delay, a retry, a pause, or dead letters that wait for their target or for a
-          job.
+        * It is in use while something is pending: a delay, a retry, a pause, or dead letters that wait
+          for their target or for an operation such as a redrive.
         * These count as use, too: receiving from it, publishing to it by name, declaring it again, and each dead letter that
           arrives.
-        * These do not count: looking at it, a ready message that an exchange routes to it, and ready messages that nobody consumes.
+        * These do not count: inspecting it, a ready message that an exchange routes to it, and ready
+          messages that nobody consumes.
         """
 
     @property
     def deduplication_window(self) -> google.protobuf.duration_pb2.Duration:
-        """The time for which a message's `deduplication_id` is remembered: 20 s..7 days; default 5 min. It counts from the first
-        message, and stands still while the cluster has no leader. A change applies to later messages. Cannot be combined with
-        UNTIL_DONE. Since release 0.3.0.
+        """The time for which a message's `deduplication_id` is remembered: 20 s..7 days; default 5 min.
+        It counts from the first message, and is suspended while the cluster has no leader. A change
+        applies to later messages. Cannot be combined with UNTIL_DONE. Since release 0.3.0.
         """
 
     @property
@@ -636,8 +649,9 @@ global___RetryBackoff = RetryBackoff
 
 @typing.final
 class DeadLetterTarget(google.protobuf.message.Message):
-    """The target of dead letters, in the same namespace. While the target does not exist, leads to no queue or is full, dead letters
-    are parked in their source queue. They move on as soon as the target can take them.
+    """The target of dead letters, in the same namespace. While the target does not exist, leads to no
+    queue or is full, dead letters are parked in their source queue. They move on as soon as the
+    target can accept them.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -647,8 +661,8 @@ class DeadLetterTarget(google.protobuf.message.Message):
     exchange: builtins.str
     """The exchange. Empty means the default exchange."""
     routing_key: builtins.str
-    """The routing key. On the default exchange it is required, and names the dead-letter queue. On other exchanges, unset means the
-    key that the message was published with.
+    """The routing key. On the default exchange it is required, and names the dead-letter queue. On
+    other exchanges, unset means the routing key that the message was published with.
     """
     def __init__(
         self,
@@ -744,7 +758,7 @@ class Queue(google.protobuf.message.Message):
 
     @property
     def stream(self) -> global___StreamState:
-        """What a stream keeps. Absent for a work queue. Since release 0.3.0."""
+        """The range of messages that a stream retains. Absent for a work queue. Since release 0.3.0."""
 
     def __init__(
         self,
@@ -771,7 +785,7 @@ global___Queue = Queue
 
 @typing.final
 class StreamState(google.protobuf.message.Message):
-    """What a stream keeps."""
+    """The range of messages that a stream retains."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -786,16 +800,16 @@ class StreamState(google.protobuf.message.Message):
     end_offset: builtins.int
     """The offset that the next message gets."""
     bytes: builtins.int
-    """The bytes of the messages that it keeps, each message counted once."""
+    """The bytes of the messages that it retains, each message counted once."""
     groups: builtins.int
     """The number of its consumer groups."""
     @property
     def first_time(self) -> google.protobuf.timestamp_pb2.Timestamp:
-        """The time at which its oldest message came (replicated UTC). Absent if it keeps none."""
+        """The time at which its oldest message arrived (replicated UTC). Absent if it keeps none."""
 
     @property
     def last_time(self) -> google.protobuf.timestamp_pb2.Timestamp:
-        """The time at which its newest message came. Absent if it keeps none."""
+        """The time at which its newest message arrived. Absent if it keeps none."""
 
     def __init__(
         self,
@@ -814,8 +828,9 @@ global___StreamState = StreamState
 
 @typing.final
 class StreamPosition(google.protobuf.message.Message):
-    """A place in a stream. A place that retention has cut, or that lies beyond the end, is refused with OUT_OF_RANGE
-    POSITION_OUT_OF_RANGE. The metadata `first_offset` and `end_offset` tell what the stream keeps.
+    """A position in a stream. A position that retention has deleted, or that lies beyond the end, is
+    refused with OUT_OF_RANGE POSITION_OUT_OF_RANGE. The metadata `first_offset` and `end_offset`
+    give the retained range.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -825,16 +840,17 @@ class StreamPosition(google.protobuf.message.Message):
     OFFSET_FIELD_NUMBER: builtins.int
     TIME_FIELD_NUMBER: builtins.int
     earliest: builtins.bool
-    """The oldest message that the stream keeps. Must be true."""
+    """The oldest message that the stream retains. Must be true."""
     latest: builtins.bool
     """The end of the stream: the next message that is published. Must be true."""
     offset: builtins.int
     """The message at this offset. It may be the end."""
     @property
     def time(self) -> google.protobuf.timestamp_pb2.Timestamp:
-        """The first message that came to the stream at this time or later (replicated UTC), or the end if there is none. The time is
-        refused if that message was cut, or if the time is more than a minute ahead. The time of a message in a stream is its
-        `published_at`: the time at which it got its offset.
+        """The first message that arrived in the stream at this time or later (replicated UTC), or the
+        end if there is none. The time is refused if that message was deleted by retention, or if the
+        time is more than a minute ahead. The time of a message in a stream is its `published_at`:
+        the time at which it got its offset.
         """
 
     def __init__(
@@ -853,7 +869,7 @@ global___StreamPosition = StreamPosition
 
 @typing.final
 class FailingMessage(google.protobuf.message.Message):
-    """A message that fails again and again."""
+    """A message that fails repeatedly."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1169,7 +1185,7 @@ class CreateQueueResponse(google.protobuf.message.Message):
     POSITION_FIELD_NUMBER: builtins.int
     TUNED_FIELD_NUMBER: builtins.int
     already_existed: builtins.bool
-    """It existed before, with settings that fit."""
+    """It existed before, with compatible settings."""
     @property
     def queue(self) -> global___Queue:
         """The queue."""
@@ -1180,7 +1196,9 @@ class CreateQueueResponse(google.protobuf.message.Message):
 
     @property
     def tuned(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SettingChange]:
-        """The settings that an operator has changed: `before` is the declared value, and `after` the one in force. Since release 0.4.0."""
+        """The settings that an operator has changed: `before` is the declared value, and `after` the one
+        in effect. Since release 0.4.0.
+        """
 
     def __init__(
         self,
@@ -1566,7 +1584,9 @@ class Binding(google.protobuf.message.Message):
     to_exchange: builtins.str
     """An exchange. It must not lead back to `exchange`."""
     routing_key: builtins.str
-    """On a direct exchange, the key: up to 255 bytes. On a topic exchange, a pattern such as `orders.*`. Other types ignore it."""
+    """On a direct exchange, the binding key: up to 255 bytes. On a topic exchange, a pattern such as
+    `orders.*`. Other types ignore it.
+    """
     match: global___HeadersMatch.ValueType
     """Whether all of `headers` must match, or any of them. Default ALL. ANY requires `headers`."""
     @property
@@ -2454,7 +2474,9 @@ class DeclaredGroup(google.protobuf.message.Message):
     """Its name."""
     @property
     def start(self) -> global___StreamPosition:
-        """Where it begins if it does not exist yet. Required. An existing group is not moved. Responses say `earliest`."""
+        """Where it begins if it does not exist yet. Required. An existing group is not moved. Responses
+        always have `earliest`.
+        """
 
     @property
     def settings(self) -> global___QueueSettings:
@@ -2639,9 +2661,9 @@ class SettingChange(google.protobuf.message.Message):
     name: builtins.str
     """Its name, as in QueueSettings or ExchangeSettings; `labels.KEY` for a label."""
     before: builtins.str
-    """The old value, as text for people."""
+    """The old value, as human-readable text."""
     after: builtins.str
-    """The new value, as text for people."""
+    """The new value, as human-readable text."""
     def __init__(
         self,
         *,
@@ -2680,7 +2702,7 @@ class ExportTopologyResponse(google.protobuf.message.Message):
     TOPOLOGY_FIELD_NUMBER: builtins.int
     @property
     def topology(self) -> global___Topology:
-        """In the form that ApplyTopology takes."""
+        """In the form that ApplyTopology accepts."""
 
     def __init__(
         self,

@@ -9,10 +9,11 @@ class TopologyServiceStub(object):
     """Creates, returns, changes and deletes namespaces, queues, exchanges and bindings, one by one or from a whole declaration. Reads
     are linearizable: they see every change that was answered before the read began.
 
-    All four kinds of object have `labels`: keys with texts, which the cluster stores but never interprets.
+    All four kinds of object have `labels`: key-value pairs of text, which the cluster stores but
+    never interprets.
 
     * A key has 1..255 bytes and no control characters.
-    * An object has up to 1,024 labels, with 32 KiB of keys and texts in total.
+    * An object has up to 1,024 labels, with 32 KiB of keys and values in total.
     * Labels are not settings. A Create call sets the labels that it names, even if the object exists, and keeps all others.
     * Labels are deleted with their object.
     * A call that adds labels may fail with RESOURCE_EXHAUSTED TOO_MANY_LABELS.
@@ -141,10 +142,11 @@ class TopologyServiceServicer(object):
     """Creates, returns, changes and deletes namespaces, queues, exchanges and bindings, one by one or from a whole declaration. Reads
     are linearizable: they see every change that was answered before the read began.
 
-    All four kinds of object have `labels`: keys with texts, which the cluster stores but never interprets.
+    All four kinds of object have `labels`: key-value pairs of text, which the cluster stores but
+    never interprets.
 
     * A key has 1..255 bytes and no control characters.
-    * An object has up to 1,024 labels, with 32 KiB of keys and texts in total.
+    * An object has up to 1,024 labels, with 32 KiB of keys and values in total.
     * Labels are not settings. A Create call sets the labels that it names, even if the object exists, and keeps all others.
     * Labels are deleted with their object.
     * A call that adds labels may fail with RESOURCE_EXHAUSTED TOO_MANY_LABELS.
@@ -175,7 +177,7 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def DeleteNamespace(self, request, context):
-        """Deletes an empty namespace, together with its producer names and its jobs.
+        """Deletes an empty namespace, together with its producer names and its dead-letter operations.
 
         Errors:
 
@@ -187,8 +189,8 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def SetQuota(self, request, context):
-        """Sets how much a namespace may hold. A quota below what it holds removes nothing: it only refuses more. Needs the right `admin`.
-        Since release 0.3.0.
+        """Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
+        more. Needs the permission `admin`. Since release 0.3.0.
 
         A call that would create more than the quota allows gets RESOURCE_EXHAUSTED QUOTA_EXCEEDED. A publish beyond `max_bytes` gets
         RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`.
@@ -198,8 +200,9 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def CreateQueue(self, request, context):
-        """Creates a queue. If it exists and each setting fits, the call returns it unchanged. Otherwise the call is refused. A value fits if it is
-        the current one, the one before the queue's first change, or one that an earlier call has declared with success.
+        """Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
+        Otherwise the call is refused. A value is compatible if it is the current one, the one before
+        the queue's first change, or one that an earlier call has declared successfully.
 
         Errors:
 
@@ -383,7 +386,8 @@ class TopologyServiceServicer(object):
         * FAILED_PRECONDITION TOPOLOGY_TOO_LARGE: the changes do not fit into a response. With `delete_others`, the whole existing
         topology must fit, too.
         * FAILED_PRECONDITION QUEUE_NOT_EMPTY: only with `delete_others`. Nothing was done.
-        * The errors of the calls for the single changes. The metadata `field` has the path of the refused object.
+        * The errors of the calls for the individual changes. The metadata `field` has the path of the
+        refused object.
 
         An error after the first changes has the metadata `made`. That many changes were made, or a few more.
         """
@@ -392,8 +396,8 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ExportTopology(self, request, context):
-        """Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology takes. Exclusive queues
-        (ConsumeOpen.exclusive) and the bindings to them are omitted.
+        """Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 
         Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
         then.
@@ -526,10 +530,11 @@ class TopologyService(object):
     """Creates, returns, changes and deletes namespaces, queues, exchanges and bindings, one by one or from a whole declaration. Reads
     are linearizable: they see every change that was answered before the read began.
 
-    All four kinds of object have `labels`: keys with texts, which the cluster stores but never interprets.
+    All four kinds of object have `labels`: key-value pairs of text, which the cluster stores but
+    never interprets.
 
     * A key has 1..255 bytes and no control characters.
-    * An object has up to 1,024 labels, with 32 KiB of keys and texts in total.
+    * An object has up to 1,024 labels, with 32 KiB of keys and values in total.
     * Labels are not settings. A Create call sets the labels that it names, even if the object exists, and keeps all others.
     * Labels are deleted with their object.
     * A call that adds labels may fail with RESOURCE_EXHAUSTED TOO_MANY_LABELS.

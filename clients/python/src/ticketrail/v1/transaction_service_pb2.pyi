@@ -28,9 +28,9 @@ class TransactRequest(google.protobuf.message.Message):
     namespace: builtins.str
     """The namespace of all receipts, exchanges and queues."""
     request_id: builtins.str
-    """Makes the call idempotent. Up to 128 bytes, such as a random UUID. Use a new id for each transaction, and the same id for its
-    retries. The id is remembered for 5 minutes, which stand still while the cluster has no leader. The id of a refused transaction
-    is not remembered.
+    """Makes the call idempotent. Up to 128 bytes, such as a random UUID. Use a new id for each
+    transaction, and the same id for its retries. The id is remembered for 5 minutes, not counting
+    time in which the cluster has no leader. The id of a refused transaction is not remembered.
     """
     @property
     def settlements(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.consumer_service_pb2.SettleItem]:
@@ -40,7 +40,7 @@ class TransactRequest(google.protobuf.message.Message):
 
     @property
     def items(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.publisher_service_pb2.PublishItem]:
-        """The messages to publish, with the bounds of PublishRequest."""
+        """The messages to publish, with the limits of PublishRequest."""
 
     def __init__(
         self,
@@ -87,8 +87,9 @@ global___TransactResponse = TransactResponse
 
 @typing.final
 class TransactionRefusal(google.protobuf.message.Message):
-    """Why a transaction was refused. It has the first 20 refused items of each list, each with its reason. Sentences and metadata are left
-    out of some items if the status would exceed the 8 KiB of trailers that many gRPC libraries accept.
+    """Why a transaction was refused. It has the first 20 refused items of each list, each with its
+    reason. Error messages and metadata are omitted of some items if the status would exceed the 8
+    KiB of trailers that many gRPC libraries accept.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor

@@ -6,7 +6,7 @@ from ticketrail.v1 import transaction_service_pb2 as ticketrail_dot_v1_dot_trans
 
 
 class TransactionServiceStub(object):
-    """Finishes the input and sends the output together. Since release 0.3.0.
+    """Settles input messages and publishes output messages atomically. Since release 0.3.0.
     """
 
     def __init__(self, channel):
@@ -23,7 +23,7 @@ class TransactionServiceStub(object):
 
 
 class TransactionServiceServicer(object):
-    """Finishes the input and sends the output together. Since release 0.3.0.
+    """Settles input messages and publishes output messages atomically. Since release 0.3.0.
     """
 
     def Transact(self, request, context):
@@ -64,7 +64,7 @@ def add_TransactionServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class TransactionService(object):
-    """Finishes the input and sends the output together. Since release 0.3.0.
+    """Settles input messages and publishes output messages atomically. Since release 0.3.0.
     """
 
     @staticmethod

@@ -18,7 +18,7 @@ class _ServicerContext(grpc.ServicerContext, grpc.aio.ServicerContext):  # type:
     ...
 
 class TransactionServiceStub:
-    """Finishes the input and sends the output together. Since release 0.3.0."""
+    """Settles input messages and publishes output messages atomically. Since release 0.3.0."""
 
     def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
     Transact: grpc.UnaryUnaryMultiCallable[
@@ -44,7 +44,7 @@ class TransactionServiceStub:
     """
 
 class TransactionServiceAsyncStub:
-    """Finishes the input and sends the output together. Since release 0.3.0."""
+    """Settles input messages and publishes output messages atomically. Since release 0.3.0."""
 
     Transact: grpc.aio.UnaryUnaryMultiCallable[
         ticketrail.v1.transaction_service_pb2.TransactRequest,
@@ -69,7 +69,7 @@ class TransactionServiceAsyncStub:
     """
 
 class TransactionServiceServicer(metaclass=abc.ABCMeta):
-    """Finishes the input and sends the output together. Since release 0.3.0."""
+    """Settles input messages and publishes output messages atomically. Since release 0.3.0."""
 
     @abc.abstractmethod
     def Transact(

@@ -6,21 +6,26 @@ from ticketrail.v1 import user_service_pb2 as ticketrail_dot_v1_dot_user__servic
 
 
 class UserServiceStub(object):
-    """Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    """Manages users, their credentials (`Secret`) and permissions, and the audit log. Since release
+    0.3.0.
 
-    A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
-    metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
-    all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    A call authenticates with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and
+    password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
+    its connection. A call with neither is made by the user `anonymous`, who has all permissions
+    until they are revoked. A node refuses a password or token on an unencrypted connection, unless
+    that is on loopback.
 
-    Each call of every service can give these errors:
+    Any call of any service may fail with these errors:
 
-    * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
-    `missing`, `refused` or `unencrypted`.
-    * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    * UNAUTHENTICATED NOT_LOGGED_IN: the credentials are wrong, or there are none and `anonymous`
+    lacks the permission. The metadata `login` is `missing`, `refused` or `unencrypted`.
+    * PERMISSION_DENIED NOT_ALLOWED: the user lacks a permission. The metadata `user`, `right`,
+    `namespace`, `name` and `group` identify it.
 
-    The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
-    if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
-    administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    The calls of this service need the permission `admin`, unless noted otherwise. Those that name a
+    user fail with NOT_FOUND USER_NOT_FOUND if there is none. Those that change something fail with
+    FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could authenticate as an administrator, and
+    FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would revoke `admin` from itself.
     """
 
     def __init__(self, channel):
@@ -87,25 +92,30 @@ class UserServiceStub(object):
 
 
 class UserServiceServicer(object):
-    """Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    """Manages users, their credentials (`Secret`) and permissions, and the audit log. Since release
+    0.3.0.
 
-    A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
-    metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
-    all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    A call authenticates with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and
+    password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
+    its connection. A call with neither is made by the user `anonymous`, who has all permissions
+    until they are revoked. A node refuses a password or token on an unencrypted connection, unless
+    that is on loopback.
 
-    Each call of every service can give these errors:
+    Any call of any service may fail with these errors:
 
-    * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
-    `missing`, `refused` or `unencrypted`.
-    * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    * UNAUTHENTICATED NOT_LOGGED_IN: the credentials are wrong, or there are none and `anonymous`
+    lacks the permission. The metadata `login` is `missing`, `refused` or `unencrypted`.
+    * PERMISSION_DENIED NOT_ALLOWED: the user lacks a permission. The metadata `user`, `right`,
+    `namespace`, `name` and `group` identify it.
 
-    The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
-    if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
-    administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    The calls of this service need the permission `admin`, unless noted otherwise. Those that name a
+    user fail with NOT_FOUND USER_NOT_FOUND if there is none. Those that change something fail with
+    FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could authenticate as an administrator, and
+    FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would revoke `admin` from itself.
     """
 
     def WhoAmI(self, request, context):
-        """Says which user the caller is, and what that user may do. Needs no right.
+        """Returns the caller's user and its permissions. Needs no permission.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -124,7 +134,7 @@ class UserServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def GetUser(self, request, context):
-        """Returns a user, without the values of its secrets.
+        """Returns a user, without the values of its credentials.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -138,65 +148,68 @@ class UserServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def UpdateUser(self, request, context):
-        """Changes a user's description, limit of connections and rights, or disables it. All changes of a call take effect together.
-        Open streams that lose their right end with NOT_ALLOWED.
+        """Changes a user's description, connection limit and permissions, or disables it. All changes of
+        a call take effect together. Open streaming calls that lose their permission end with
+        NOT_ALLOWED.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def DeleteUser(self, request, context):
-        """Deletes a user. `anonymous` stays, and loses all its rights.
+        """Deletes a user. `anonymous` stays, and loses all its permissions.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def AddSecret(self, request, context):
-        """Gives a user another secret. The earlier ones go on working, unless `end_others_after` is given.
+        """Adds a credential to a user. The earlier ones stay valid, unless `end_others_after` is given.
 
-        A user who logged in with a password needs no right to give itself a new password, or a token that ends within 30 days.
-        These end no later than that password does. Such a token is a session: it also ends when that password is replaced or ended.
+        A user who authenticated with a password needs no permission to give itself a new password, or
+        a token that expires within 30 days. These expire no later than that password does. Such a
+        token is a session: it also becomes invalid when that password is replaced or revoked.
 
-        A user with 32 secrets besides its sessions gets another one only with `end_others_after`. Beyond 64 sessions, or 64 other
-        secrets of one kind, the oldest of them ends.
+        A user with 32 credentials besides its sessions gets another one only with `end_others_after`.
+        Beyond 64 sessions, or 64 other credentials of one kind, the oldest of them is revoked.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def EndSecret(self, request, context):
-        """Sets the end of a secret. Open streams that logged in with it end at that time, with NOT_LOGGED_IN.
+        """Revokes a credential, immediately or at a later time. Open streaming calls that authenticated
+        with it end at that time, with NOT_LOGGED_IN.
 
-        A user needs no right to end, at once, the token with which it logged in. With a password, it may bring forward the end of any
-        of its tokens.
+        A user needs no permission to immediately revoke the token with which it authenticated. With a
+        password, it may bring forward the expiry of any of its tokens.
 
         Errors:
 
-        * NOT_FOUND SECRET_NOT_FOUND: the user has no such secret.
+        * NOT_FOUND SECRET_NOT_FOUND: the user has no such credential.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ExplainAccess(self, request, context):
-        """Says whether a user has a right on a name, and by which permission.
+        """Reports whether a user has a kind of access to a name, and which permission grants it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListAuditEntries(self, request, context):
-        """Lists what users changed, the newest first. The cluster keeps the last 100,000 entries in its replicated state.
-        Needs the right `audit`.
+        """Lists the changes that users made, newest first. The cluster keeps the last 100,000 entries in
+        its replicated state. Needs the permission `audit`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def GetLoginActivity(self, request, context):
-        """Returns what the answering node has seen of logins since its start. Ask each node, and add the answers up.
-        Needs the right `audit`.
+        """Returns the authentication activity on the answering node since its start. Ask each node, and
+        add the answers up. Needs the permission `audit`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -268,21 +281,26 @@ def add_UserServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class UserService(object):
-    """Users, their secrets and their rights, and the audit log. Since release 0.3.0.
+    """Manages users, their credentials (`Secret`) and permissions, and the audit log. Since release
+    0.3.0.
 
-    A call logs in with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and password as in RFC 7617. Without that
-    metadata, it logs in with the client certificate of its connection. A call with neither is made by the user `anonymous`, who has
-    all rights until they are taken away. A node refuses a secret on a plain connection, unless that is on loopback.
+    A call authenticates with the metadata `authorization`: `Bearer TOKEN`, or `Basic` with user and
+    password as in RFC 7617. Without that metadata, it authenticates with the client certificate of
+    its connection. A call with neither is made by the user `anonymous`, who has all permissions
+    until they are revoked. A node refuses a password or token on an unencrypted connection, unless
+    that is on loopback.
 
-    Each call of every service can give these errors:
+    Any call of any service may fail with these errors:
 
-    * UNAUTHENTICATED NOT_LOGGED_IN: the login is wrong, or there is none and `anonymous` lacks the right. The metadata `login` is
-    `missing`, `refused` or `unencrypted`.
-    * PERMISSION_DENIED NOT_ALLOWED: the user lacks a right. The metadata `user`, `right`, `namespace`, `name` and `group` say which.
+    * UNAUTHENTICATED NOT_LOGGED_IN: the credentials are wrong, or there are none and `anonymous`
+    lacks the permission. The metadata `login` is `missing`, `refused` or `unencrypted`.
+    * PERMISSION_DENIED NOT_ALLOWED: the user lacks a permission. The metadata `user`, `right`,
+    `namespace`, `name` and `group` identify it.
 
-    The calls of this service need the right `admin`, unless they say otherwise. Those that name a user give NOT_FOUND USER_NOT_FOUND
-    if there is none. Those that change something give FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could log in as an
-    administrator, and FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would take `admin` from itself.
+    The calls of this service need the permission `admin`, unless noted otherwise. Those that name a
+    user fail with NOT_FOUND USER_NOT_FOUND if there is none. Those that change something fail with
+    FAILED_PRECONDITION LAST_ADMIN if afterwards nobody could authenticate as an administrator, and
+    FAILED_PRECONDITION WOULD_LOCK_OUT if `anonymous` would revoke `admin` from itself.
     """
 
     @staticmethod
