@@ -376,7 +376,7 @@ impl SimNode {
         let (log, writer, _) = Log::open(Arc::new(self.disk.clone()), log)
             .map_err(|error| format!("the log does not open: {error}"))?;
         let mut config = ReplicaConfig::new(CLUSTER, NodeId(self.id), boot);
-        // As docs/clusters.md advises for distant nodes.
+        // As docs/production.md advises for distant nodes.
         config.election_timeout = config.election_timeout.max(10 * options.round_trip);
         config.checkpoint_every = Duration::from_millis(300);
         config.snapshot_bytes = 32 << 10;

@@ -218,6 +218,6 @@ fn each_call_of_the_protos_has_a_line() {
     let missing = &calls - &lines;
     assert!(
         missing.is_empty(),
-        "give {missing:?} a line in tests/tests/nodes/rights_table/lines.rs, and say in docs/users.md which right it needs"
+        "give {missing:?} a line in tests/tests/nodes/rights_table/lines.rs, and say in docs/permissions.md which right it needs"
     );
 }

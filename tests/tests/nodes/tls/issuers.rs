@@ -211,7 +211,7 @@ async fn clients_see_a_certificate_of_certbot_and_nodes_their_own() {
 
 #[test]
 fn the_manuals_hook_for_certbot_replaces_its_file_at_each_renewal() {
-    let page = include_str!("../../../../docs/tls.md");
+    let page = include_str!("../../../../docs/certificates.md");
     let (_, rest) = page.split_once("--deploy-hook").unwrap();
     let hook = rest.split('\'').nth(1).unwrap();
     let hook = hook
