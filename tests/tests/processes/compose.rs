@@ -1,9 +1,10 @@
 //! The shipped containers: the cluster of `deploy/compose.yaml` from the image of `deploy/Dockerfile`, with clients outside,
-//! the death of its leader, and an upgrade of one node after the other. Then the same cluster with TLS.
+//! the death of its leader, and an upgrade of one node after the other. Then the same cluster with TLS, and with authentication.
 
 mod encrypted;
 mod engine;
 mod project;
+mod secured;
 
 use std::collections::BTreeSet;
 use std::time::{Instant, SystemTime};
@@ -61,11 +62,15 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     a_client_of_the_node_that_stops_goes_on(&project).await;
     stopwatch.done("a client of one node only, which stopped");
     same_state(&project).await;
+    secured::refuses_an_existing_cluster(&mut project).await;
     project.down().await;
     stopwatch.done("down");
-    let with_tls = Project::new(compose, &format!("{name}-tls"), images.tag(1));
+    let with_tls = Project::new(compose.clone(), &format!("{name}-tls"), images.tag(1));
     encrypted::serves_only_with_tls(with_tls).await;
     stopwatch.done("with TLS");
+    let secure = Project::new(compose, &format!("{name}-secure"), images.tag(1));
+    secured::requires_credentials_from_the_start(secure).await;
+    stopwatch.done("with TLS and authentication");
 }
 
 async fn watchers_find_all_nodes(project: &Project) {

@@ -26,6 +26,8 @@ use self::session::Session;
 const SKIPPED_MAX: usize = 31;
 /// Blocks that are run. A reader of pages that finds none must not pass.
 const RUN_MIN: usize = 25;
+/// This page installs packages and services, so `tests/production.sh` runs it in containers instead.
+const PRODUCTION: &str = "docs/production.md";
 /// The variable that names one page, by its path from the root of the project. The product would warn of it, so it is not passed on.
 const ONE_PAGE: &str = "TICKETRAIL_PAGE";
 
@@ -45,6 +47,7 @@ async fn run_blocks(wanted: Option<&str>) {
     let pages: Vec<_> = chosen(wanted)
         .unwrap_or_else(|why| panic!("{why}"))
         .into_iter()
+        .filter(|page| name(page) != PRODUCTION)
         .map(|page| (blocks_of(&page), page))
         .collect();
     let skipped: Vec<String> = pages.iter().flat_map(skipped_blocks).collect();

@@ -1,5 +1,7 @@
 //! The shipped Kubernetes resources: good by Kubernetes' own schemas, and of one mind with the program.
 
+mod secured;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -16,9 +18,9 @@ const VERSIONS: [&str; 2] = ["1.31", "1.35"];
 const LOAD: &str =
     "import json, sys, yaml; print(json.dumps(list(yaml.safe_load_all(open(sys.argv[1])))))";
 
-#[test]
+#[tokio::test]
 #[ignore = "needs Python"]
-fn the_kubernetes_resources_fit_the_schemas_and_the_program() {
+async fn the_kubernetes_resources_fit_the_schemas_and_the_program() {
     let python = environment("kubernetes", "tests/python/kubernetes.txt");
     let file = shipped();
     for version in VERSIONS {
@@ -29,7 +31,14 @@ fn the_kubernetes_resources_fit_the_schemas_and_the_program() {
     names_and_ports_agree(&resources);
     the_program_takes_the_environment(&resources);
 
-    let with_tls = kustomized(&python);
+    checked_overlay(&python, file.parent().unwrap());
+    let secure = checked_overlay(&python, &file.with_file_name("../kubernetes-secure"));
+    secured::only_the_administrator_gets_in(&secure).await;
+}
+
+/// Renders an overlay that has TLS, and checks its resources.
+fn checked_overlay(python: &Path, directory: &Path) -> Vec<Value> {
+    let with_tls = kustomized(python, directory);
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("with-tls.yaml");
     // The schemas of cert-manager are not here. JSON is YAML.
@@ -37,9 +46,10 @@ fn the_kubernetes_resources_fit_the_schemas_and_the_program() {
     let known = known.filter(|one| one["apiVersion"] != "cert-manager.io/v1");
     let known: Vec<String> = known.map(Value::to_string).collect();
     fs::write(&file, known.join("\n---\n")).unwrap();
-    fits(&python, VERSIONS[0], &file).unwrap();
+    fits(python, VERSIONS[0], &file).unwrap();
     names_and_ports_agree(&with_tls);
     the_nodes_get_their_certificate(&with_tls);
+    with_tls
 }
 
 fn shipped() -> PathBuf {
@@ -53,9 +63,12 @@ fn load(python: &Path, file: &Path) -> Vec<Value> {
     serde_json::from_slice(&loaded.stdout).unwrap()
 }
 
-/// What `kubectl kustomize` makes of the folder.
-fn kustomized(python: &Path) -> Vec<Value> {
-    let beside = |name: &str| load(python, &shipped().with_file_name(name));
+/// What `kubectl kustomize` makes of a directory.
+fn kustomized(python: &Path, directory: &Path) -> Vec<Value> {
+    let beside = |name: &str| match directory.join(name) {
+        base if base.is_dir() => kustomized(python, &base),
+        file => load(python, &file),
+    };
     let kustomization = beside("kustomization.yaml").remove(0);
     let files = kustomization["resources"].as_array().unwrap().iter();
     let mut resources: Vec<Value> = files

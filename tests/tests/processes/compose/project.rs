@@ -24,7 +24,9 @@ pub(super) struct Project {
     ports: BTreeMap<NodeId, u16>,
     metrics: BTreeMap<NodeId, u16>,
     /// The file of the CA, if the nodes have TLS.
-    ca: Option<PathBuf>,
+    pub(super) ca: Option<PathBuf>,
+    /// The file of `deploy` that is added to `compose.yaml`.
+    pub(super) overlay: Option<&'static str>,
 }
 
 impl Project {
@@ -46,6 +48,7 @@ impl Project {
             ports,
             metrics,
             ca: None,
+            overlay: None,
         }
     }
 
@@ -53,6 +56,7 @@ impl Project {
     pub(super) fn encrypt(&mut self, folder: &Path) {
         let name = "TICKETRAIL_PEM_FOLDER".to_owned();
         self.environment.insert(name, folder.display().to_string());
+        self.overlay = Some("compose.tls.yaml");
         self.ca = Some(folder.join("ticketrail-ca.pem"));
     }
 
@@ -84,7 +88,11 @@ impl Project {
         options.connect_lazy([self.url(id)]).unwrap()
     }
 
-    async fn compose(&self, arguments: &[&str]) -> String {
+    pub(super) async fn compose(&self, arguments: &[&str]) -> String {
+        self.try_compose(arguments).await.unwrap()
+    }
+
+    pub(super) async fn try_compose(&self, arguments: &[&str]) -> Result<String, String> {
         let mut command = Command::new(self.compose[0]);
         command.args(self.arguments()).args(arguments);
         command.envs(&self.environment);
@@ -92,7 +100,7 @@ impl Project {
         command
             .env_remove("TICKETRAIL_HOST")
             .env_remove("TICKETRAIL_BIND");
-        run(&mut command, CONTAINERS_WAIT).await.unwrap()
+        run(&mut command, CONTAINERS_WAIT).await
     }
 
     /// All but the program's name and the verb.
@@ -103,8 +111,8 @@ impl Project {
             .collect();
         let file = deploy("compose.yaml").display().to_string();
         all.extend(["--project-name", &self.name, "--file", &file].map(str::to_owned));
-        if self.ca.is_some() {
-            let file = deploy("compose.tls.yaml").display().to_string();
+        if let Some(overlay) = self.overlay {
+            let file = deploy(overlay).display().to_string();
             all.extend(["--file".to_owned(), file]);
         }
         all
