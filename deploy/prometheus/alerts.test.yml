@@ -744,3 +744,16 @@ tests:
                 stalled: raise it with `ticketrail namespace quota`, or let them do both in one transaction
       - {eval_time: 25m, alertname: TicketrailQuotaNear}
       - {eval_time: 25m, alertname: TicketrailQuotaFull}
+
+  - name: the node that served the last backup is gone
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_last_backup_timestamp_seconds{job="ticketrail",instance="a"}', values: "-129000x2 stale"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: TicketrailBackupOld}
+      - eval_time: 20m
+        alertname: TicketrailBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail}
+            exp_annotations:
+              summary: "The last backup was taken 1d 12h 10m 0s ago: is your backup job still running?"

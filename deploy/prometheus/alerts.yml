@@ -118,8 +118,8 @@ groups:
           summary: "Node {{ $labels.peer }} has not answered its leader for {{ $value | humanizeDuration }}"
 
       - alert: TicketrailBackupOld
-        # Silent if there never was a backup.
-        expr: time() - max by (job) (ticketrail_last_backup_timestamp_seconds) > 36 * 3600
+        # Silent if there never was a backup. Only the node that served a backup reports it, and that node may be gone.
+        expr: time() - max by (job) (max_over_time(ticketrail_last_backup_timestamp_seconds[7d])) > 36 * 3600
         for: 5m
         labels: {severity: warning}
         annotations:
