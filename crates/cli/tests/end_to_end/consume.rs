@@ -312,7 +312,7 @@ fn a_signal_lets_the_command_end_that_runs(place: &Fixture, queue: &str, signals
     let mut consuming = Consuming::start(place, queue);
     consuming.signal(signals[0]);
     let said = consuming.says();
-    assert!(said.starts_with("stopping: 1 command may end"), "{said}");
+    assert!(said.starts_with("stopping: 1 command may finish"), "{said}");
     // The messages that were not started are already released.
     let ready = || place.dev.json(&["queue", "show", queue])[0]["stats"]["ready"].clone();
     until("the others to be back", || ready() == 2);

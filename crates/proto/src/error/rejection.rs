@@ -459,7 +459,7 @@ mod tests {
         ] {
             let status: Status = Problem::from(&rejection).into();
             assert_eq!(status.code(), code);
-            assert!(status.message().starts_with("job 7 "), "{status}");
+            assert!(status.message().starts_with("operation 7 "), "{status}");
             let info = status.get_details_error_info().unwrap();
             assert_eq!(
                 (info.reason.as_str(), info.metadata["job_id"].as_str()),

@@ -7,7 +7,7 @@ use super::{Consent, InGroup, Keys, LabelChanges, LabelOptions};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Queue {
-    /// Create a queue, unless it exists with the same settings. Later changes by an operator are kept
+    /// Create a queue, unless it exists with the same settings. Running it again does not undo a `queue update`
     ///
     /// A message that a consumer rejects moves to the dead-letter queue. Without a dead-letter queue it is dropped, unless
     /// --on-reject park keeps it.

@@ -187,7 +187,7 @@ fn first_members(nodes: &[Node]) -> String {
     let cluster_id = format!("{:032x}", rand::random::<u128>().max(1));
     format!(
         "\
-# The first members, and the identity of their cluster: alike on each of them, and used by the very first start only.
+# The first members and the cluster's id. They must be the same on each member, and are read only at the first start.
 bootstrap = {}
 cluster_id = {}
 ",
@@ -281,24 +281,24 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
 fn text(node: &Node, entrance: &str) -> String {
     format!(
         "\
-# Settings of one node: `ticketrail serve --config FILE`. A change counts from the next start on.
+# Configuration of one node, for `ticketrail serve --config FILE`. Changes apply at the next start.
 
-# Number of this node. Never used again once its disk is gone.
+# This node's id. Never reuse it after its disk is lost.
 node_id = {id}
 
-# Where clients are served.
+# Address for clients.
 listen = {listen}
 
-# Where the other nodes are served. Keep it away from clients: peers are trusted.
+# Address for the other nodes. Keep it away from clients: peers are trusted.
 peer_listen = {peers}
 
-# Folder of everything that this node keeps. Keep it out of automatic snapshots (btrfs): they take space, and are no backup.
-# The package's service can write only to /var/lib/ticketrail; another folder needs the drop-in that `ticketrail init --data-dir` prints.
+# Data directory. Exclude it from automatic snapshots (btrfs): they take space, and are not a backup.
+# The package's service can write only to /var/lib/ticketrail; another directory needs the drop-in that `ticketrail init --data-dir` prints.
 data_dir = {data_dir}
 
 {entrance}
 [metrics]
-# Where /metrics, /healthz and /readyz are served. Tells names of queues: keep it away from clients.
+# Address of /metrics, /healthz and /readyz. It shows queue names, so keep it away from clients.
 listen = {metrics}
 ",
         id = node.id,

@@ -118,10 +118,10 @@ impl Secure {
             text += "# Refuse clients and nodes without TLS, until `ticketrail cluster tls` sets a policy.\nrequire = true\n\n";
         }
         if self.requires && node.is_here() {
-            text += "# Also clients on this machine, as all of this node's are.\nplain_loopback = false\n\n";
+            text += "# Require TLS on loopback, too, since this node listens only there.\nplain_loopback = false\n\n";
         }
         if !self.between_nodes {
-            text += "# As the other members: TLS for clients alone.\nbetween_nodes = false\n\n";
+            text += "# TLS for clients only, as on the other members.\nbetween_nodes = false\n\n";
         }
         let pem = &self.issued[place].pem;
         format!(
@@ -130,7 +130,7 @@ impl Secure {
 certificate = \"\"\"
 {}\"\"\"
 
-# Whoever reads this key can act as a node: keep this file secret.
+# Anyone with this key can act as a node: keep this file secret.
 key = \"\"\"
 {}\"\"\"
 

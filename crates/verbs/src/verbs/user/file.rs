@@ -210,7 +210,7 @@ mod tests {
             ("password = 'hunter22'", "line 2: unknown field `password`"),
             (
                 "allow = [{ rights = ['read'], names = ['a'] }]",
-                "user `ada`: there is no right `read`",
+                "user `ada`: there is no permission `read`",
             ),
             (
                 "allow = [{ rights = ['peek'] }]",
