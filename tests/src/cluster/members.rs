@@ -5,9 +5,8 @@ use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::{Command, Output};
-use std::sync::Mutex;
 
-use super::{Cluster, Node, NodeId, Program, ports, secs, start, until};
+use super::{Cluster, NodeId, Program, secs, start, until};
 
 /// How a node with an empty disk comes in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,13 +27,19 @@ impl Cluster {
     pub fn prepare_node(&mut self, id: NodeId, entrance: Entrance) {
         let others = self.nodes.values().next().expect("a cluster has nodes");
         let program = *others.program.lock().expect("not poisoned");
-        let node = self.new_node(id, program);
+        let node = self.template.node(self.folder(), id, program);
         let join = format!("join = \"{}\"\n", self.endpoints());
-        let how = match entrance {
+        let mut how = match entrance {
             Entrance::Join => join,
             Entrance::JoinAsLearner => format!("{join}learner = true\n"),
             Entrance::Wait => format!("cluster_id = \"{:032x}\"\n", self.cluster_id),
         };
+        if let Some(mesh) = &mut self.mesh {
+            how += &format!(
+                "peer_advertise = \"{}\"\n",
+                mesh.add(id, &node.peer_address)
+            );
+        }
         start::write_config(&node.folder, &format!("{}{how}", start::own(id, &node)));
         let before = self.nodes.insert(id, node);
         assert!(before.is_none(), "node {id} is there already");
@@ -46,7 +51,7 @@ impl Cluster {
     /// # Panics
     /// When there is one of this number, or the file has no settings.
     pub fn adopt(&mut self, id: NodeId, file: &Path) {
-        let node = self.new_node(id, Program::Product);
+        let node = self.template.node(self.folder(), id, Program::Product);
         fs::create_dir_all(&node.folder).expect("a folder for the node");
         symlink(file, node.folder.join("node.toml")).expect("a link to the settings");
         let before = self.nodes.insert(id, node);
@@ -66,18 +71,6 @@ impl Cluster {
             let told = |name| written(name).expect("`init` writes both addresses");
             self.set_environment(id, "TICKETRAIL_ADVERTISE", told("listen"));
             self.set_environment(id, "TICKETRAIL_PEER_ADVERTISE", told("peer_listen"));
-        }
-    }
-
-    fn new_node(&self, id: NodeId, program: Program) -> Node {
-        Node {
-            address: format!("127.0.0.1:{}", ports::free()),
-            peer_address: format!("127.0.0.1:{}", ports::free()),
-            folder: self.folder().join(format!("node-{id}")),
-            disk: None,
-            program: Mutex::new(program),
-            environment: Mutex::new(self.shared_environment.clone()),
-            process: Mutex::default(),
         }
     }
 

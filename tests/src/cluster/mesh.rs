@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::sleep;
@@ -22,44 +22,31 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 /// The process of each node, as the cluster starts them.
 pub(super) type Processes = Arc<Mutex<BTreeMap<NodeId, u32>>>;
 
-type Ways = Arc<BTreeMap<(NodeId, NodeId), watch::Sender<Behaviour>>>;
+type Ways = Arc<Mutex<BTreeMap<(NodeId, NodeId), watch::Sender<Behaviour>>>>;
 
 /// All links between the nodes of a cluster.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Mesh {
     ways: Ways,
     processes: Processes,
-    _tasks: JoinSet<()>,
+    tasks: JoinSet<()>,
 }
 
 impl Mesh {
-    /// Links to these nodes' real peer addresses; gives the address to be used for each instead.
-    pub(super) async fn new(real: &BTreeMap<NodeId, String>) -> (Self, BTreeMap<NodeId, String>) {
-        let pairs = real
-            .keys()
-            .flat_map(|from| real.keys().map(|to| (*from, *to)));
-        let ways: Ways = Arc::new(pairs.map(|pair| (pair, watch::Sender::default())).collect());
-        let processes = Processes::default();
-        let (mut tasks, mut addresses) = (JoinSet::new(), BTreeMap::new());
-        for (id, target) in real {
-            let listener = TcpListener::bind("127.0.0.1:0")
-                .await
-                .expect("a port for a link");
-            let address = listener
-                .local_addr()
-                .expect("a bound listener has an address");
-            addresses.insert(*id, address.to_string());
-            let (ways, processes) = (Arc::clone(&ways), Arc::clone(&processes));
-            tasks.spawn(accept(*id, listener, target.clone(), ways, processes));
-        }
-        (
-            Self {
-                ways,
-                processes,
-                _tasks: tasks,
-            },
-            addresses,
-        )
+    /// Puts a proxy before a node's peer address, and returns the address that the others must use.
+    pub(super) fn add(&mut self, id: NodeId, target: &str) -> String {
+        let listener = TcpSocket::new_v4().and_then(|socket| {
+            socket.bind(([127, 0, 0, 1], 0).into())?;
+            socket.listen(1_024)
+        });
+        let listener = listener.expect("a port for a link");
+        let address = listener
+            .local_addr()
+            .expect("a bound listener has an address");
+        let (ways, processes) = (Arc::clone(&self.ways), Arc::clone(&self.processes));
+        self.tasks
+            .spawn(accept(id, listener, target.to_owned(), ways, processes));
+        address.to_string()
     }
 
     /// Notes the process of a node.
@@ -69,12 +56,13 @@ impl Mesh {
 
     /// Changes how what one node says to another gets through, and the answers to it.
     pub(super) fn behave(&self, from: NodeId, to: NodeId, behaviour: Behaviour) {
-        let way = self
-            .ways
-            .get(&(from, to))
-            .expect("a test names nodes that exist");
-        way.send_replace(behaviour);
+        way(&self.ways, from, to).send_replace(behaviour);
     }
+}
+
+fn way(ways: &Ways, from: NodeId, to: NodeId) -> watch::Sender<Behaviour> {
+    let mut ways = ways.lock().expect("not poisoned");
+    ways.entry((from, to)).or_default().clone()
 }
 
 async fn accept(
@@ -108,8 +96,7 @@ async fn connection(
         // With many sockets on the machine this is slow, and would hold up the other links.
         let look = move || owner(client.port(), own.port(), &known);
         if let Ok(Some(from)) = spawn_blocking(look).await {
-            let way = ways.get(&(from, to)).expect("all pairs are known");
-            return serve(stream, target, way.subscribe()).await;
+            return serve(stream, target, way(ways, from, to).subscribe()).await;
         }
         sleep(LOOK_EVERY).await;
     }

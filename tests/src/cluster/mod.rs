@@ -81,8 +81,7 @@ pub struct Cluster {
     client_links: BTreeMap<NodeId, Link>,
     trusted: Mutex<Option<tls::Trusted>>,
     token_file: Mutex<Option<PathBuf>>,
-    /// The variables of each node, also of one that is added later.
-    shared_environment: BTreeMap<String, String>,
+    template: start::Template,
     _turn: Option<start::Turn>,
 }
 

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use rustix::fs::{FallocateFlags, fallocate};
+use rustix::ioctl::{Opcode, Setter, ioctl, opcode};
 
 const IMAGE: &str = "disk.img";
 const BALLAST: &str = "ballast";
@@ -66,11 +67,34 @@ impl SmallDisk {
             .and_then(|file| file.set_len(bytes));
         prepared.map_err(|error| error.to_string())?;
         run(kind.make().arg(&image))?;
-        run(Command::new("mount")
-            .args(["-o", "loop"])
-            .arg(&image)
-            .arg(&mounted))?;
+        mount_image(&mounted)?;
         Ok(Self { mounted })
+    }
+
+    /// Stops ext4 or XFS without writing its cache or its journal, as xfstests does to simulate a power failure. All further
+    /// operations on it fail until [`Self::remount`].
+    ///
+    /// # Errors
+    /// When the disk is not mounted.
+    pub fn cut_power(&self) -> io::Result<()> {
+        const SHUTDOWN: Opcode = opcode::read::<u32>(b'X', 125);
+        const NO_LOG_FLUSH: u32 = 2;
+        let root = File::open(&self.mounted)?;
+        // Without the mount, this would stop the machine's own file system.
+        if root.metadata()?.dev() == fs::metadata(self.mounted.join(".."))?.dev() {
+            return Err(io::Error::other("the small disk is not mounted"));
+        }
+        // SAFETY: this request reads one `u32`.
+        Ok(unsafe { ioctl(&root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) }?)
+    }
+
+    /// Unmounts and mounts it, as a reboot does.
+    ///
+    /// # Errors
+    /// When a process still uses it.
+    pub fn remount(&self) -> Result<(), String> {
+        run(Command::new("umount").arg(&self.mounted))?;
+        mount_image(&self.mounted)
     }
 
     /// Takes all space but so many bytes, whatever was taken before.
@@ -124,6 +148,13 @@ impl Drop for SmallDisk {
             eprintln!("{} stays mounted: {why}", self.mounted.display());
         }
     }
+}
+
+fn mount_image(at: &Path) -> Result<(), String> {
+    run(Command::new("mount")
+        .args(["-o", "loop"])
+        .arg(at.with_file_name(IMAGE))
+        .arg(at))
 }
 
 fn allocate(file: &File, at: u64, bytes: u64) -> io::Result<()> {

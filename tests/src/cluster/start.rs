@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::net::Ipv4Addr;
 use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 
@@ -48,9 +49,35 @@ pub struct Builder {
     links: bool,
     client_links: bool,
     more: String,
-    disk: Option<(u64, FileSystem)>,
-    shared_environment: BTreeMap<String, String>,
+    template: Template,
     environment: BTreeMap<(NodeId, String), String>,
+}
+
+/// What all nodes have in common, including those that are added later.
+#[derive(Clone, Debug)]
+pub(super) struct Template {
+    host: fn(NodeId) -> Ipv4Addr,
+    disk: Option<(u64, FileSystem)>,
+    environment: BTreeMap<String, String>,
+}
+
+impl Template {
+    pub(super) fn node(&self, cluster_folder: &Path, id: NodeId, program: Program) -> Node {
+        let folder = cluster_folder.join(format!("node-{id}"));
+        let disk = self.disk.map(|(bytes, kind)| {
+            SmallDisk::mount(&folder, bytes, kind).expect("a machine on which it is possible")
+        });
+        let address = || format!("{}:{}", (self.host)(id), ports::free());
+        Node {
+            address: address(),
+            peer_address: address(),
+            folder,
+            disk,
+            program: Mutex::new(program),
+            environment: Mutex::new(self.environment.clone()),
+            process: Mutex::default(),
+        }
+    }
 }
 
 impl Default for Builder {
@@ -63,8 +90,11 @@ impl Default for Builder {
             links: false,
             client_links: false,
             more: String::new(),
-            disk: None,
-            shared_environment: test_environment(),
+            template: Template {
+                host: |_| Ipv4Addr::LOCALHOST,
+                disk: None,
+                environment: test_environment(),
+            },
             environment,
         }
     }
@@ -95,14 +125,14 @@ impl Builder {
     /// With the product's election timeout, for tests of failover. A busy machine may then cause elections.
     #[must_use]
     pub fn default_elections(mut self) -> Self {
-        self.shared_environment.remove(ELECTION_TIMEOUT_VARIABLE);
+        self.template.environment.remove(ELECTION_TIMEOUT_VARIABLE);
         self
     }
 
     /// With the product's log segments, for tests of large messages or of disk space.
     #[must_use]
     pub fn default_segments(mut self) -> Self {
-        self.shared_environment.remove(SEGMENT_VARIABLE);
+        self.template.environment.remove(SEGMENT_VARIABLE);
         self
     }
 
@@ -124,8 +154,15 @@ impl Builder {
     /// Each node on a file system of its own of so many bytes, for [`Cluster::disk`].
     #[must_use]
     pub fn small_disks(mut self, bytes: u64, kind: FileSystem) -> Self {
-        self.disk = Some((bytes, kind));
+        self.template.disk = Some((bytes, kind));
         self.default_segments()
+    }
+
+    /// The address of each node, if they run in network namespaces of their own.
+    #[must_use]
+    pub fn hosts(mut self, host: fn(NodeId) -> Ipv4Addr) -> Self {
+        self.template.host = host;
+        self
     }
 
     /// More top-level lines for the configuration file of each node.
@@ -168,38 +205,21 @@ impl Builder {
         fs::create_dir_all(&home).expect("a folder beside the programs");
         let folder = TempDir::new_in(home).expect("a folder for the cluster");
         let cluster_id = rand::random_range(1..=u128::MAX);
-        let node = |id: NodeId| {
-            let place = folder.path().join(format!("node-{id}"));
-            let disk = self.disk.map(|(bytes, kind)| {
-                SmallDisk::mount(&place, bytes, kind).expect("a machine on which it is possible")
-            });
-            let node = Node {
-                address: format!("127.0.0.1:{}", ports::free()),
-                peer_address: format!("127.0.0.1:{}", ports::free()),
-                folder: place,
-                disk,
-                program: Mutex::new(self.program),
-                environment: Mutex::new(self.shared_environment.clone()),
-                process: Mutex::default(),
-            };
-            (id, node)
-        };
+        let node = |id| (id, self.template.node(folder.path(), id, self.program));
         let nodes: BTreeMap<_, _> = (1..=self.nodes).map(node).collect();
-        let real = nodes
-            .iter()
-            .map(|(id, node)| (*id, node.peer_address.clone()))
-            .collect();
-        let (mesh, peers) = match self.links {
-            true => Some(Mesh::new(&real).await).unzip(),
-            false => (None, None),
-        };
+        let mut mesh = self.links.then(Mesh::default);
+        let peers = nodes.iter().map(|(id, node)| match &mut mesh {
+            Some(mesh) => (*id, mesh.add(*id, &node.peer_address)),
+            None => (*id, node.peer_address.clone()),
+        });
+        let peers = peers.collect();
         let mut client_links = BTreeMap::new();
         if self.client_links {
             for (id, node) in &nodes {
                 client_links.insert(*id, Link::open(node.address.clone()).await);
             }
         }
-        let members = members(&nodes, &peers.unwrap_or(real), &client_links);
+        let members = members(&nodes, &peers, &client_links);
         for (id, node) in &nodes {
             write_config(
                 &node.folder,
@@ -214,7 +234,7 @@ impl Builder {
             client_links,
             trusted: Mutex::default(),
             token_file: Mutex::default(),
-            shared_environment: self.shared_environment,
+            template: self.template,
             _turn: Some(turn),
         };
         for ((id, name), value) in self.environment {
