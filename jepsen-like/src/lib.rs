@@ -1,9 +1,15 @@
-//! Real processes, real faults: long runs against clusters of `faulty-node`, the server on a machine
-//! that loses what was not synced, refuses to sync, or has a wrong clock.
+//! Runs workloads against a real cluster while random faults hit it, and records what the clients saw. The package
+//! `ticketrail-checker` judges that history.
 //!
-//! The program `ticketrail-jepsen-like` starts the long forms; `tests/` runs them in small. The
-//! clusters come from `ticketrail_tests::cluster`. Nothing of the product depends on this package.
+//! The clusters come from `ticketrail_tests`. Nothing of the product depends on this package.
 //!
-//! Start reading at [`power_cuts`].
+//! Start reading at [`run`], then [`workloads`] and [`nemesis`].
 
+mod context;
+mod grpc;
+pub mod nemesis;
 pub mod power_cuts;
+pub mod run;
+pub mod summary;
+pub mod testbed;
+pub mod workloads;

@@ -1,35 +1,175 @@
-//! Long runs of faults against real processes.
+//! The command line of the fault tester.
 
-use clap::{Parser, Subcommand};
-use ticketrail_jepsen_like::power_cuts;
+use std::fs;
+use std::path::PathBuf;
+use std::process::ExitCode;
 
-/// Long runs of faults against real processes; ends with 0 only if no promise was broken.
+use anyhow::{Context as _, Result, ensure};
+use clap::builder::{PossibleValue, PossibleValuesParser};
+use clap::{Args, Parser, ValueEnum};
+use ticketrail_jepsen_like::nemesis::Nemesis;
+use ticketrail_jepsen_like::run::{self, Plan, name};
+use ticketrail_jepsen_like::testbed::Isolation;
+use ticketrail_jepsen_like::workloads::Workload;
+use ticketrail_jepsen_like::{power_cuts, summary};
+use ticketrail_tests::cluster::program::profile_folder;
+
+/// Tests a real cluster under random faults.
+///
+/// Exits with 0 if no promise was broken, with 1 after a violation or a void run, and with 2 if the test could not run.
 #[derive(Parser)]
-struct Arguments {
-    #[command(subcommand)]
-    what: What,
-}
-
-#[derive(Subcommand)]
-enum What {
-    /// Kills one, two or all nodes at random instants under load, un-synced bytes dropped, and
-    /// compares every confirmed message by bytes.
+enum Command {
+    /// Run workloads under faults, check their history, and write a report
+    Run(RunArguments),
+    /// Check stored histories again, and add up their figures
+    Check {
+        /// Directories that `run` has written
+        #[arg(required = true)]
+        folders: Vec<PathBuf>,
+    },
+    /// Cut the power many times in quick succession, and compare all messages after each cut
     PowerCuts {
-        /// How many kills.
+        /// The number of cuts
         #[arg(long, default_value_t = 200)]
         runs: u32,
-        /// Where the dice begin; printed, so that a run can be had again.
-        #[arg(long, default_value_t = rand::random())]
+        /// The seed of the random choices [default: a new one]
+        #[arg(long, default_value_t = rand::random(), hide_default_value = true)]
         seed: u64,
     },
 }
 
-#[tokio::main]
-async fn main() {
-    match Arguments::parse().what {
-        What::PowerCuts { runs, seed } => {
-            let report = power_cuts::run(runs, seed).await;
-            println!("{report}");
+#[derive(Args)]
+struct RunArguments {
+    /// How long faults are injected, up to 120. The run continues until each nemesis has occurred
+    #[arg(long, default_value_t = 5.0)]
+    minutes: f64,
+    /// The size of the cluster: 3 or 5
+    #[arg(long, default_value_t = 3)]
+    nodes: u64,
+    /// The traffic, separated by commas
+    #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Workload>())]
+    workload: Vec<String>,
+    /// The faults, separated by commas. They occur alone and combined
+    #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Nemesis>())]
+    nemesis: Vec<String>,
+    /// The same seed gives the same sequence of faults [default: a new one]
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Test the containers of deploy/compose.yaml
+    #[arg(long, conflicts_with = "unprivileged")]
+    compose: bool,
+    /// Use proxies and a simulated disk cache instead of namespaces and file systems. This is the default without root
+    #[arg(long)]
+    unprivileged: bool,
+    /// The directory for the history, the logs and the report [default: a new one in target/jepsen-like]
+    #[arg(long, value_name = "FOLDER")]
+    store: Option<PathBuf>,
+}
+
+fn main() -> ExitCode {
+    match execute(Command::parse()) {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::from(2)
         }
     }
+}
+
+fn execute(command: Command) -> Result<bool> {
+    match command {
+        Command::Run(arguments) => {
+            let plan = arguments.plan()?;
+            let folder = arguments.store.unwrap_or_else(|| new_folder(plan.seed));
+            ensure!(
+                !folder.join(summary::HISTORY).exists(),
+                "{} has a history already: choose another --store",
+                folder.display()
+            );
+            fs::create_dir_all(&folder)
+                .with_context(|| format!("cannot create {}", folder.display()))?;
+            eprintln!("to repeat this run: {}", plan.command());
+            run::run(&plan, &folder)?;
+            summary::check(&[folder])
+        }
+        Command::Check { folders } => summary::check(&folders),
+        Command::PowerCuts { runs, seed } => {
+            println!(
+                "{}",
+                tokio::runtime::Runtime::new()?.block_on(power_cuts::run(runs, seed))
+            );
+            Ok(true)
+        }
+    }
+}
+
+impl RunArguments {
+    fn plan(&self) -> Result<Plan> {
+        ensure!(
+            (0.0..=120.0).contains(&self.minutes),
+            "--minutes must be 0 to 120: test for longer in several runs"
+        );
+        ensure!(matches!(self.nodes, 3 | 5), "--nodes must be 3 or 5");
+        ensure!(
+            !self.compose || self.nodes == 3,
+            "the compose cluster has three nodes: leave out --nodes"
+        );
+        let isolation = if self.compose {
+            Isolation::Compose
+        } else if self.unprivileged || !rustix::process::geteuid().is_root() {
+            Isolation::Proxies
+        } else {
+            Isolation::Namespaces
+        };
+        let mut nemeses = Vec::new();
+        for nemesis in chosen::<Nemesis>(&self.nemesis) {
+            let Some(obstacle) = nemesis.obstacle(isolation) else {
+                nemeses.push(nemesis);
+                continue;
+            };
+            let name = name(&nemesis);
+            ensure!(
+                !self.nemesis.contains(&name),
+                "the nemesis `{name}` is not available: {obstacle}"
+            );
+            if !self.compose {
+                eprintln!("warning: the nemesis `{name}` is left out: {obstacle}");
+            }
+        }
+        Ok(Plan {
+            minutes: self.minutes,
+            nodes: self.nodes,
+            isolation,
+            workloads: chosen(&self.workload),
+            nemeses,
+            seed: self.seed.unwrap_or_else(|| rand::random::<u32>().into()),
+        })
+    }
+}
+
+fn choices<T: ValueEnum>() -> PossibleValuesParser {
+    let each = T::value_variants().iter().filter_map(T::to_possible_value);
+    PossibleValuesParser::new([PossibleValue::new("all")].into_iter().chain(each))
+}
+
+fn chosen<T: ValueEnum>(names: &[String]) -> Vec<T> {
+    let is_chosen = |value: &&T| {
+        names
+            .iter()
+            .any(|given| given == "all" || *given == name(*value))
+    };
+    T::value_variants()
+        .iter()
+        .filter(is_chosen)
+        .cloned()
+        .collect()
+}
+
+fn new_folder(seed: u64) -> PathBuf {
+    let store = profile_folder().with_file_name("jepsen-like");
+    let mut folders = (1..u32::MAX).map(|run| store.join(format!("seed-{seed}-run-{run}")));
+    folders
+        .find(|folder| !folder.exists())
+        .expect("some number is unused")
 }

@@ -3,6 +3,8 @@
 
 #[path = "faults/reads.rs"]
 mod reads;
+#[path = "faults/runs.rs"]
+mod runs;
 
 use std::env;
 use std::time::Instant;

@@ -5,6 +5,7 @@
 //! at [`sim`] for the simulation of a whole cluster.
 
 pub mod cluster;
+pub mod compose;
 pub mod pages;
 pub mod release;
 mod seed;

@@ -45,7 +45,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 const PROTOCOLS: &[&str] = &["grpc"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
-const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like"];
+const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];
 
 /// Libraries that live in few crates; the name is a prefix.
 const LIVES_ONLY_IN: &[(&str, &[&str])] = &[

@@ -2,8 +2,6 @@
 //! the death of its leader, and an upgrade of one node after the other. Then the same cluster with TLS, and with authentication.
 
 mod encrypted;
-mod engine;
-mod project;
 mod secured;
 
 use std::collections::BTreeSet;
@@ -14,12 +12,12 @@ use futures::future::try_join_all;
 use ticketrail_client::{Client, Message, QueueSettings, SettleOutcome};
 use ticketrail_tests::cluster::checks::conserved;
 use ticketrail_tests::cluster::{ports, secs, turn, until};
+use ticketrail_tests::compose::Project;
+use ticketrail_tests::compose::engine::{self, Images};
 use tokio::time::timeout;
 
 use crate::observability::http;
 use crate::rolling::load::{Load, QUEUE};
-use engine::Images;
-use project::Project;
 
 /// Of the messages that outlive the leader.
 const KEPT: &str = "kept";

@@ -7,8 +7,8 @@ use ticketrail_proto::error::Reason;
 use ticketrail_tests::cluster::Program;
 use tokio::process::Command;
 
-use super::engine::{SHORT, deploy, run};
-use super::project::Project;
+use ticketrail_tests::compose::Project;
+use ticketrail_tests::compose::engine::{SHORT, deploy, run};
 
 pub(super) async fn serves_only_with_tls(mut project: Project) {
     let folder = tempfile::tempdir().unwrap();

@@ -6,7 +6,7 @@ use ticketrail_client::{ClientOptions, Login, QueueSettings};
 use ticketrail_proto::error::Reason;
 use ticketrail_tests::cluster::{secs, until};
 
-use super::project::Project;
+use ticketrail_tests::compose::Project;
 
 const FILE: &str = "compose.secure.yaml";
 

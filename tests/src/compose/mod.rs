@@ -1,14 +1,16 @@
 //! The cluster of `deploy/compose.yaml`, under a project name of its own and on free ports.
 
+pub mod engine;
+
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::cluster::{NodeId, ports, secs, until};
 use ticketrail_client::{Client, ClientOptions, HealthOf};
-use ticketrail_tests::cluster::{NodeId, ports, secs, until};
 use tokio::process::Command;
 
-use super::engine::{SHORT, deploy, docker, run};
+use engine::{SHORT, deploy, docker, run};
 
 /// For what waits for containers to start or to stop: above the grace period of a stop.
 const CONTAINERS_WAIT: Duration = secs(120);
@@ -16,7 +18,7 @@ const CONTAINERS_WAIT: Duration = secs(120);
 const NODES: [NodeId; 3] = [1, 2, 3];
 
 /// Gone, with its volumes, when dropped.
-pub(super) struct Project {
+pub struct Project {
     /// How compose is called.
     compose: Vec<&'static str>,
     name: String,
@@ -24,13 +26,14 @@ pub(super) struct Project {
     ports: BTreeMap<NodeId, u16>,
     metrics: BTreeMap<NodeId, u16>,
     /// The file of the CA, if the nodes have TLS.
-    pub(super) ca: Option<PathBuf>,
+    pub ca: Option<PathBuf>,
     /// The file of `deploy` that is added to `compose.yaml`.
-    pub(super) overlay: Option<&'static str>,
+    pub overlay: Option<&'static str>,
 }
 
 impl Project {
-    pub(super) fn new(compose: Vec<&'static str>, name: &str, image: &str) -> Self {
+    /// A project that is not started yet.
+    pub fn new(compose: Vec<&'static str>, name: &str, image: &str) -> Self {
         let ports: BTreeMap<_, _> = NODES.into_iter().map(|id| (id, ports::free())).collect();
         let port =
             |(id, port): (&NodeId, &u16)| (format!("TICKETRAIL_PORT_{id}"), port.to_string());
@@ -53,7 +56,7 @@ impl Project {
     }
 
     /// Adds `compose.tls.yaml`, with the certificates of this folder.
-    pub(super) fn encrypt(&mut self, folder: &Path) {
+    pub fn encrypt(&mut self, folder: &Path) {
         let name = "TICKETRAIL_PEM_FOLDER".to_owned();
         self.environment.insert(name, folder.display().to_string());
         self.overlay = Some("compose.tls.yaml");
@@ -61,38 +64,46 @@ impl Project {
     }
 
     /// Where a watcher outside reaches a node.
-    pub(super) fn metrics(&self, id: NodeId) -> String {
+    pub fn metrics(&self, id: NodeId) -> String {
         format!("127.0.0.1:{}", self.metrics[&id])
     }
 
-    pub(super) fn ids(&self) -> Vec<NodeId> {
+    /// The numbers of its nodes.
+    pub fn ids(&self) -> Vec<NodeId> {
         NODES.to_vec()
     }
 
     /// Where a client outside reaches a node.
-    pub(super) fn url(&self, id: NodeId) -> String {
+    pub fn url(&self, id: NodeId) -> String {
         let scheme = if self.ca.is_some() { "https" } else { "http" };
         format!("{scheme}://127.0.0.1:{}", self.ports[&id])
     }
 
-    pub(super) fn urls(&self) -> Vec<String> {
+    /// Where clients outside reach all nodes.
+    pub fn urls(&self) -> Vec<String> {
         NODES.into_iter().map(|id| self.url(id)).collect()
     }
 
     /// A client of one node, which asks no other.
-    pub(super) fn client(&self, id: NodeId) -> Client {
+    pub fn client(&self, id: NodeId) -> Client {
         let mut options = ClientOptions::new().timeout(secs(10));
         if let Some(ca) = &self.ca {
             options = options.ca_file(ca);
         }
-        options.connect_lazy([self.url(id)]).unwrap()
+        options
+            .connect_lazy([self.url(id)])
+            .expect("a valid address")
     }
 
-    pub(super) async fn compose(&self, arguments: &[&str]) -> String {
-        self.try_compose(arguments).await.unwrap()
+    /// Runs a command of compose, and returns its output.
+    pub async fn compose(&self, arguments: &[&str]) -> String {
+        self.try_compose(arguments)
+            .await
+            .expect("the engine answers")
     }
 
-    pub(super) async fn try_compose(&self, arguments: &[&str]) -> Result<String, String> {
+    /// Runs a command of compose, and returns its output.
+    pub async fn try_compose(&self, arguments: &[&str]) -> Result<String, String> {
         let mut command = Command::new(self.compose[0]);
         command.args(self.arguments()).args(arguments);
         command.envs(&self.environment);
@@ -119,45 +130,52 @@ impl Project {
     }
 
     /// Creates and starts all containers.
-    pub(super) async fn up(&self) {
+    pub async fn up(&self) {
         self.compose(&["up", "--detach", "--no-build"]).await;
     }
 
     /// The image for what is started from now on.
-    pub(super) fn set_image(&mut self, image: &str) {
+    pub fn set_image(&mut self, image: &str) {
         let name = "TICKETRAIL_IMAGE".to_owned();
         self.environment.insert(name, image.to_owned());
     }
 
     /// Stops one node and starts it from the image of now.
-    pub(super) async fn replace(&self, id: NodeId) {
+    pub async fn replace(&self, id: NodeId) {
         let service = service(id);
         self.compose(&["up", "--detach", "--no-build", "--no-deps", &service])
             .await;
     }
 
-    pub(super) async fn kill(&self, id: NodeId) {
+    /// SIGKILL.
+    pub async fn kill(&self, id: NodeId) {
         let container = self.container(id).await;
         let mut kill = docker();
-        run(kill.args(["kill", &container]), SHORT).await.unwrap();
+        run(kill.args(["kill", &container]), SHORT)
+            .await
+            .expect("the engine answers");
     }
 
     /// SIGTERM, and waits for the end.
-    pub(super) async fn stop(&self, id: NodeId) {
+    pub async fn stop(&self, id: NodeId) {
         self.compose(&["stop", &service(id)]).await;
     }
 
-    pub(super) async fn start(&self, id: NodeId) {
+    /// Starts a stopped container.
+    pub async fn start(&self, id: NodeId) {
         self.compose(&["start", &service(id)]).await;
     }
 
-    async fn container(&self, id: NodeId) -> String {
+    /// The id of a node's container.
+    pub async fn container(&self, id: NodeId) -> String {
         // Also one that does not run.
         let mut list = docker();
         list.args(["ps", "--all", "--quiet", "--no-trunc"]);
         list.args(["--filter", &self.label()]);
         let service = format!("label=com.docker.compose.service={}", service(id));
-        let found = run(list.args(["--filter", &service]), SHORT).await.unwrap();
+        let found = run(list.args(["--filter", &service]), SHORT)
+            .await
+            .expect("the engine answers");
         let found = found.trim().to_owned();
         assert!(
             !found.is_empty() && !found.contains('\n'),
@@ -174,17 +192,21 @@ impl Project {
         let container = self.container(id).await;
         let mut inspect = docker();
         inspect.args(["inspect", "--format", format, &container]);
-        run(&mut inspect, SHORT).await.unwrap().trim().to_owned()
+        run(&mut inspect, SHORT)
+            .await
+            .expect("the engine answers")
+            .trim()
+            .to_owned()
     }
 
     /// The version that the image of a node's container says.
-    pub(super) async fn version(&self, id: NodeId) -> String {
+    pub async fn version(&self, id: NodeId) -> String {
         let label = r#"{{index .Config.Labels "org.opencontainers.image.version"}}"#;
         self.inspect(id, label).await
     }
 
     /// Waits until a node says that it is ready.
-    pub(super) async fn ready(&self, id: NodeId) {
+    pub async fn ready(&self, id: NodeId) {
         let client = self.client(id);
         let what = format!("node {id} to be ready");
         until(&what, secs(60), async || {
@@ -198,7 +220,7 @@ impl Project {
     }
 
     /// Waits until the engine, too, has found that a node is ready.
-    pub(super) async fn healthy(&self, id: NodeId) {
+    pub async fn healthy(&self, id: NodeId) {
         let what = format!("the container of node {id} to be healthy");
         until(&what, secs(60), async || {
             match self.inspect(id, "{{.State.Health.Status}}").await {
@@ -210,7 +232,7 @@ impl Project {
     }
 
     /// How containers have ended since this instant. The engine remembers the last 256 events only: ask soon.
-    pub(super) async fn ends_since(&self, began: SystemTime) -> Vec<(NodeId, i32)> {
+    pub async fn ends_since(&self, began: SystemTime) -> Vec<(NodeId, i32)> {
         let mut events = docker();
         events.args(["events", "--filter", "event=die"]);
         events.args(["--filter", &self.label()]);
@@ -224,17 +246,23 @@ impl Project {
             let id = service.strip_prefix("node-")?.parse().ok()?;
             Some((id, code.parse().ok()?))
         };
-        let said = said.unwrap();
-        said.lines().map(|line| end(line).unwrap()).collect()
+        let said = said.expect("the engine answers");
+        said.lines()
+            .map(|line| end(line).expect("a service and a code"))
+            .collect()
     }
 
     /// Brings everything down; nothing of the project is left.
-    pub(super) async fn down(&self) {
+    pub async fn down(&self) {
         self.compose(&["down", "--volumes"]).await;
         for what in ["container", "volume", "network"] {
             let mut list = docker();
             list.args([what, "ls", "--quiet", "--filter", &self.label()]);
-            assert_eq!(run(&mut list, SHORT).await.unwrap(), "", "{what}s are left");
+            assert_eq!(
+                run(&mut list, SHORT).await.expect("the engine answers"),
+                "",
+                "{what}s are left"
+            );
         }
     }
 

@@ -6,25 +6,25 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use ticketrail_tests::cluster::{Program, secs};
+use crate::cluster::{Program, secs};
 use tokio::process::Command;
 
 /// For what asks the engine one thing.
-pub(super) const SHORT: Duration = secs(30);
+pub const SHORT: Duration = secs(30);
 /// For what writes images.
 const BUILD: Duration = secs(300);
 /// For the base image, which comes from a mirror of Debian.
 const BASE: Duration = secs(420);
 
 /// Whether an engine answers here.
-pub(super) async fn answers() -> Result<(), String> {
+pub async fn answers() -> Result<(), String> {
     let mut ask = docker();
     ask.args(["version", "--format", "{{.Server.Version}}"]);
     run(&mut ask, SHORT).await.map(drop)
 }
 
 /// How compose is called here: as a command of docker's, or as a program of its own.
-pub(super) async fn compose() -> Result<Vec<&'static str>, String> {
+pub async fn compose() -> Result<Vec<&'static str>, String> {
     let ways = [vec!["docker", "compose"], vec!["docker-compose"]];
     let mut why = Vec::new();
     for way in ways {
@@ -39,18 +39,19 @@ pub(super) async fn compose() -> Result<Vec<&'static str>, String> {
 }
 
 /// The tag of a base image with this machine's libc; made if it is not there.
-pub(super) async fn base() -> Result<String, String> {
+pub async fn base() -> Result<String, String> {
     let tag = run(&mut Command::new(deploy("base-image.sh")), BASE).await?;
     Ok(tag.trim().to_owned())
 }
 
 /// Makes images around the program that cargo built, which differ in their version; they are removed when dropped.
-pub(super) struct Images {
+pub struct Images {
     tags: Vec<String>,
 }
 
 impl Images {
-    pub(super) async fn build(base: &str, name: &str, versions: &[&str]) -> Result<Self, String> {
+    /// Builds one image for each version.
+    pub async fn build(base: &str, name: &str, versions: &[&str]) -> Result<Self, String> {
         let context = tempfile::tempdir().map_err(|error| error.to_string())?;
         let program = tokio::task::spawn_blocking(|| Program::Product.path());
         let program = program.await.map_err(|error| error.to_string())?;
@@ -77,7 +78,8 @@ impl Images {
         Ok(images)
     }
 
-    pub(super) fn tag(&self, index: usize) -> &str {
+    /// The tag of the image with the version at this index.
+    pub fn tag(&self, index: usize) -> &str {
         &self.tags[index]
     }
 }
@@ -91,18 +93,19 @@ impl Drop for Images {
 }
 
 /// A file of the folder `deploy`.
-pub(super) fn deploy(path: &str) -> PathBuf {
+pub fn deploy(path: &str) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let path = root.join("../deploy").join(path);
     fs::canonicalize(&path).unwrap_or(path)
 }
 
-pub(super) fn docker() -> Command {
+/// The engine's command line.
+pub fn docker() -> Command {
     Command::new("docker")
 }
 
 /// What a command wrote to its standard output, if it ended well within a time.
-pub(super) async fn run(command: &mut Command, within: Duration) -> Result<String, String> {
+pub async fn run(command: &mut Command, within: Duration) -> Result<String, String> {
     let shown = format!("{:?}", command.as_std());
     let output = command.stdin(Stdio::null()).kill_on_drop(true).output();
     let output = tokio::time::timeout(within, output)

@@ -1,0 +1,166 @@
+//! How much a run exercised. A run that exercised too little proves nothing.
+
+use std::collections::BTreeSet;
+
+use crate::history::{Action, Evidence, Micros, Outcome};
+use crate::index::{Index, Message, Queue};
+
+/// The acks that count as [`Evidence::Acks`].
+const ACKS_MIN: usize = 20;
+
+/// How much happened in a run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Totals {
+    /// The time from the start of the first fault to the end of the last one.
+    pub fault_time: Micros,
+    /// Operations of all kinds.
+    pub operations: usize,
+    /// Operations with the outcome `info`.
+    pub unknown: usize,
+    /// Messages whose publish was confirmed.
+    pub confirmed: usize,
+    /// Messages whose ack was confirmed, counted in each group.
+    pub acknowledged: usize,
+    /// Messages that were delivered more than once.
+    pub redelivered: usize,
+    /// Faults that were injected.
+    pub faults: usize,
+    /// Terms with a leader, after the first.
+    pub elections: usize,
+}
+
+impl Totals {
+    pub(crate) fn of(index: &Index) -> Self {
+        let mut totals = Self {
+            operations: index.operations.len(),
+            ..Self::default()
+        };
+        let mut terms = BTreeSet::new();
+        let (mut first, mut last) = (Micros::MAX, 0);
+        for operation in index.operations {
+            totals.unknown += usize::from(operation.outcome == Outcome::Info);
+            match operation.action {
+                Action::Fault { .. } if operation.is_ok() => {
+                    totals.faults += 1;
+                    (first, last) = (first.min(operation.start), last.max(operation.end));
+                }
+                Action::Status {
+                    term, leader: 1.., ..
+                } => terms.extend([term]),
+                _ => {}
+            }
+        }
+        totals.fault_time = last.saturating_sub(first);
+        totals.elections = terms.len().saturating_sub(1);
+        for (_, _, message) in index.messages() {
+            totals.confirmed += usize::from(message.confirm().is_some());
+            totals.acknowledged += usize::from(message.confirmed_ack().is_some());
+            totals.redelivered += usize::from(message.deliveries.len() > 1);
+        }
+        totals
+    }
+}
+
+/// The reasons why the run is void.
+pub(crate) fn missing(index: &Index) -> Vec<String> {
+    let mut planned = None;
+    let mut injected = BTreeSet::new();
+    let (mut last_fault, mut last_recovery) = (None, None);
+    for operation in index
+        .operations
+        .iter()
+        .filter(|operation| operation.is_ok())
+    {
+        match &operation.action {
+            Action::Plan { nemeses, .. } => planned = Some(nemeses),
+            Action::Fault { nemesis, .. } => {
+                injected.insert(nemesis);
+                last_fault = last_fault.max(Some(operation.end));
+            }
+            Action::Recover => last_recovery = last_recovery.max(Some(operation.end)),
+            _ => {}
+        }
+    }
+    let Some(planned) = planned.filter(|_| !index.queues.is_empty()) else {
+        return vec!["the history has no plan, or no queue".to_owned()];
+    };
+    let absent = planned.iter().filter(|nemesis| !injected.contains(nemesis));
+    let mut missing: Vec<_> = absent
+        .map(|nemesis| format!("the nemesis `{nemesis}` never occurred"))
+        .collect();
+    if last_recovery < last_fault {
+        missing.push("the history ends before the recovery from its last fault".to_owned());
+    }
+    for (name, queue) in &index.queues {
+        if queue.drained.is_none() && queue.rules.retains.is_none() && queue.rules.from.is_none() {
+            missing.push(format!(
+                "`{name}` was not drained, so a loss would go unnoticed"
+            ));
+        }
+        let lacks = queue
+            .rules
+            .expects
+            .iter()
+            .filter_map(|evidence| lack(index, name, queue, *evidence));
+        missing.extend(lacks.map(|lack| format!("`{name}` had {lack}")));
+    }
+    missing
+}
+
+fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<&'static str> {
+    let mut messages = queue.messages.values();
+    let (found, lack) = match evidence {
+        Evidence::Acks => (
+            messages.filter_map(Message::confirmed_ack).count() >= ACKS_MIN,
+            "too few acks",
+        ),
+        Evidence::Expiry => (messages.any(was_abandoned), "no expired lease"),
+        Evidence::Retry => (messages.any(was_retried), "no retry after a lost answer"),
+        Evidence::Redrive => (messages.any(was_redriven), "no redriven dead letter"),
+        Evidence::Refusal => {
+            let mut publishes = messages.flat_map(|message| &message.publishes);
+            (
+                publishes.any(|(_, item)| item.refused),
+                "no refused message",
+            )
+        }
+        Evidence::Trimming => {
+            let mut actions = index.operations.iter().map(|operation| &operation.action);
+            let found = actions.any(
+                |action| matches!(action, Action::Read { queue, first: 1.., .. } if queue == name),
+            );
+            (found, "no message deleted by retention")
+        }
+        Evidence::Replay => {
+            let mut groups = index
+                .queues
+                .values()
+                .filter(|group| group.rules.stream.as_deref() == Some(name));
+            let found = groups.any(|group| {
+                group.rules.from.is_some() && group.drained.is_some() && !group.messages.is_empty()
+            });
+            (found, "no replay after a seek")
+        }
+    };
+    (!found).then_some(lack)
+}
+
+fn was_abandoned(message: &Message) -> bool {
+    let is_settled = |lease| message.settles_of(lease).next().is_some();
+    message.confirmed_ack().is_some()
+        && message
+            .deliveries
+            .iter()
+            .any(|(_, delivery)| !is_settled(delivery.lease))
+}
+
+fn was_retried(message: &Message) -> bool {
+    message.confirm().is_some() && message.first_attempt().is_some_and(|first| !first.is_ok())
+}
+
+fn was_redriven(message: &Message) -> bool {
+    message
+        .sightings
+        .iter()
+        .any(|(_, seen)| Some(seen.offset) != message.offset())
+}

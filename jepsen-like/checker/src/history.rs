@@ -1,0 +1,280 @@
+//! The record of a run: one line of JSON for each operation. Each retry of a call is an operation of its own.
+
+use std::io::{self, BufRead};
+
+use serde::{Deserialize, Serialize};
+
+/// Microseconds since the run began, on the one monotonic clock that all clients share.
+pub type Micros = u64;
+/// One second.
+pub const SECOND: Micros = 1_000_000;
+
+/// The number that a client put into a message's body. It is unique in a run.
+pub type Value = u64;
+/// Stands for a body that no client can have written.
+pub const CORRUPT: Value = 0;
+
+/// All operations of a run, in any order.
+#[derive(Debug)]
+pub struct History(Vec<Operation>);
+
+/// One call of a client, or one step of the tester.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Operation {
+    /// Its line in the file, from 1.
+    #[serde(skip)]
+    pub line: usize,
+    /// The client, or 0 for the tester.
+    pub client: u64,
+    /// The node that was called, or 0.
+    pub node: u64,
+    /// It had no effect before this time.
+    pub start: Micros,
+    /// When the answer arrived, or the client stopped waiting.
+    pub end: Micros,
+    /// Whether it took effect.
+    pub outcome: Outcome,
+    /// The error's reason, unless the outcome is `ok`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub error: String,
+    /// The request, and the answer if the outcome is `ok`.
+    pub action: Action,
+}
+
+/// What a client knows about the effect of a call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Outcome {
+    /// It took effect between its start and its end.
+    Ok,
+    /// It had no effect, and never will.
+    Fail,
+    /// It may take effect at any time after its start, or never.
+    Info,
+}
+
+/// What was asked and answered.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[expect(missing_docs, reason = "each variant explains its fields")]
+pub enum Action {
+    /// The command that repeats the run, a description of the cluster, and the nemeses that must each occur.
+    Plan {
+        command: String,
+        cluster: String,
+        nemeses: Vec<String>,
+    },
+    /// A queue, stream or consumer group exists from now on. After a seek, a group is declared again under a new name.
+    Declare { queue: String, rules: Box<Rules> },
+    /// Stores all `items` and applies all `acks`, or does nothing. With acks it is a transaction.
+    Publish {
+        items: Vec<Item>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        acks: Vec<Settlement>,
+    },
+    /// Leases messages. For a streaming consumer, the operation starts when its session does.
+    Receive {
+        queue: String,
+        deliveries: Vec<Delivery>,
+    },
+    /// Ends leases, each on its own.
+    Settle(Vec<Settlement>),
+    /// Reads a stream from the offset `from`, without leases. The stream retains the offsets `first..end`.
+    Read {
+        queue: String,
+        from: u64,
+        first: u64,
+        end: u64,
+        messages: Vec<Delivery>,
+    },
+    /// Reads a queue's counters.
+    Count {
+        queue: String,
+        published: u64,
+        acknowledged: u64,
+    },
+    /// Starts to redrive the dead letters of a queue.
+    Redrive { queue: String },
+    /// Creates a binding or a permission. Its name is used only once.
+    Enable { name: String },
+    /// Removes it. Publishes may still get through for the `grace` period.
+    Disable { name: String, grace: Micros },
+    /// The queue has nothing left to deliver, or nothing before the offset `before`. Retention took `trimmed` messages from it.
+    Drained {
+        queue: String,
+        before: Option<u64>,
+        trimmed: u64,
+    },
+    /// A node's view: the `leader` (or 0) of its `term`, and the `digest` of all outcomes up to a log `index`.
+    Status {
+        term: u64,
+        leader: u64,
+        index: u64,
+        digest: u64,
+    },
+    /// A nemesis hit these `nodes` from the start to the end. `target` names their role, such as `leader` or `majority`.
+    Fault {
+        nemesis: String,
+        target: String,
+        nodes: Vec<u64>,
+    },
+    /// All faults ended at the start. If the outcome is `ok`, each member served at the end.
+    Recover,
+    /// The node exited by itself. That is `expected` of a node that was removed, or whose files were damaged.
+    Exit { expected: bool, last_line: String },
+}
+
+/// The promises of a queue beyond those of all queues.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Rules {
+    /// For a stream: how many of its newest messages it retains.
+    pub retains: Option<u64>,
+    /// For a consumer group: its stream.
+    pub stream: Option<String>,
+    /// For a consumer group that is drained only up to an offset: the offset at which it starts.
+    pub from: Option<u64>,
+    /// After this many deliveries a message becomes a dead letter. A redrive gives it a new offset.
+    pub max_deliveries: Option<u32>,
+    /// The run is void unless all of this happens in the queue.
+    pub expects: Vec<Evidence>,
+}
+
+/// Something that a workload exists to exercise.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Evidence {
+    /// Many messages were acknowledged.
+    Acks,
+    /// A message was delivered again after its consumer left it unsettled.
+    Expiry,
+    /// A publish was confirmed after an attempt with an unknown outcome.
+    Retry,
+    /// A dead letter was delivered again.
+    Redrive,
+    /// A message was not stored because of its job id, a missing binding or a missing permission.
+    Refusal,
+    /// Retention deleted messages.
+    Trimming,
+    /// A group got messages after a seek.
+    Replay,
+}
+
+/// One message of a publish.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Item {
+    /// The queue or stream that it is meant for.
+    pub queue: String,
+    /// Its body. A client publishes a value again only in a way that the broker must recognise as a retry.
+    pub value: Value,
+    /// Its ordering key.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub key: Option<u64>,
+    /// Its deduplication id. It is reused only within the queue's window.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub job: Option<u64>,
+    /// The binding or permission without which it must not be stored.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub needs: Option<String>,
+    /// The answer: its id, or 0 if the broker named none.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub id: u64,
+    /// The answer: it was not stored because of its `job`, or of what it `needs`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub refused: bool,
+}
+
+/// A message that a client got.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Delivery {
+    /// Its body.
+    pub value: Value,
+    /// Its id.
+    pub id: u64,
+    /// Its place in the queue.
+    pub offset: u64,
+    /// Its delivery count. Of two deliveries at one offset, the one with the higher count is the later one.
+    pub count: u32,
+    /// A hash of its receipt.
+    pub lease: u64,
+    /// The lease cannot expire before this time. 0 if the client cannot know such a time.
+    pub until: Micros,
+}
+
+/// The end of one lease.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Settlement {
+    /// The queue or group that delivered the message.
+    pub queue: String,
+    /// The message's body.
+    pub value: Value,
+    /// As in its [`Delivery`]. All settlements of one lease have the same kind.
+    pub lease: u64,
+    /// What the consumer said.
+    pub kind: SettleKind,
+    /// The answer: the receipt was no longer valid, and nothing changed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub refused: bool,
+}
+
+/// The ways to end a lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SettleKind {
+    /// The message is done.
+    Ack,
+    /// It failed, and is delivered again.
+    Nack,
+    /// It is delivered again without counting as failed.
+    Release,
+    /// It becomes a dead letter.
+    Reject,
+}
+
+impl History {
+    /// Reads lines of JSON.
+    ///
+    /// # Errors
+    /// Names the line that is not an operation.
+    pub fn read(lines: &mut dyn BufRead) -> io::Result<Self> {
+        let mut operations = Vec::new();
+        for (line, text) in (1..).zip(lines.lines()) {
+            let invalid =
+                |why: String| io::Error::other(format!("line {line} is not an operation: {why}"));
+            let text = text.map_err(|error| invalid(error.to_string()))?;
+            let text = text.trim_start_matches('\u{feff}').trim();
+            if text.is_empty() {
+                continue;
+            }
+            let operation: Operation =
+                serde_json::from_str(text).map_err(|error| invalid(error.to_string()))?;
+            if operation.end < operation.start {
+                return Err(invalid("it ends before it starts".to_owned()));
+            }
+            operations.push(Operation { line, ..operation });
+        }
+        Ok(Self(operations))
+    }
+
+    /// The operations, in the order of their lines.
+    #[must_use]
+    pub fn operations(&self) -> &[Operation] {
+        &self.0
+    }
+}
+
+impl Operation {
+    /// Its line in a history, without the line end.
+    #[must_use]
+    pub fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("an operation has only numbers and strings")
+    }
+
+    pub(crate) fn is_ok(&self) -> bool {
+        self.outcome == Outcome::Ok
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

@@ -1,0 +1,72 @@
+//! The nodes agree, stay up and recover.
+
+use std::collections::HashMap;
+
+use super::Findings;
+use crate::history::Action;
+use crate::index::Index;
+
+pub(super) fn agrees(index: &Index, findings: &mut Findings) {
+    let (mut leaders, mut digests) = (HashMap::new(), HashMap::new());
+    for status in index
+        .operations
+        .iter()
+        .filter(|operation| operation.is_ok())
+    {
+        let Action::Status {
+            term,
+            leader,
+            index,
+            digest,
+        } = status.action
+        else {
+            continue;
+        };
+        if leader != 0
+            && let Some((other, before)) = leaders.insert(term, (leader, status))
+            && other != leader
+        {
+            findings.add(
+                format!("nodes {other} and {leader} both lead in term {term}"),
+                [before, status],
+            );
+        }
+        // A node that has no digest yet reports the index 0.
+        if index != 0
+            && let Some((other, before)) = digests.insert(index, (digest, status))
+            && other != digest
+        {
+            findings.add(
+                format!("log index {index} has two digests"),
+                [before, status],
+            );
+        }
+    }
+}
+
+pub(super) fn stays_up(index: &Index, findings: &mut Findings) {
+    for exit in index.operations {
+        if let Action::Exit {
+            expected: false,
+            last_line,
+        } = &exit.action
+        {
+            findings.add(format!("node {} exited: {last_line}", exit.node), [exit]);
+        }
+    }
+}
+
+pub(super) fn recovers(index: &Index, findings: &mut Findings) {
+    for wait in index
+        .operations
+        .iter()
+        .filter(|operation| !operation.is_ok())
+    {
+        let what = match &wait.action {
+            Action::Recover => "the cluster did not recover".to_owned(),
+            Action::Drained { queue, .. } => format!("`{queue}` could not be drained"),
+            _ => continue,
+        };
+        findings.add(format!("{what}: {}", wait.error), [wait]);
+    }
+}

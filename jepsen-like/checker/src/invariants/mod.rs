@@ -1,0 +1,121 @@
+//! The promises of `docs/guarantees.md`, as far as clients can observe them. An unknown outcome always counts in the broker's favour.
+
+mod atomicity;
+mod cluster;
+mod counts;
+mod leases;
+mod messages;
+mod order;
+mod streams;
+mod topology;
+
+use crate::history::{Micros, Operation};
+use crate::index::Index;
+
+/// A promise, and the search for its violations.
+#[derive(Debug)]
+pub struct Invariant {
+    /// The name of its violations.
+    pub name: &'static str,
+    /// What must hold.
+    pub promise: &'static str,
+    check: fn(&Index, &mut Findings),
+}
+
+/// A broken promise.
+#[derive(Debug)]
+pub struct Violation {
+    /// The name of the [`Invariant`].
+    pub invariant: &'static str,
+    /// What happened.
+    pub text: String,
+    /// The lines of the history that show it, in order.
+    pub lines: Vec<usize>,
+}
+
+/// Everything that is checked.
+#[rustfmt::skip]
+pub const INVARIANTS: &[Invariant] = &[
+    invariant("lost", messages::lost, "A confirmed message is delivered until it is acknowledged."),
+    invariant("phantom", messages::phantom, "A delivered message was published to that queue, with those bytes, and was not refused."),
+    invariant("duplicated", messages::duplicated, "A retried publish is stored once, and no id or offset is used twice."),
+    invariant("unique-job", messages::unique_jobs, "Exactly one message is stored for each deduplication id."),
+    invariant("reordered", order::offsets, "Messages are stored and handed out in the order in which they were published."),
+    invariant("key-order", order::keys, "A message waits until the one before it with its ordering key is acknowledged."),
+    invariant("two-holders", leases::one_holder, "A message is not delivered while another consumer's lease lasts."),
+    invariant("after-ack", leases::ack_is_final, "A confirmed ack is final, and an outdated receipt acknowledges nothing."),
+    invariant("dead-letter", leases::dead_letters, "A message leaves its queue when it is rejected, or after its last delivery."),
+    invariant("torn", atomicity::all_or_nothing, "A batch or transaction takes effect as a whole, or not at all."),
+    invariant("stale-count", counts::linearizable, "A queue's counters include all that was confirmed, nothing else, and never go back."),
+    invariant("stream", streams::positions, "A stream has no gaps, retention is never early, and a seek is exact."),
+    invariant("stale-topology", topology::takes_effect, "A confirmed change of a binding or a permission applies on every node."),
+    invariant("split-brain", cluster::agrees, "A term has one leader, and all nodes compute the same outcomes."),
+    invariant("crash", cluster::stays_up, "A member with an intact disk does not exit."),
+    invariant("no-recovery", cluster::recovers, "After the faults end, every member serves and every queue can be drained."),
+];
+
+const fn invariant(
+    name: &'static str,
+    check: fn(&Index, &mut Findings),
+    promise: &'static str,
+) -> Invariant {
+    Invariant {
+        name,
+        promise,
+        check,
+    }
+}
+
+pub(crate) fn check(index: &Index) -> Vec<Violation> {
+    let violations = |invariant: &Invariant| {
+        let mut findings = Findings {
+            invariant: invariant.name,
+            violations: Vec::new(),
+        };
+        (invariant.check)(index, &mut findings);
+        findings.violations
+    };
+    INVARIANTS.iter().flat_map(violations).collect()
+}
+
+struct Findings {
+    invariant: &'static str,
+    violations: Vec<Violation>,
+}
+
+impl Findings {
+    fn add<'a>(&mut self, text: String, proof: impl IntoIterator<Item = &'a Operation>) {
+        let mut lines: Vec<_> = proof.into_iter().map(|operation| operation.line).collect();
+        lines.sort_unstable();
+        lines.dedup();
+        self.violations.push(Violation {
+            invariant: self.invariant,
+            text,
+            lines,
+        });
+    }
+}
+
+/// Something that happened between two times, and that the broker gave a place in an order.
+struct Ranked<T> {
+    rank: u64,
+    start: Micros,
+    end: Micros,
+    subject: T,
+}
+
+/// The pairs in which the first ended before the second started, and yet has the higher rank.
+fn inversions<T: Copy>(mut events: Vec<Ranked<T>>) -> Vec<(T, T)> {
+    // Within one rank the starts ascend, so equal ranks never form a pair.
+    events.sort_by_key(|event| (event.rank, event.start));
+    let mut pairs = Vec::new();
+    let mut latest: Option<&Ranked<T>> = None;
+    for event in &events {
+        match latest {
+            Some(lower) if event.end < lower.start => pairs.push((event.subject, lower.subject)),
+            Some(lower) if event.start <= lower.start => {}
+            _ => latest = Some(event),
+        }
+    }
+    pairs
+}

@@ -1,0 +1,71 @@
+//! Each reason for a void run, and the least that lets the run pass.
+
+use ticketrail_checker::{Verdict, check};
+
+use crate::story::{history, variants};
+
+#[track_caller]
+fn assert_void(reason: &str, story: &str) {
+    let [void, passed] = variants(story).map(|story| check(&history(&story)));
+    assert_eq!(void.verdict(), Verdict::Void, "{void:?}");
+    assert!(
+        matches!(&void.missing[..], [only] if only.contains(reason)),
+        "{void:?}"
+    );
+    assert_eq!(passed.verdict(), Verdict::Passed, "{passed:?}");
+}
+
+#[track_caller]
+fn assert_lacks(evidence: &str, reason: &str, story: &str) {
+    assert_void(
+        reason,
+        &format!(r#"plan; declare expects=["{evidence}"] {story}"#),
+    );
+}
+
+#[test]
+fn a_run_must_be_complete() {
+    assert_void("no plan", "{|plan}; declare; drained");
+    assert_void("no queue", "plan; {|declare; drained}");
+    assert_void("not drained", "plan; declare; {|drained}");
+    assert_void(
+        "before the recovery",
+        "plan; fault; recover; fault; {|recover}; drained",
+    );
+    assert_void(
+        "`kill` never occurred",
+        r#"plan nemeses=["kill"]; fault {fail|}; recover; drained"#,
+    );
+}
+
+#[test]
+fn a_queue_must_show_what_its_workload_is_for() {
+    let some: String = (1..20).map(|value| format!("{value} ")).collect();
+    let story =
+        format!("; publish {some} 20; receive {some} 20; ack {some}; ack 20 {{info|}}; drained");
+    assert_lacks("acks", "too few acks", &story);
+    let story = "; publish 1; receive 1; {nack 1|}; receive 1 count=2; ack 1 lease=2; drained";
+    assert_lacks("expiry", "no expired lease", story);
+    let story = "; publish 1 {fail|info}; publish 1; receive 1; ack 1; drained";
+    assert_lacks("retry", "no retry", story);
+    let story = "max_deliveries=2; publish 1; receive 1; redrive;
+        receive 1 {count|offset}=2 lease=2; ack 1 lease=2; drained";
+    assert_lacks("redrive", "no redriven", story);
+    let story = "; publish 1 needs=b {info|refused}; drained";
+    assert_lacks("refusal", "no refused", story);
+    assert_lacks("trimming", "by retention", "retains=9; read first={0|1}");
+    let story = "retains=9; publish 1; declare queue=g stream=q from=1;
+        {|receive 1 queue=g}; drained queue=g before=1";
+    assert_lacks("replay", "no replay", story);
+}
+
+#[test]
+fn totals_count_messages_and_not_their_retries() {
+    let story =
+        "status; fault; publish 1 2 info; publish 1 2; publish 1 2; fault; status term=2 leader=0;
+        status term=3; receive 1 2; receive 1 count=2; ack 2; ack 2";
+    let all = check(&history(story)).totals;
+    assert_eq!((all.operations, all.unknown, all.confirmed), (12, 1, 2));
+    assert_eq!((all.acknowledged, all.redelivered), (1, 1));
+    assert_eq!((all.faults, all.fault_time, all.elections), (2, 45, 1));
+}

@@ -1,0 +1,119 @@
+//! What all clients of a run share: the clock, the history, the nodes' addresses and the phase.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, BufWriter, Write as _};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
+use std::time::Instant;
+
+use ticketrail_checker::history::{Action, Micros, Operation, Outcome};
+use ticketrail_tests::cluster::NodeId;
+use ticketrail_tls::Connector;
+
+pub(crate) struct Context {
+    pub(crate) seed: u64,
+    /// All runs use TLS, without which a node accepts no credentials from another host.
+    pub(crate) connector: Connector,
+    began: Instant,
+    last_number: AtomicU64,
+    history: Mutex<BufWriter<File>>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+pub(crate) struct State {
+    pub(crate) phase: Phase,
+    /// The client address of each member. Never empty while clients run.
+    pub(crate) addresses: BTreeMap<NodeId, String>,
+    /// The highest term in which a node has named a leader, and that leader.
+    pub(crate) leadership: (u64, NodeId),
+    /// When each node last confirmed a publish, by the start of that call.
+    pub(crate) served: BTreeMap<NodeId, Micros>,
+    pub(crate) confirmed: usize,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Phase {
+    #[default]
+    Load,
+    /// Producers finish, and consumers acknowledge everything.
+    Drain,
+    /// Clients record their last call and stop.
+    Done,
+}
+
+impl Context {
+    pub(crate) fn new(seed: u64, connector: Connector, history: File) -> Self {
+        Self {
+            seed,
+            connector,
+            began: Instant::now(),
+            last_number: AtomicU64::new(0),
+            history: Mutex::new(BufWriter::new(history)),
+            state: Mutex::default(),
+        }
+    }
+
+    pub(crate) fn now(&self) -> Micros {
+        self.began.elapsed().as_micros() as Micros
+    }
+
+    /// A number that is unique in the run, and not 0.
+    pub(crate) fn unique(&self) -> u64 {
+        self.last_number.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
+    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock().expect("not poisoned")
+    }
+
+    pub(crate) fn record(&self, operation: &Operation) {
+        match (&operation.action, operation.outcome) {
+            (Action::Publish { items, .. }, Outcome::Ok) => {
+                let mut state = self.state();
+                state.confirmed += items.iter().filter(|item| !item.refused).count();
+                state.served.insert(operation.node, operation.start);
+            }
+            (
+                &Action::Status {
+                    term,
+                    leader: leader @ 1..,
+                    ..
+                },
+                _,
+            ) => {
+                let mut state = self.state();
+                state.leadership = state.leadership.max((term, leader));
+            }
+            _ => {}
+        }
+        let line = operation.to_json();
+        let mut history = self.history.lock().expect("not poisoned");
+        writeln!(history, "{line}").expect("the disk has space for the history");
+    }
+
+    /// Records a step of the tester that ends now.
+    pub(crate) fn record_step(
+        &self,
+        node: NodeId,
+        start: Micros,
+        action: Action,
+        error: Option<String>,
+    ) {
+        self.record(&Operation {
+            line: 0,
+            client: 0,
+            node,
+            start,
+            end: self.now(),
+            outcome: error.as_ref().map_or(Outcome::Ok, |_| Outcome::Fail),
+            error: error.unwrap_or_default(),
+            action,
+        });
+    }
+
+    pub(crate) fn flush(&self) -> io::Result<()> {
+        self.history.lock().expect("not poisoned").flush()
+    }
+}

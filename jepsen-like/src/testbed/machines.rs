@@ -1,0 +1,273 @@
+//! Nodes as processes of this machine, each with its own disk and clock.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::{env, fs, mem};
+
+use anyhow::{Error, Result};
+use ticketrail_tests::cluster::tls::TestCa;
+use ticketrail_tests::cluster::{Cluster, FileSystem, NodeId, Program, SEGMENT_BYTES, secs};
+
+use super::{Exit, namespaces};
+
+const DISK_BYTES: u64 = 1 << 30;
+/// Small limits, so that a run of minutes has snapshots, compaction and reused segments.
+const CONFIG: &str = "
+limits.disk_free_bytes_min = 33554432
+storage.dead_bytes_max = 67108864
+snapshots.every_bytes = 4194304
+snapshots.log_bytes_kept = 1048576
+";
+
+pub(crate) struct Machines {
+    pub(super) cluster: Cluster,
+    pub(super) in_namespaces: bool,
+    /// The number of members that a repair restores.
+    pub(super) size: usize,
+    pub(super) last_id: NodeId,
+    /// Members that a repair removes. They may exit, and are not started again.
+    pub(super) retiring: BTreeSet<NodeId>,
+    pub(super) retired_logs: Vec<(NodeId, String)>,
+    ca: TestCa,
+    faketime: Option<PathBuf>,
+    full_disks: BTreeSet<NodeId>,
+    exits: Vec<Exit>,
+}
+
+/// Debian's `libfaketime`, which moves the wall clock of one process.
+pub(crate) fn faketime_library() -> Option<PathBuf> {
+    let path = format!(
+        "/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1",
+        env::consts::ARCH
+    );
+    Some(PathBuf::from(path)).filter(|path| path.exists())
+}
+
+impl Machines {
+    pub(crate) async fn start(
+        nodes: NodeId,
+        ca: TestCa,
+        program: Program,
+        in_namespaces: bool,
+        faketime: Option<PathBuf>,
+    ) -> Result<Self> {
+        let builder = Cluster::builder()
+            .nodes(nodes)
+            .program(program)
+            .default_elections();
+        let builder = match in_namespaces {
+            true => builder
+                .hosts(namespaces::host)
+                .small_disks(DISK_BYTES, FileSystem::Ext4),
+            false => builder.links(),
+        };
+        let machines = Self {
+            cluster: builder.prepared().await,
+            in_namespaces,
+            size: nodes as usize,
+            last_id: nodes,
+            retiring: BTreeSet::new(),
+            retired_logs: Vec::new(),
+            ca,
+            faketime,
+            full_disks: BTreeSet::new(),
+            exits: Vec::new(),
+        };
+        machines.cluster.secure(&machines.ca);
+        (1..=nodes).try_for_each(|id| machines.install(id))?;
+        for id in 1..=nodes {
+            machines.cluster.serves(id).await;
+        }
+        Ok(machines)
+    }
+
+    /// Sets up a new node's machine, and starts the node.
+    pub(super) fn install(&self, id: NodeId) -> Result<()> {
+        if self.in_namespaces {
+            namespaces::create(id)?;
+        }
+        let file = self.cluster.settings_file(id);
+        fs::write(&file, CONFIG.to_owned() + &fs::read_to_string(&file)?)?;
+        let mut tls = self.ca.settings();
+        tls.insert("require".to_owned(), true.into());
+        self.cluster.set_tls_settings(id, Some(tls));
+        self.set_clock(id, 0)?;
+        self.spawn(id);
+        Ok(())
+    }
+
+    pub(super) fn spawn(&self, id: NodeId) {
+        self.cluster.spawn_with(id, |command| {
+            command.env("TICKETRAIL_TEST_SEGMENT_BYTES", SEGMENT_BYTES.to_string());
+            if let Some(library) = &self.faketime {
+                command
+                    .env("LD_PRELOAD", library)
+                    .env("FAKETIME_TIMESTAMP_FILE", self.clock_file(id));
+                command.envs(
+                    [
+                        "FAKETIME_CACHE_DURATION",
+                        "DONT_FAKE_MONOTONIC",
+                        "NO_FAKE_STAT",
+                    ]
+                    .map(|name| (name, "1")),
+                );
+            }
+            if self.in_namespaces {
+                namespaces::confine(command, id);
+            }
+        });
+    }
+
+    pub(super) fn addresses(&self) -> BTreeMap<NodeId, String> {
+        let address = |id| (id, self.cluster.address(id).to_owned());
+        self.cluster.ids().into_iter().map(address).collect()
+    }
+
+    pub(super) async fn kill(&mut self, ids: &[NodeId]) -> Result<()> {
+        self.running(ids)
+            .into_iter()
+            .for_each(|id| self.cluster.kill(id));
+        Ok(())
+    }
+
+    pub(super) async fn pause(&mut self, ids: &[NodeId]) -> Result<()> {
+        self.running(ids)
+            .into_iter()
+            .for_each(|id| self.cluster.pause(id));
+        Ok(())
+    }
+
+    /// Kills nodes, and drops all that they have not synced.
+    pub(crate) async fn cut_power(&mut self, ids: &[NodeId]) -> Result<()> {
+        self.pause(ids).await?;
+        self.kill(ids).await?;
+        if self.in_namespaces {
+            ids.iter()
+                .try_for_each(|id| self.cluster.disk(*id).cut_power())?;
+        }
+        ids.iter().try_for_each(|id| self.remount(*id))
+    }
+
+    /// Stops nodes as a machine's shutdown does.
+    pub(crate) async fn shut_down(&mut self, ids: &[NodeId]) -> Result<()> {
+        self.stop(ids).await;
+        ids.iter().try_for_each(|id| self.remount(*id))
+    }
+
+    pub(crate) async fn upgrade(&mut self, id: NodeId, program: Program) {
+        self.stop(&[id]).await;
+        self.cluster.set_program(id, program);
+        self.spawn(id);
+        self.cluster.serves(id).await;
+    }
+
+    /// Sets a node's wall clock to the real time plus this offset.
+    pub(crate) fn set_clock(&self, id: NodeId, offset_seconds: i64) -> Result<()> {
+        let (file, unfinished) = (
+            self.clock_file(id),
+            self.clock_file(id).with_extension("new"),
+        );
+        fs::write(&unfinished, format!("{offset_seconds:+}\n"))?;
+        Ok(fs::rename(unfinished, file)?)
+    }
+
+    pub(crate) fn fill_disk(&mut self, id: NodeId) -> Result<()> {
+        self.full_disks.insert(id);
+        Ok(self.cluster.disk(id).leave(0)?)
+    }
+
+    pub(super) async fn heal(&mut self) -> Result<()> {
+        self.heal_network()?;
+        for id in mem::take(&mut self.full_disks) {
+            self.cluster.disk(id).leave(DISK_BYTES)?;
+        }
+        let running = self.running(&self.cluster.ids());
+        for id in self.cluster.ids() {
+            self.set_clock(id, 0)?;
+            if running.contains(&id) {
+                self.cluster.resume(id);
+            } else if !self.retiring.contains(&id) {
+                self.spawn(id);
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) async fn exits(&mut self) -> Result<Vec<Exit>> {
+        self.running(&self.cluster.ids());
+        Ok(mem::take(&mut self.exits))
+    }
+
+    pub(super) async fn save_logs(&self, folder: &Path) -> Result<()> {
+        let current = self
+            .cluster
+            .ids()
+            .into_iter()
+            .map(|id| (id, self.cluster.log_text(id)));
+        for (id, log) in current.chain(self.retired_logs.iter().cloned()) {
+            fs::write(folder.join(format!("node-{id}.log")), log)?;
+        }
+        Ok(())
+    }
+
+    /// Those of the nodes that still run. Notes the exits of the others, so that no later fault hides a crash.
+    fn running(&mut self, ids: &[NodeId]) -> Vec<NodeId> {
+        for &id in ids {
+            if self.cluster.has_ended(id).is_some() {
+                self.note_exit(id);
+                self.cluster.kill(id);
+            }
+        }
+        self.cluster
+            .running()
+            .into_iter()
+            .filter(|id| ids.contains(id))
+            .collect()
+    }
+
+    fn note_exit(&mut self, node: NodeId) {
+        let last_line = self
+            .cluster
+            .log_text(node)
+            .lines()
+            .last()
+            .unwrap_or_default()
+            .to_owned();
+        self.exits.push(Exit {
+            node,
+            expected: self.retiring.contains(&node),
+            last_line,
+        });
+    }
+
+    async fn stop(&mut self, ids: &[NodeId]) {
+        let running = self.running(ids);
+        for &id in &running {
+            self.cluster.terminate(id);
+            self.cluster.resume(id);
+        }
+        for id in running {
+            // Without a code, the signal came before a starting node could handle it.
+            if let Some(1..) = self.cluster.ended(id, secs(60)).await.code() {
+                self.note_exit(id);
+            }
+            self.cluster.kill(id);
+        }
+    }
+
+    /// After a reboot a node cannot trust its disk. Without root, a changed inode has the same effect.
+    fn remount(&self, id: NodeId) -> Result<()> {
+        if self.in_namespaces {
+            return self.cluster.disk(id).remount().map_err(Error::msg);
+        }
+        let seal = self.cluster.data_dir(id).join("seal");
+        if let Ok(metadata) = fs::metadata(&seal) {
+            fs::set_permissions(seal, metadata.permissions())?;
+        }
+        Ok(())
+    }
+
+    fn clock_file(&self, id: NodeId) -> PathBuf {
+        self.cluster.folder().join(format!("clock-{id}"))
+    }
+}

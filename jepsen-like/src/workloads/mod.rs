@@ -1,0 +1,181 @@
+//! The clients of a run. Each workload has a file, queues of its own, and a line in [`Workload`].
+
+mod dead_letters;
+mod keys;
+mod monitor;
+mod permissions;
+mod producers;
+mod queue;
+mod streams;
+mod topology;
+mod transactions;
+mod unique_jobs;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use ticketrail_checker::history::{Action, Evidence, Rules};
+use ticketrail_proto::v1::QueueSettings;
+use ticketrail_tests::cluster::secs;
+use tokio::task::{JoinError, JoinSet};
+use tokio::time::{Instant, timeout_at};
+
+use crate::context::{Context, Phase};
+use crate::grpc::{Client, Source};
+
+/// How long a healthy cluster may take to empty all queues.
+const DRAIN_TIMEOUT: Duration = secs(90);
+
+/// A kind of traffic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Workload {
+    /// A work queue with failing, slow and vanishing consumers
+    Queue,
+    /// Idempotent producers that lose answers
+    Producers,
+    /// Messages that become dead letters, and are redriven
+    DeadLetters,
+    /// Ordering keys with competing consumers
+    Keys,
+    /// Clients that race to publish the same deduplication ids
+    UniqueJobs,
+    /// Workers that acknowledge and publish in one step
+    Transactions,
+    /// A stream with consumer groups, retention and seeks
+    Streams,
+    /// Exchanges and bindings that come and go
+    Topology,
+    /// Users who get and lose a permission
+    Permissions,
+}
+
+/// The running clients.
+pub(crate) struct Load {
+    admin: Client,
+    clients: u64,
+    /// They stop when the drain begins.
+    producers: JoinSet<()>,
+    /// They stop when it is over.
+    consumers: JoinSet<()>,
+    /// What is drained, in this order: a queue comes before those that its consumers publish to.
+    sources: Vec<Source>,
+}
+
+impl Load {
+    pub(crate) async fn start(context: &Arc<Context>, workloads: &[Workload]) -> Self {
+        let mut load = Self {
+            admin: Client::new(context, 1),
+            clients: 1,
+            producers: JoinSet::new(),
+            consumers: JoinSet::new(),
+            sources: Vec::new(),
+        };
+        for workload in workloads {
+            match workload {
+                Workload::Queue => queue::start(&mut load).await,
+                Workload::Producers => producers::start(&mut load).await,
+                Workload::DeadLetters => dead_letters::start(&mut load).await,
+                Workload::Keys => keys::start(&mut load).await,
+                Workload::UniqueJobs => unique_jobs::start(&mut load).await,
+                Workload::Transactions => transactions::start(&mut load).await,
+                Workload::Streams => streams::start(&mut load).await,
+                Workload::Topology => topology::start(&mut load).await,
+                Workload::Permissions => permissions::start(&mut load).await,
+            }
+        }
+        monitor::start(&mut load).await;
+        load
+    }
+
+    /// Stops the producers, and waits until the consumers have emptied each queue.
+    pub(crate) async fn drain(&mut self) -> Result<(), JoinError> {
+        let context = Arc::clone(&self.admin.context);
+        context.state().phase = Phase::Drain;
+        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        while let Ok(Some(ended)) = timeout_at(deadline, self.producers.join_next()).await {
+            ended?;
+        }
+        for source in &self.sources {
+            loop {
+                let start = context.now();
+                let result = match self.producers.len() {
+                    0 => trimmed_if_empty(&mut self.admin, source).await,
+                    stuck => Err(format!("the calls of {stuck} producers still fail")),
+                };
+                if result.is_ok() || Instant::now() > deadline {
+                    let trimmed = result.clone().unwrap_or(0);
+                    let drained = Action::Drained {
+                        queue: source.to_string(),
+                        before: None,
+                        trimmed,
+                    };
+                    context.record_step(0, start, drained, result.err());
+                    break;
+                }
+                self.admin.pace(50).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// No client is cancelled, since a call that is missing from the history would look like a violation.
+    pub(crate) async fn stop(mut self) -> Result<(), JoinError> {
+        self.admin.context.state().phase = Phase::Done;
+        for clients in [&mut self.producers, &mut self.consumers] {
+            while let Some(ended) = clients.join_next().await {
+                ended?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates a work queue. The run is void without acks in it, or without the other evidence.
+    async fn queue(&mut self, name: &'static str, settings: QueueSettings, expects: &[Evidence]) {
+        let expects = [&[Evidence::Acks], expects].concat();
+        let rules = Rules {
+            max_deliveries: settings.max_deliveries,
+            expects,
+            ..Rules::default()
+        };
+        self.admin.create_queue(name, settings).await;
+        self.track(name.into(), rules);
+    }
+
+    fn track(&mut self, source: Source, rules: Rules) {
+        self.admin.declare(&source, rules);
+        self.sources.push(source);
+    }
+
+    fn producer<F: Future<Output = ()> + Send + 'static>(&mut self, run: impl FnOnce(Client) -> F) {
+        let client = self.client();
+        self.producers.spawn(run(client));
+    }
+
+    fn consumer<F: Future<Output = ()> + Send + 'static>(&mut self, run: impl FnOnce(Client) -> F) {
+        let client = self.client();
+        self.consumers.spawn(run(client));
+    }
+
+    fn client(&mut self) -> Client {
+        self.clients += 1;
+        Client::new(&self.admin.context, self.clients)
+    }
+}
+
+async fn trimmed_if_empty(client: &mut Client, source: &Source) -> Result<u64, String> {
+    let stats = client.count(source).await?;
+    let dead = stats.dead_lettered_out.saturating_sub(stats.redriven_in);
+    match [
+        stats.ready,
+        stats.delayed,
+        stats.in_flight,
+        stats.parked,
+        dead,
+    ] {
+        [0, 0, 0, 0, 0] => Ok(stats.cut),
+        counts => Err(format!(
+            "ready, delayed, in flight, parked and dead: {counts:?}"
+        )),
+    }
+}
