@@ -1,4 +1,4 @@
-// Putting a line of "What needs you" aside, for all who look. The console's server keeps that in a label of the queue or exchange.
+// Putting a line of "Needs attention" aside, for all who look. The console's server keeps that in a label of the queue or exchange.
 
 import { field, form, h, named } from "./dom.js";
 import { clock } from "./format.js";

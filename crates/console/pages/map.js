@@ -241,7 +241,7 @@ function queueBox(queue, targets, x, y) {
 function streamBoxes({ queue, row, groups, moreGroups }, at) {
   const kept = queue.stream ? queue.stream.end_offset - queue.stream.first_offset : 0;
   const found = trouble(queue);
-  const state = [`${count(retained)} retained`, found?.word ?? `${rate(queue.came)} in`, moreGroups > 0 && many(moreGroups, "more group")].filter(Boolean).join(" · ");
+  const state = [`${count(kept)} retained`, found?.word ?? `${rate(queue.came)} in`, moreGroups > 0 && many(moreGroups, "more group")].filter(Boolean).join(" · ");
   /** @type {Point} */
   const out = [at.queue + WIDTH.queue, middle(row)];
   const link = (/** @type {string} */ href, /** @type {string} */ kind, /** @type {string} */ label, /** @type {any} */ content) =>

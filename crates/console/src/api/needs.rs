@@ -1,4 +1,4 @@
-//! Snoozes and unsnoozes an alert in the console's "What needs you" list.
+//! Snoozes and unsnoozes an alert in the console's "Needs attention" list.
 
 use axum::routing::post;
 use axum::{Json, Router};
@@ -16,7 +16,7 @@ pub(super) fn routes() -> Router {
         .route("/api/needs/back", post(take_back))
 }
 
-/// Identifies an alert in the console's "What needs you" list.
+/// Identifies an alert in the console's "Needs attention" list.
 #[derive(Deserialize)]
 struct Line {
     namespace: String,

@@ -146,6 +146,10 @@ async fn bindings_and_labels_are_changed_where_they_are_shown(browser: &Browser,
     client.create_binding(neighbour).await.unwrap();
     let before = bindings_of(client, "serials").await;
     browser.go("/queues/workshop/billing").await;
+    // These parts load later than the button below them, and move it.
+    for part in ["The last consumer", "Recorded since", "*.paid"] {
+        browser.says(part).await;
+    }
     browser.click("Add a binding").await;
     enter(browser, "From the exchange", "serials").await;
     enter(browser, "Name", "serial").await;

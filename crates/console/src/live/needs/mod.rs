@@ -1,4 +1,4 @@
-//! The alerts of the "What needs you" list: problems of nodes, queues, groups and exchanges, each in one sentence, the worst first.
+//! The alerts of the "Needs attention" list: problems of nodes, queues, groups and exchanges, each in one sentence, the worst first.
 //!
 //! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
 //! `snooze` reads and writes the label with which an operator snoozes an alert.
@@ -36,7 +36,7 @@ pub(super) use tls::of_tls;
 /// The maximum number of active alerts in a snapshot, and separately of snoozed ones. A queue's own row still lists all its alerts.
 const LINES_MAX: usize = 100;
 
-/// The alerts shown in the console's "What needs you" list.
+/// The alerts shown in the console's "Needs attention" list.
 #[derive(Debug, Default, Serialize)]
 pub(super) struct Needs {
     /// The alerts, including snoozed ones, the worst first.
