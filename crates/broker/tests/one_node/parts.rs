@@ -83,7 +83,7 @@ async fn what_is_deleted_in_parts_is_counted_as_a_whole() {
             )
             .await
             .unwrap();
-        let bound = (0..5_001).map(|n| {
+        let mut bound = (0..5_001).map(|n| {
             broker.create_binding(
                 names::namespace(""),
                 broker.valid(bind(exchange, &n.to_string(), "q")),
@@ -91,7 +91,10 @@ async fn what_is_deleted_in_parts_is_counted_as_a_whole() {
                 soon(),
             )
         });
-        try_join_all(bound).await.unwrap();
+        // In steps, so that no call's deadline has to cover all the others.
+        while bound.len() > 0 {
+            try_join_all(bound.by_ref().take(500)).await.unwrap();
+        }
     }
     let before = node.entries();
     assert_eq!(

@@ -203,12 +203,15 @@ async fn lists_go_on_behind_their_first_page(shop: &Shop) {
         });
         let binding = Binding::to_queue("n000", "n000").key(name);
         topology.bindings.push(binding.into());
+        // In steps, since a slow machine cannot create them all within the timeout of one call.
+        if topology.queues.len().is_multiple_of(MANY / 5) {
+            let request = ApplyTopologyRequest {
+                topology: Some(topology.clone()),
+                ..ApplyTopologyRequest::default()
+            };
+            large.apply_topology(request).await.unwrap();
+        }
     }
-    let request = ApplyTopologyRequest {
-        topology: Some(topology),
-        ..ApplyTopologyRequest::default()
-    };
-    large.apply_topology(request).await.unwrap();
     let queues = large.list_queues().await.unwrap();
     assert!(queues.iter().map(|queue| &queue.name).eq(&names));
     let exchanges = large.list_exchanges().await.unwrap();
