@@ -23,7 +23,7 @@ use crate::folders::Storage;
 use crate::log::disk_reads::DiskReads;
 use crate::log::store::LogStore;
 use crate::node::membership::{ChangeError, MemberChange};
-use crate::node::{Committed, Engine, Node, verify_disk};
+use crate::node::{Committed, Engine, Node, check_quorum, verify_disk};
 use crate::replication::network::Network;
 use crate::rollback::RollbackGuard;
 use crate::runtime::Runtime;
@@ -228,6 +228,8 @@ impl Replica {
         node.attach(worker);
         let node = Arc::new(node);
         drop(R::spawn(verify_disk::run(Arc::downgrade(&node))));
+        let timeout = node.config.election_timeout;
+        drop(R::spawn(check_quorum::run(Arc::downgrade(&node), timeout)));
         Ok(Self {
             shared,
             engine: node,

@@ -1,5 +1,6 @@
 //! The running Raft node, generic over its runtime. [`crate::Replica`] wraps it and hides the type parameter.
 
+pub(crate) mod check_quorum;
 mod dead_leader;
 mod install_snapshot;
 pub(crate) mod membership;

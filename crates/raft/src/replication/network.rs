@@ -126,6 +126,8 @@ impl PeerLink {
     ) -> impl Future<Output = Result<AppendEntriesResponse<Types<R>>, Failure<R>>> + Send + use<R>
     {
         let link = self.clone();
+        let follower = (target, request.vote.leader_id().term);
+        let is_muted = request.entries.is_empty() && self.shared.muted().contains(&follower);
         let mut request = peer::AppendEntriesRequest {
             header: self.peer_header.to(target),
             vote: Some(codec::vote_to_peer(&request.vote)),
@@ -143,6 +145,9 @@ impl PeerLink {
         let asked = self.rollback.complete(target, &mut request);
         let request = PeerRequest::AppendEntries(request);
         async move {
+            if is_muted {
+                return Err(unreachable("this leader has no majority"));
+            }
             let timeout = link.append_timeout;
             let kind = RPCTypes::AppendEntries;
             let sent = link.shared.answered.now();
@@ -171,11 +176,13 @@ fn invalid_answer<R: Runtime>(what: &str) -> Failure<R> {
     RPCError::Network(NetworkError::new(&error))
 }
 
-/// The error for an unverified disk. It is reported as `Unreachable`, so that openraft backs off before the next call.
+/// An error after which openraft backs off before the next call.
+fn unreachable<R: Runtime>(why: &str) -> Failure<R> {
+    RPCError::Unreachable(Unreachable::new(&io::Error::other(why)))
+}
+
 fn unverified<R: Runtime>() -> Failure<R> {
-    RPCError::Unreachable(Unreachable::new(&io::Error::other(
-        "a disk is not verified",
-    )))
+    unreachable("a disk is not verified")
 }
 
 fn append_response<R: Runtime>(

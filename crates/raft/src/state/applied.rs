@@ -99,6 +99,7 @@ pub(crate) struct ReplicaState {
     pub(crate) on_version: OnceLock<OnVersion>,
     pub(crate) planted_divergence: Option<u64>,
     leader_contact: Mutex<Option<Duration>>,
+    muted: Mutex<Vec<(NodeId, u64)>>,
     sink: Arc<dyn AppliedSink>,
     replay_upto: Option<u64>,
 }
@@ -179,6 +180,7 @@ impl ReplicaState {
             on_divergence: OnceLock::new(),
             on_version: OnceLock::new(),
             planted_divergence: None,
+            muted: Mutex::default(),
             leader_contact: Mutex::new(None),
             sink,
             replay_upto,
@@ -402,6 +404,11 @@ impl ReplicaState {
     /// Records that this node has just heard from a leader.
     pub(crate) fn note_leader_contact(&self) {
         *self.contact() = Some((self.now)());
+    }
+
+    /// The followers that get no heartbeats for now, each with the term in which that holds (see `check_quorum`).
+    pub(crate) fn muted(&self) -> MutexGuard<'_, Vec<(NodeId, u64)>> {
+        self.muted.lock().expect("no panic under this lock")
     }
 
     /// How long ago this node last heard from a leader.

@@ -36,6 +36,13 @@ impl Answered {
         *newest = sent.max(*newest);
     }
 
+    /// The peers that have answered a request sent after `moment`.
+    pub(crate) fn peers_since(&self, moment: u64) -> Vec<NodeId> {
+        let known = self.lock();
+        let recent = known.iter().filter(|(_, sent)| **sent > moment);
+        recent.map(|(peer, _)| *peer).collect()
+    }
+
     /// Whether a majority of each voter set has answered a request sent after `moment`. `me` always counts as having answered.
     pub(crate) fn since(&self, moment: u64, me: NodeId, voters: &[BTreeSet<u64>]) -> bool {
         let known = self.lock();

@@ -54,6 +54,7 @@ pub(crate) async fn stop(replica: Replica, folders: Folders) {
 pub(crate) struct Wires {
     nodes: Mutex<BTreeMap<NodeId, Replica>>,
     cut: Mutex<BTreeSet<NodeId>>,
+    cut_links: Mutex<BTreeSet<(NodeId, NodeId)>>,
     /// The nodes whose answers to appends are held back for now.
     late: watch::Sender<BTreeSet<NodeId>>,
     /// Calls that did not get through.
@@ -72,6 +73,11 @@ impl Wires {
         self.cut.lock().unwrap().insert(node);
     }
 
+    pub(crate) fn cut_between(&self, one: NodeId, other: NodeId) {
+        let both = [(one, other), (other, one)];
+        self.cut_links.lock().unwrap().extend(both);
+    }
+
     /// From now on answers to entries of these nodes wait, and those of others that waited arrive.
     pub(crate) fn hold_answers(&self, nodes: &[NodeId]) {
         self.late.send_replace(nodes.iter().copied().collect());
@@ -79,11 +85,13 @@ impl Wires {
 
     pub(crate) fn heal(&self) {
         self.cut.lock().unwrap().clear();
+        self.cut_links.lock().unwrap().clear();
     }
 
     fn find(&self, from: NodeId, to: NodeId) -> Option<Replica> {
         let cut = self.cut.lock().unwrap();
-        if cut.contains(&from) || cut.contains(&to) {
+        let is_link_cut = self.cut_links.lock().unwrap().contains(&(from, to));
+        if cut.contains(&from) || cut.contains(&to) || is_link_cut {
             return None;
         }
         self.nodes.lock().unwrap().get(&to).cloned()

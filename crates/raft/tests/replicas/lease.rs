@@ -1,4 +1,4 @@
-//! A leader that no majority answers for a while, and that goes on leading in the same term.
+//! A leader that no majority answers.
 
 use std::time::Duration;
 
@@ -39,5 +39,24 @@ async fn a_proposal_without_lease_waits_as_long_as_its_term() {
         })
         .await;
     }
+    cluster.agreed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_with_one_follower_of_four_lets_a_connected_majority_elect_another() {
+    let cluster = Cluster::start_with(5, |config| {
+        config.election_timeout = Duration::from_secs(1);
+    })
+    .await;
+    cluster.agreed().await;
+    let leader = cluster.leader().await;
+    let others: Vec<_> = (1..=5).map(NodeId).filter(|id| *id != leader).collect();
+    cluster.wires.cut(others[0]);
+    cluster.wires.cut_between(leader, others[1]);
+    cluster.wires.cut_between(leader, others[2]);
+
+    cluster.insist(&[publish(1)]).await;
+    assert_ne!(cluster.leader().await, leader);
+    cluster.wires.heal();
     cluster.agreed().await;
 }
