@@ -38,11 +38,12 @@ impl Program {
         match self {
             Self::Product => PRODUCT.get_or_init(|| match env::var_os(PRODUCT_OVERRIDE) {
                 Some(path) => PathBuf::from(path),
-                None => build("--bin", "ticketrail").join("ticketrail"),
+                None => build("--bin", "ticketrail", "--package=ticketrail-cli").join("ticketrail"),
             }),
-            Self::Faulty => {
-                FAULTY.get_or_init(|| build("--bin", "faulty-node").join("faulty-node"))
-            }
+            Self::Faulty => FAULTY.get_or_init(|| {
+                build("--bin", "faulty-node", "--package=ticketrail-jepsen-like")
+                    .join("faulty-node")
+            }),
             Self::Released(release) => release.program().unwrap_or_else(|| {
                 let name = release.name;
                 panic!(
@@ -81,16 +82,18 @@ pub fn profile_folder() -> PathBuf {
 /// When it does not build.
 #[must_use]
 pub fn example(name: &str) -> PathBuf {
-    build("--example", name).join("examples").join(name)
+    build("--example", name, "--workspace")
+        .join("examples")
+        .join(name)
 }
 
-/// Of the whole workspace: a package alone has other features of its dependencies, which would all be
-/// compiled anew. The folder of what is built. People see what cargo says: the first time it takes minutes.
-fn build(kind: &str, name: &str) -> PathBuf {
+/// Builds a target, and returns its folder. The choice of packages decides the features of dependencies, so it repeats what people have
+/// built before: the whole workspace for tests, and `release_packages` for a release build.
+fn build(kind: &str, name: &str, release_packages: &str) -> PathBuf {
     let folder = profile_folder();
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     cargo
-        .args(["build", "--workspace", kind, name])
+        .args(["build", kind, name])
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .stdin(Stdio::null());
     // Cargo has set these for the test. The build script of ring watches them, so it and all above it would be compiled anew.
@@ -103,9 +106,9 @@ fn build(kind: &str, name: &str) -> PathBuf {
         }
     }
     if folder.ends_with("release") {
-        cargo.arg("--release");
+        cargo.args(["--release", release_packages]);
     } else {
-        cargo.args(["--example", SMALL_EXAMPLE]);
+        cargo.args(["--workspace", "--example", SMALL_EXAMPLE]);
     }
     eprintln!(
         "building `{name}` from these sources, as it is started next; the first time that takes minutes"
