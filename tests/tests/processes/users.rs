@@ -29,6 +29,7 @@ async fn a_closed_cluster_keeps_its_rights_its_audit_and_its_secrets() {
     passwords::many_wrong_ones_disturb_nobody(&closed).await;
     done("passwords were guessed");
     revocation::a_node_that_is_cut_off_serves_no_deleted_user(&closed).await;
+    revocation::a_short_partition_lets_no_publish_of_a_deleted_user_through(&closed).await;
     done("a node was cut off");
 
     let killed = the_audit_outlives_the_node_that_took_the_call(&closed).await;

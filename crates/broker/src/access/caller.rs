@@ -258,6 +258,14 @@ impl Caller {
         self.check_login()
     }
 
+    /// Catches up if this node may have missed a revocation.
+    pub(crate) async fn refresh(&self) -> Result<(), Problem> {
+        match self.0.access.is_fresh() {
+            true => Ok(()),
+            false => Box::pin(self.0.access.refresh()).await,
+        }
+    }
+
     /// Changes whenever this caller's rights may have changed.
     #[must_use]
     pub fn revision(&self) -> u64 {

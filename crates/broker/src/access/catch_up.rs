@@ -1,16 +1,23 @@
-//! Catches up with the log before a caller is refused, since a lagging node may not know of a new user or right yet.
+//! Catches up with the log, since a lagging node may not know that a right was granted or revoked.
+//!
+//! A node catches up before each refusal. To allow a call, it must have caught up within [`FRESH_FOR`].
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use ticketrail_proto::error::Problem;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::Access;
 use crate::log::submit::not_proposed;
 use crate::runtime::half_way;
 
+/// How long this node relies on its copy of the users. A revocation takes effect on every node within this time.
+const FRESH_FOR: Duration = Duration::from_secs(1);
+/// How long a batch on a stream waits for this node to catch up. An election ends sooner.
+const STREAM_WAIT_MAX: Duration = Duration::from_secs(3);
 /// How long a refusal waits for this node to catch up.
 const WAIT_MAX: Duration = Duration::from_secs(2);
 /// The minimum interval between requests to the leader, however many callers are refused.
@@ -20,11 +27,36 @@ const ROUND_MIN: Duration = Duration::from_millis(5);
 #[derive(Default)]
 pub(super) struct CatchUp {
     begun: AtomicU64,
+    /// Until when the copy of the users is fresh, in milliseconds since the node started.
+    fresh_until_ms: AtomicU64,
     /// The last successful round, as (round number, start time).
     done: Mutex<Option<(u64, Instant)>>,
 }
 
+/// Catches up in the background, so that no call on a healthy node has to wait for it.
+pub(crate) async fn keep_fresh(access: Arc<Access>) {
+    loop {
+        sleep(FRESH_FOR / 3).await;
+        if access.directory.is_current() && access.directory.has_users() {
+            // The calls that need the users report the failure.
+            let _ = access.catch_up(Instant::now() + FRESH_FOR).await;
+        }
+    }
+}
+
 impl Access {
+    /// Whether a call may be allowed without catching up first.
+    pub(crate) fn is_fresh(&self) -> bool {
+        let until = Duration::from_millis(self.catch_up.fresh_until_ms.load(Ordering::Acquire));
+        self.directory.is_current()
+            && (!self.directory.has_users() || self.started.elapsed() < until)
+    }
+
+    /// Catches up for a call that is already open, and so has no deadline.
+    pub(super) async fn refresh(&self) -> Result<(), Problem> {
+        self.catch_up(Instant::now() + STREAM_WAIT_MAX).await
+    }
+
     /// Waits until the user directory reflects every change that was confirmed before this call.
     pub(crate) async fn catch_up(&self, deadline: Instant) -> Result<(), Problem> {
         let rounds = &self.catch_up;
@@ -44,6 +76,8 @@ impl Access {
             self.log.read_barrier(deadline).await?;
             *done = Some((round, began));
             self.directory.caught_up();
+            let until_ms = (began + FRESH_FOR - self.started).as_millis() as u64;
+            rounds.fresh_until_ms.store(until_ms, Ordering::Release);
             Ok(())
         };
         let caught_up = timeout_at(deadline, shared).await;

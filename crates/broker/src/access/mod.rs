@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use self::activity::Activity;
 pub use self::caller::Caller;
 use self::catch_up::CatchUp;
+pub(crate) use self::catch_up::keep_fresh;
 use self::directory::Directory;
 use self::guesses::Guesses;
 use self::password::Hashers;

@@ -95,12 +95,18 @@ impl Broker {
         self.access().directory.is_current()
     }
 
-    /// Waits until this node has caught up with the log.
+    /// Whether this node has also caught up recently enough to allow a call: it may have been cut off while a right was revoked.
+    #[must_use]
+    pub fn has_fresh_users(&self) -> bool {
+        self.access().is_fresh()
+    }
+
+    /// Catches up with the log, unless [`Self::has_fresh_users`].
     ///
     /// # Errors
     /// No leader in time.
     pub async fn learn_users(&self, deadline: Instant) -> Result<(), Problem> {
-        match self.knows_users() {
+        match self.has_fresh_users() {
             true => Ok(()),
             false => self.access().catch_up(deadline).await,
         }

@@ -128,6 +128,7 @@ impl StreamRights {
         &mut self,
         parts: Vec<BatchPart>,
     ) -> Result<Vec<BatchPart>, Problem> {
+        self.caller.refresh().await?;
         let (revision, now) = (self.caller.revision(), Instant::now());
         if revision != self.revision || now >= self.asked_at + ASK_AGAIN_AFTER {
             (self.is_exchange, self.revision, self.asked_at) = (None, revision, now);

@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 pub use self::config::BrokerConfig;
 use self::sinks::Sinks;
 use crate::access::directory::Directory;
-use crate::access::{Access, end_secrets};
+use crate::access::{Access, end_secrets, keep_fresh};
 use crate::bodies::{BROWSED_BYTES_MAX, Bodies, RecentEntries};
 use crate::broker::{Broker, Parts};
 use crate::cluster::announce::announce;
@@ -133,6 +133,7 @@ impl Broker {
         spawn("watch over health", looks.boxed());
         let tries = health::probe_leader(Arc::clone(&cluster), link);
         spawn("watch over the way to the leader", tries.boxed());
+        spawn("refresh of users", keep_fresh(Arc::clone(&access)).boxed());
         spawn("end of secrets", end_secrets(Arc::clone(&access)).boxed());
 
         Ok(Self::of(Parts {

@@ -159,7 +159,7 @@ impl Gateway {
             // Leave these rare calls to the slow path, which records when `anonymous` makes them.
             Need::AdminOrNode | Need::Here(_) | Need::Cluster(_) => false,
         };
-        (passes && self.broker.knows_users()).then_some(caller)
+        (passes && self.broker.has_fresh_users()).then_some(caller)
     }
 
     /// `log_in`, boxed. Boxing keeps the future of every call small, and keeps each protocol crate from compiling the login again.
@@ -212,9 +212,9 @@ impl Gateway {
         Ok(caller)
     }
 
-    /// Waits until this node has caught up since its start. Fails if the node has no quorum or stops.
+    /// Waits until this node has caught up on the users. Fails if the node has no quorum or stops.
     async fn learn_users(&self, deadline: Instant) -> Result<(), Problem> {
-        if self.broker.knows_users() {
+        if self.broker.has_fresh_users() {
             return Ok(());
         }
         self.check_quorum()?;

@@ -4,13 +4,17 @@
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
+use std::pin::pin;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
 use ticketrail_client::{Client, Message};
+use ticketrail_proto::v1::publish_stream_request::Frame;
 use ticketrail_proto::v1::{
-    DeleteUserRequest, GetQueueStatsRequest, ListQueuesRequest, PeekRequest, PurgeQueueRequest,
-    QueueStats, ReceiveRequest, Right, UpdateUserRequest, WhoAmIRequest,
+    DeleteUserRequest, GetQueueStatsRequest, ListQueuesRequest, PeekRequest, PublishBatch,
+    PublishOpen, PublishStreamRequest, PurgeQueueRequest, QueueStats, ReceiveRequest, Right,
+    UpdateUserRequest, WhoAmIRequest,
 };
 use ticketrail_tests::cluster::consumer::{open, receive};
 use ticketrail_tests::cluster::producer::{batch, item, publish};
@@ -18,8 +22,9 @@ use ticketrail_tests::cluster::{
     Authorization, Behaviour, Clients, Cluster, Consumer, NodeId, READY_WITHIN, Refused, secs,
     until, within,
 };
-use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::sync::{mpsc, watch};
+use tokio::time::{sleep, timeout};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
 use super::closed::{Closed, permission};
@@ -201,7 +206,6 @@ pub(super) async fn a_node_that_is_cut_off_serves_no_deleted_user(closed: &Close
         name: "leaver".to_owned(),
     };
     cluster.on(leader).users.delete_user(delete).await.unwrap();
-    // Until then it keeps a publish for a leader that may come back.
     has_noticed(cluster, cut_off, said).await;
     for (call, answer) in everything(&leaver, QUEUE).await {
         answer.expect_err(call);
@@ -227,6 +231,47 @@ pub(super) async fn a_node_that_is_cut_off_serves_no_deleted_user(closed: &Close
         (after.published, after.purged),
         (before.published, before.purged)
     );
+}
+
+/// The node has not noticed the partition yet, and would keep a publish until it reaches the leader again.
+pub(super) async fn a_short_partition_lets_no_publish_of_a_deleted_user_through(closed: &Closed) {
+    const QUEUE: &str = "bonuses";
+    const PROMISED: Duration = Duration::from_secs(1);
+    let (cluster, name) = (&closed.cluster, "dismissed".to_owned());
+    cluster.queue(QUEUE).create().await;
+    let token = closed.user(&name, &[Right::Publish], QUEUE).await;
+    let (leader, cut_off) = (cluster.leader().await, cluster.follower().await);
+    let user = cluster.on(cut_off).logged_in(&Authorization::token(&token));
+    let (mut publisher, (frames, requests)) = (user.publisher, mpsc::channel(2));
+    let send = |frame| frames.try_send(PublishStreamRequest { frame: Some(frame) });
+    send(Frame::Open(PublishOpen::default())).unwrap();
+    let stream = publisher.publish_stream(ReceiverStream::new(requests));
+    let mut stream = stream.await.unwrap().into_inner();
+    stream.message().await.expect("the stream opens");
+
+    cluster.links_of(cut_off, Behaviour::CUT);
+    let delete = DeleteUserRequest { name };
+    cluster.on(leader).users.delete_user(delete).await.unwrap();
+    sleep(PROMISED).await;
+    let items = vec![item(QUEUE, "too late")];
+    let unary = publisher.publish(within(secs(10), batch(items.clone())));
+    // A very slow machine may have ended the stream already.
+    let _ = send(Frame::Batch(PublishBatch {
+        first_sequence: 1,
+        items,
+    }));
+    let mut unary = pin!(unary);
+    let early = timeout(PROMISED / 4, &mut unary).await;
+    cluster.links_of(cut_off, Behaviour::FINE);
+
+    let answer = match early {
+        Ok(answer) => answer,
+        Err(_) => unary.await,
+    };
+    answer.expect_err("the user is deleted");
+    while let Ok(Some(_)) = stream.message().await {}
+    cluster.serves(cut_off).await;
+    assert_eq!(cluster.stats(QUEUE).await.published, 0);
 }
 
 async fn has_noticed(cluster: &Cluster, id: NodeId, log_from: usize) {

@@ -151,7 +151,7 @@ impl Publisher {
     }
 
     /// Submits a batch and holds `share` until it is answered. Returns `false` if the publisher is closing or the batch is invalid, which
-    /// closes the publisher. An invalid message is refused individually. The call waits only to recheck a right that seems to be missing.
+    /// closes the publisher. An invalid message is refused individually. The call waits only if this node must catch up on rights.
     pub async fn send(
         &mut self,
         first_sequence: u64,
