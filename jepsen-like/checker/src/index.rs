@@ -205,7 +205,8 @@ impl<'a> Message<'a> {
             });
             of_session
                 .copied()
-                .max_by_key(|(_, delivery)| (delivery.offset, delivery.count))
+                // A release does not raise the count.
+                .max_by_key(|(receive, delivery)| (delivery.offset, delivery.count, receive.end))
         });
         let newer = self
             .deliveries

@@ -90,6 +90,7 @@ const AFTER_ACK: &[&str] = &[
     // Outdated receipts. Receives of one client with the same start belong to one session.
     "publish 1; receive 1; receive 1 count=2 start=20 client={2|1}; ack 1",
     "publish 1; receive 1; receive 1 count=3 start=20; receive 1 early client=2 count={4|2}; ack 1",
+    "publish 1; receive 1 lease=3; receive 1 lease=2 client=2; receive 1 start=20 end={27|45}; ack 1",
     "publish 1; receive 1; receive 1 count=2; ack 1 {|refused}",
     "publish 1; receive 1; receive 1 lease=2 {|early}; ack 1",
     "publish 1; receive 1; receive 1 lease=2 early; ack 1; ack 1 lease={2|1}",
