@@ -40,7 +40,7 @@ enum Command {
 
 #[derive(Args)]
 struct RunArguments {
-    /// How long faults are injected, up to 120. The run continues until each nemesis has occurred
+    /// How long faults are injected, such as 0.5, and up to 120. The run continues until each nemesis has occurred
     #[arg(long, default_value_t = 5.0)]
     minutes: f64,
     /// The size of the cluster: 3 or 5
@@ -49,7 +49,7 @@ struct RunArguments {
     /// The traffic, separated by commas
     #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Workload>())]
     workload: Vec<String>,
-    /// The faults, separated by commas. They occur alone and combined
+    /// The faults, separated by commas. They occur alone and combined, and hit the leader about two times in three
     #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Nemesis>())]
     nemesis: Vec<String>,
     /// The same seed gives the same sequence of faults [default: a new one]

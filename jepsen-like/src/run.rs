@@ -4,6 +4,7 @@ use std::fs::File;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, ensure};
 use clap::ValueEnum;
@@ -11,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ticketrail_checker::history::{Action, Micros, SECOND};
 use ticketrail_tests::cluster::tls::TestCa;
-use ticketrail_tests::cluster::{NodeId, Program, READY_WITHIN, millis, secs};
+use ticketrail_tests::cluster::{NodeId, Program, millis, secs};
 use ticketrail_tests::pages::root;
 use ticketrail_tests::release::Release;
 use ticketrail_tls::{Connector, Pem, Trust};
@@ -92,10 +93,16 @@ pub fn run(plan: &Plan, folder: &Path) -> Result<()> {
             context,
             testbed,
         };
+        let stopped = || {
+            anyhow!(
+                "interrupted: the nodes are removed, and `check {}` judges the history so far",
+                folder.display()
+            )
+        };
         let result = tokio::select! {
             result = run.all_phases() => result,
-            _ = interrupt.recv() => Err(anyhow!("interrupted")),
-            _ = terminate.recv() => Err(anyhow!("terminated")),
+            _ = interrupt.recv() => Err(stopped()),
+            _ = terminate.recv() => Err(stopped()),
         };
         run.context.flush()?;
         result.and(run.testbed.save_logs(folder).await)
@@ -185,7 +192,7 @@ impl Run<'_> {
         self.context.record_step(0, 0, plan, None);
         self.observe().await?;
         let load = timeout(
-            READY_WITHIN,
+            Duration::from_micros(RECOVERY_TIMEOUT),
             Load::start(&self.context, &self.plan.workloads),
         )
         .await;
@@ -211,8 +218,11 @@ impl Run<'_> {
                 .then(|| vec![Nemesis::Upgrade]),
         );
         eprintln!(
+            "RECOVERY is the time from the end of the faults until every node serves again. A majority may have served throughout."
+        );
+        eprintln!(
             "{:>6}  {:>9}  {:>8}  FAULTS",
-            "TIME", "CONFIRMED", "RECOVERY"
+            "ENDED", "CONFIRMED", "RECOVERY"
         );
         while self.context.now() < end || !unused.is_empty() {
             if upcoming.is_empty() {

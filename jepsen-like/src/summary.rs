@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::io::BufReader;
 use std::path::PathBuf;
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use comfy_table::Table;
 use comfy_table::presets::ASCII_MARKDOWN;
-use ticketrail_checker::availability::Outages;
+use ticketrail_checker::availability::{LEGEND, Outages};
 use ticketrail_checker::history::{History, Micros};
 use ticketrail_checker::{Analysis, Totals, Verdict, report};
 
@@ -33,8 +33,13 @@ pub fn check(folders: &[PathBuf]) -> Result<bool> {
     ]);
     let (mut outages, mut analyses) = (Outages::default(), Vec::new());
     for folder in folders {
+        ensure!(
+            !folder.is_file(),
+            "{} is a file: name the directory of its run",
+            folder.display()
+        );
         let (path, page) = (folder.join(HISTORY), folder.join("report.html"));
-        eprintln!("checking {}", path.display());
+        eprintln!("checking {}", folder.display());
         let history = File::open(&path).and_then(|file| History::read(&mut BufReader::new(file)));
         let history = history
             .with_context(|| format!("cannot read {}, which `run` writes", path.display()))?;
@@ -70,7 +75,14 @@ pub fn check(folders: &[PathBuf]) -> Result<bool> {
         runs.add_row(row);
         analyses.push((page, analysis));
     }
-    let mut faults = table(["fault", "hit", "times", "without service, p50", "max"]);
+    let mut faults = table([
+        "fault",
+        "hit",
+        "times",
+        "without service, p50",
+        "max",
+        "after it, max",
+    ]);
     let seconds = |time: Micros| format!("{:.2} s", time as f64 / 1e6);
     for row in outages.rows() {
         faults.add_row([
@@ -79,9 +91,10 @@ pub fn check(folders: &[PathBuf]) -> Result<bool> {
             &row.faults.to_string(),
             &seconds(row.median),
             &seconds(row.max),
+            &seconds(row.after_max),
         ]);
     }
-    println!("\n{faults}\n\n{runs}\n");
+    println!("\n{faults}\n\n{LEGEND}\n\n{runs}\n");
     for (page, analysis) in &analyses {
         print_findings(analysis);
         println!("{} ({})", analysis.verdict(), page.display());

@@ -5,9 +5,19 @@ use std::ops::Range;
 
 use crate::history::{Action, History, Micros, Operation};
 
+/// How to read a table of [`Row`]s.
+pub const LEGEND: &str = "Time without service is the longest gap between two confirms. Without a majority, or with a full disk, it includes the \
+                          fault itself. The last column counts only from the fault's end.";
+
 /// The longest gap of each fault, by nemesis and target. Faults that overlap count as one, under `combined`.
 #[derive(Debug, Default)]
-pub struct Outages(BTreeMap<(String, String), Vec<Micros>>);
+pub struct Outages(BTreeMap<(String, String), Samples>);
+
+#[derive(Debug, Default)]
+struct Samples {
+    sorted: Vec<Micros>,
+    after_max: Micros,
+}
 
 /// The outages of one kind of fault.
 #[derive(Debug, PartialEq, Eq)]
@@ -22,6 +32,8 @@ pub struct Row<'a> {
     pub median: Micros,
     /// The longest one.
     pub max: Micros,
+    /// The longest time without service after the tester had ended the fault.
+    pub after_max: Micros,
 }
 
 /// All gaps between confirms, in order. If the cluster did not recover, the last gap ends when the tester stopped waiting.
@@ -66,21 +78,26 @@ impl Outages {
             };
             let later = &gaps[gaps.partition_point(|gap| gap.end <= first.start)..];
             let during = later.iter().take_while(|gap| gap.start < recovery.end);
-            if let Some(longest) = during.map(|gap| gap.end - gap.start).max() {
-                let all = self.0.entry(kind).or_default();
-                all.insert(all.partition_point(|other| *other < longest), longest);
+            if let Some(longest) = during.clone().map(|gap| gap.end - gap.start).max() {
+                let Samples { sorted, after_max } = self.0.entry(kind).or_default();
+                sorted.insert(sorted.partition_point(|other| *other < longest), longest);
+                let after = during.map(|gap| gap.end.saturating_sub(gap.start.max(recovery.start)));
+                *after_max = after.fold(*after_max, Micros::max);
             }
         }
     }
 
     /// One row for each kind of fault.
     pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
-        self.0.iter().map(|((nemesis, target), sorted)| Row {
-            nemesis,
-            target,
-            faults: sorted.len(),
-            median: sorted[sorted.len() / 2],
-            max: sorted[sorted.len() - 1],
-        })
+        self.0
+            .iter()
+            .map(|((nemesis, target), Samples { sorted, after_max })| Row {
+                nemesis,
+                target,
+                faults: sorted.len(),
+                median: sorted[sorted.len() / 2].midpoint(sorted[(sorted.len() - 1) / 2]),
+                after_max: *after_max,
+                max: sorted[sorted.len() - 1],
+            })
     }
 }

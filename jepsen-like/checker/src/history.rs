@@ -247,7 +247,10 @@ impl History {
                 continue;
             }
             let operation: Operation =
-                serde_json::from_str(text).map_err(|error| invalid(error.to_string()))?;
+                serde_json::from_str(text).map_err(|error| match error.is_eof() {
+                    true => invalid("it is cut off; delete it to check the rest".to_owned()),
+                    false => invalid(error.to_string().replace(" at line 1 ", " at ")),
+                })?;
             if operation.end < operation.start {
                 return Err(invalid("it ends before it starts".to_owned()));
             }

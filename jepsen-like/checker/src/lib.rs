@@ -26,6 +26,8 @@ pub struct Analysis {
     pub violations: Vec<Violation>,
     /// What the run should have exercised, and did not.
     pub missing: Vec<String>,
+    /// The invariants about features that no workload of the run used.
+    pub untested: Vec<&'static str>,
     /// How much happened.
     pub totals: Totals,
 }
@@ -48,6 +50,7 @@ pub fn check(history: &History) -> Analysis {
     Analysis {
         violations: invariants::check(&index),
         missing: coverage::missing(&index),
+        untested: invariants::untested(&index),
         totals: Totals::of(&index),
     }
 }

@@ -9,7 +9,7 @@ mod order;
 mod streams;
 mod topology;
 
-use crate::history::{Micros, Operation};
+use crate::history::{Item, Micros, Operation, Rules};
 use crate::index::Index;
 
 /// A promise, and the search for its violations.
@@ -76,6 +76,28 @@ pub(crate) fn check(index: &Index) -> Vec<Violation> {
         findings.violations
     };
     INVARIANTS.iter().flat_map(violations).collect()
+}
+
+pub(crate) fn untested(index: &Index) -> Vec<&'static str> {
+    let in_queue = |has: fn(&Rules) -> bool| index.queues.values().any(|queue| has(&queue.rules));
+    let in_message = |has: fn(&Item) -> bool| {
+        let mut publishes = index
+            .messages()
+            .flat_map(|(_, _, message)| &message.publishes);
+        publishes.any(|(_, item)| has(item))
+    };
+    let features = [
+        ("unique-job", in_message(|item| item.job.is_some())),
+        ("key-order", in_message(|item| item.key.is_some())),
+        ("stale-topology", in_message(|item| item.needs.is_some())),
+        (
+            "dead-letter",
+            in_queue(|rules| rules.max_deliveries.is_some()),
+        ),
+        ("stream", in_queue(|rules| rules.retains.is_some())),
+    ];
+    let unused = features.into_iter().filter(|(_, is_used)| !is_used);
+    unused.map(|(name, _)| name).collect()
 }
 
 struct Findings {

@@ -42,7 +42,12 @@ pub(super) fn html(history: &History, leaders: &[Leader], cases: &[Case]) -> Str
         return "<p>The history is empty.</p>".to_owned();
     };
     let (lanes, mut gaps) = (Lanes::of(history, leaders), gaps(history));
-    gaps.retain(|gap| gap.end - gap.start > GAP_MAX);
+    // The producers stop after the last recovery, which is no outage.
+    let mut steps = history.operations().iter();
+    let last = steps.rfind(|step| matches!(step.action, Action::Fault { .. } | Action::Recover));
+    gaps.retain(|gap| {
+        gap.end - gap.start > GAP_MAX && gap.start < last.map_or(end, |step| step.end)
+    });
     let draw = |span| {
         let mut chart = Chart {
             span,

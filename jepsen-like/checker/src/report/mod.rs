@@ -7,7 +7,7 @@ mod violations;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use crate::availability::Outages;
+use crate::availability::{LEGEND, Outages};
 use crate::history::{Action, History, Micros, Outcome, SECOND};
 use crate::{Analysis, INVARIANTS, Totals, Verdict};
 
@@ -64,13 +64,13 @@ fn header(history: &History, analysis: &Analysis) -> String {
 
 fn totals(totals: &Totals) -> String {
     let tiles = [
-        (clock(totals.fault_time), "minutes of faults"),
+        (clock(totals.fault_time), "under faults"),
         (number(totals.faults), "faults"),
         (number(totals.elections), "elections"),
         (number(totals.operations), "operations"),
         (number(totals.unknown), "unknown outcomes"),
         (number(totals.confirmed), "messages confirmed"),
-        (number(totals.acknowledged), "acks, in all groups"),
+        (number(totals.acknowledged), "acks confirmed"),
         (number(totals.redelivered), "redelivered"),
     ];
     let tiles = tiles.map(|(value, name)| format!("<div><b>{value}</b>{name}</div>"));
@@ -82,11 +82,14 @@ fn outages(history: &History) -> String {
     outages.add(history);
     let rows = outages.rows().map(|row| {
         let (fault, target, times) = (lanes::key(row.nemesis), escape(row.target), row.faults);
-        let (median, max) = (seconds(row.median), seconds(row.max));
-        format!("<tr><td>{fault}<td>{target}<td>{times}<td>{median}<td>{max}")
+        let [median, max, after] = [row.median, row.max, row.after_max].map(seconds);
+        format!("<tr><td>{fault}<td>{target}<td>{times}<td>{median}<td>{max}<td>{after}")
     });
-    table("outages", &["Fault", "Hit", "Times", "p50", "Max"], rows)
-        + "<p>The longest gap between two confirms, from a fault's start until the recovery.</p>"
+    table(
+        "outages",
+        &["Fault", "Hit", "Times", "p50", "Max", "After it"],
+        rows,
+    ) + &format!("<p>{LEGEND}</p>")
 }
 
 fn invariants(analysis: &Analysis) -> String {
@@ -94,6 +97,7 @@ fn invariants(analysis: &Analysis) -> String {
         let (name, promise) = (invariant.name, escape(invariant.promise));
         let all = analysis.violations.iter();
         let result = match all.filter(|found| found.invariant == name).count() {
+            0 if analysis.untested.contains(&name) => "not tested".to_owned(),
             0 if analysis.missing.is_empty() => "<b class='held'>held</b>".to_owned(),
             0 => "none found".to_owned(),
             count => format!("<a href='#{name}-1'>broken {} ×</a>", number(count)),

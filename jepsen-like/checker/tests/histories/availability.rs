@@ -49,3 +49,11 @@ fn runs_add_up_and_faults_that_overlap_count_as_one() {
 fn an_interrupted_round_is_not_measured() {
     assert!(rows(&["", "publish 1; fault; fault nemesis=pause; publish 2"]).is_empty());
 }
+
+#[test]
+fn the_time_after_a_fault_counts_from_its_end() {
+    let mut outages = Outages::default();
+    outages.add(&history("publish 1; fault; recover; publish 2"));
+    let row = outages.rows().next().unwrap();
+    assert_eq!((row.max, row.after_max), (30, 15));
+}
