@@ -54,6 +54,6 @@ fn an_interrupted_round_is_not_measured() {
 fn the_time_after_a_fault_counts_from_its_end() {
     let mut outages = Outages::default();
     outages.add(&history("publish 1; fault; recover; publish 2"));
-    let row = outages.rows().next().unwrap();
+    let row = outages.rows().next().expect("one fault");
     assert_eq!((row.max, row.after_max), (30, 15));
 }
