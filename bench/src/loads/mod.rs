@@ -18,7 +18,7 @@ mod queued;
 mod stream;
 mod sync;
 mod syscalls;
-mod transactions;
+mod workers;
 
 use std::time::Duration;
 
@@ -27,6 +27,7 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
 use self::backlog::Beside;
+use self::workers::Settlement;
 use crate::drivers::Broker;
 use crate::page::number;
 use crate::results::Figures;
@@ -68,6 +69,10 @@ pub(crate) enum Load {
     #[value(name = "sync-64")]
     #[serde(rename = "sync-64")]
     Sync64,
+    /// 1,000 such publishers, each with its own connection.
+    #[value(name = "sync-1000")]
+    #[serde(rename = "sync-1000")]
+    Sync1000,
     /// One publisher that waits for each confirm.
     #[value(name = "sync-1")]
     #[serde(rename = "sync-1")]
@@ -124,15 +129,18 @@ pub(crate) enum Load {
     Ids,
     /// 10,000 such messages a second for six minutes. Only when asked for by name.
     IdsSteady,
+    /// 64 workers that each receive and acknowledge one message.
+    Workers,
     /// 64 workers that acknowledge and publish in one transaction.
     Transactions,
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 28] = [
+    pub(crate) const ALL: [Self; 30] = [
         Self::EndToEnd,
         Self::Publish,
         Self::Sync64,
+        Self::Sync1000,
         Self::Sync1,
         Self::Paced,
         Self::Drain,
@@ -157,6 +165,7 @@ impl Load {
         Self::StuckKey,
         Self::Ids,
         Self::IdsSteady,
+        Self::Workers,
         Self::Transactions,
     ];
 
@@ -183,6 +192,7 @@ impl Load {
                 | Self::Keys100000
                 | Self::StuckKey
                 | Self::IdsSteady
+                | Self::Workers
                 | Self::Transactions
         )
     }
@@ -232,6 +242,7 @@ impl Load {
             Self::EndToEnd => "Publish, deliver, acknowledge",
             Self::Publish => "Publish only",
             Self::Sync64 => "64 synchronous publishers",
+            Self::Sync1000 => "1,000 synchronous publishers",
             Self::Sync1 => "One synchronous publisher",
             Self::Paced => "Publish to receive at 1,000 messages/s",
             Self::Drain => "Drain",
@@ -256,6 +267,7 @@ impl Load {
             Self::StuckKey => "100,000 keys beside one that hangs",
             Self::Ids => "A deduplication id on each message",
             Self::IdsSteady => "10,000 deduplication ids a second for six minutes",
+            Self::Workers => "64 workers that receive and acknowledge",
             Self::Transactions => "Transactions of 64 workers",
         }
     }
@@ -278,6 +290,7 @@ impl Load {
                  {CLIENTS} connections; with Redis, each has its own.",
                 sync::MANY
             ),
+            Self::Sync1000 => "The same with 1,000 publishers, each with its own client and connection.".to_owned(),
             Self::Sync1 => format!(
                 "One publisher sends bodies of {BODY_BYTES} B. It waits for the confirm before it sends again."
             ),
@@ -393,12 +406,17 @@ impl Load {
                 drain::BODY_BYTES,
                 ids::STEADY_FOR.as_secs()
             ),
+            Self::Workers => format!(
+                "{} workers share {CLIENTS} clients, and empty a queue of messages of {BODY_BYTES} B. Each receives one message, acknowledges \
+                 it, and waits for that confirm. Latency covers both calls.",
+                workers::WORKERS
+            ),
             Self::Transactions => format!(
                 "{} workers share {CLIENTS} clients. Each receives one message, and then acknowledges it and publishes one of \
                  {BODY_BYTES} B in one transaction. The output goes to the same queue, which always has {} messages. A transaction \
                  counts as one message. Latency covers both calls.",
-                transactions::WORKERS,
-                number(transactions::MESSAGES as f64, 0)
+                workers::WORKERS,
+                number(workers::MESSAGES as f64, 0)
             ),
         }
     }
@@ -414,6 +432,7 @@ pub(crate) async fn measure<B: Broker>(
         Load::EndToEnd => flow::end_to_end::<B>(servers, span).await,
         Load::Publish => flow::publish::<B>(servers, span).await,
         Load::Sync64 => sync::many::<B>(servers, span).await,
+        Load::Sync1000 => sync::many_connections::<B>(servers, span).await,
         Load::Sync1 => sync::one::<B>(servers, span).await,
         Load::Paced => paced::measure::<B>(servers, span).await,
         Load::Drain => drain::measure::<B>(servers).await,
@@ -437,7 +456,8 @@ pub(crate) async fn measure<B: Broker>(
         Load::StuckKey => keys::beside_stuck(servers, span).await,
         Load::Ids => ids::measure::<B>(servers, span).await,
         Load::IdsSteady => ids::steady(servers).await,
-        Load::Transactions => transactions::measure(servers, span).await,
+        Load::Transactions => workers::measure(servers, span, Settlement::Transaction).await,
+        Load::Workers => workers::measure(servers, span, Settlement::Ack).await,
         Load::Failover => return failover::measure::<B>(servers).await,
     };
     Ok(vec![one?])

@@ -17,10 +17,26 @@ use crate::results::Figures;
 use crate::servers::Servers;
 
 pub(super) const MANY: usize = 64;
+const CONNECTIONS: usize = 1_000;
 const QUEUE: &str = "sync";
 
 pub(super) async fn many<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
     measure::<B>(servers, span, MANY).await
+}
+
+pub(super) async fn many_connections<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
+    let broker = B::connect(&servers.endpoints()).await?;
+    broker.create_queue(QUEUE).await?;
+    let (mut clients, mut publishers) = (Vec::new(), Vec::new());
+    for place in 0..CONNECTIONS {
+        let client = B::connect(&servers.endpoints()).await?;
+        publishers.push(client.publisher(QUEUE, place).await?);
+        clients.push(client);
+    }
+    let figures = SyncLoad::of(publishers).measure(servers, span).await?;
+    drop(clients);
+    broker.delete_queue(QUEUE).await?;
+    Ok(figures)
 }
 
 pub(super) async fn one<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {

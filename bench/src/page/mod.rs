@@ -90,7 +90,9 @@ fn section(results: &Results, load: Load) -> String {
         | Load::Backlog
         | Load::Replay => rates::throughput(results, load),
         Load::Sync64
+        | Load::Sync1000
         | Load::Sync1
+        | Load::Workers
         | Load::ReplayBeside
         | Load::BacklogBeside
         | Load::Transactions => rates::with_latencies(results, load),
