@@ -161,6 +161,8 @@ pub(crate) const PEER_UNANSWERED_MAX: Duration = Duration::from_secs(3);
 pub(crate) const PEER_KEEPALIVE: Duration = Duration::from_secs(5);
 /// Timeout for connecting to a peer.
 pub(crate) const PEER_CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
+/// How long a cancelled gRPC call to a peer goes on, so that the connection that it waits for either opens or fails.
+pub(crate) const PEER_CANCEL_DELAY: Duration = PEER_CONNECT_WAIT_MAX.saturating_mul(2);
 /// How many times a leader whose connection ended is dialled before it is assumed to be alive.
 pub(crate) const GONE_TRIES: u32 = 3;
 /// The pause between two of the [`GONE_TRIES`].

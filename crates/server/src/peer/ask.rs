@@ -15,11 +15,11 @@ use ticketrail_proto::peer::{
 };
 use ticketrail_raft::{Member, PeerAddress};
 use tokio::time::timeout;
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
 use super::Peers;
+use super::channel::PeerChannel;
 use super::pipeline::describe;
 use crate::limits;
 
@@ -81,7 +81,7 @@ impl Peers {
 
     async fn hello_to(
         &self,
-        mut client: PeerServiceClient<Channel>,
+        mut client: PeerServiceClient<PeerChannel>,
         target: NodeId,
         welcome: Option<DiskId>,
     ) -> Result<Greeting, String> {

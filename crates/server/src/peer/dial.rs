@@ -16,6 +16,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::transport::{Channel, Endpoint};
 use tower::service_fn;
 
+use super::channel::PeerChannel;
 use crate::limits;
 
 /// Opens connections to the peer port of one other node.
@@ -49,16 +50,16 @@ impl Dialer {
     }
 
     /// A channel for gRPC, which connects when it is used.
-    pub(super) fn channel(self: &Arc<Self>, endpoint: &Endpoint) -> Channel {
+    pub(super) fn channel(self: &Arc<Self>, endpoint: &Endpoint) -> PeerChannel {
         let dialer = Arc::clone(self);
-        endpoint.connect_with_connector_lazy(service_fn(move |_| {
+        PeerChannel(endpoint.connect_with_connector_lazy(service_fn(move |_| {
             let dialer = Arc::clone(&dialer);
             async move {
                 in_time(dialer.dial(NodeProtocol::Calls))
                     .await
                     .map(TokioIo::new)
             }
-        }))
+        })))
     }
 
     /// Opens a connection. The caller bounds the time.

@@ -7,6 +7,7 @@
 
 mod answer;
 mod ask;
+mod channel;
 mod dial;
 mod endpoint;
 mod header;

@@ -19,9 +19,9 @@ use ticketrail_proto::peer::{
 use ticketrail_raft::{Member, PeerRequest, PeerResponse, Transport, TransportError};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
-use tonic::transport::Channel;
 use tonic::{Code, Status};
 
+use super::channel::PeerChannel;
 use super::dial::Dialer;
 use super::header::LocalNode;
 use super::join_barrier::JoinBarrier;
@@ -52,7 +52,7 @@ struct Shared {
 /// The connections to one peer.
 struct PeerLink {
     dialer: Arc<Dialer>,
-    client: PeerServiceClient<Channel>,
+    client: PeerServiceClient<PeerChannel>,
     entries: PeerPipeline<AppendEntriesRequest, AppendEntriesResponse>,
     forwards: PeerPipeline<ForwardRequest, ForwardResponse>,
     forwards_answered: AtomicU64,
@@ -103,7 +103,10 @@ impl Peers {
     }
 
     /// A gRPC client for whichever node answers at `address`.
-    pub(super) fn client_at(&self, address: &str) -> Result<PeerServiceClient<Channel>, String> {
+    pub(super) fn client_at(
+        &self,
+        address: &str,
+    ) -> Result<PeerServiceClient<PeerChannel>, String> {
         let dialer = Dialer::new(address, self.0.encryption.clone());
         Ok(PeerServiceClient::new(dialer.channel(&dialer.endpoint()?)))
     }
@@ -149,7 +152,7 @@ impl Peers {
         self.links().keys().copied().collect()
     }
 
-    pub(super) fn client(&self, node: NodeId) -> Option<PeerServiceClient<Channel>> {
+    pub(super) fn client(&self, node: NodeId) -> Option<PeerServiceClient<PeerChannel>> {
         Some(self.link(node)?.client.clone())
     }
 

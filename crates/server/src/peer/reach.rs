@@ -5,10 +5,10 @@ use ticketrail_core::{BootId, DiskId, NodeId};
 use ticketrail_proto::peer::peer_service_client::PeerServiceClient;
 use ticketrail_proto::peer::{HelloRequest, HelloResponse};
 use tokio::time::timeout;
-use tonic::transport::Channel;
 
 use super::Peers;
 use super::ask::disk_from;
+use super::channel::PeerChannel;
 use super::pipeline::describe;
 use crate::limits;
 
@@ -79,7 +79,7 @@ impl Peers {
     /// Sends a hello without recording contact with the member, since a copy of the member may answer.
     async fn probe(
         &self,
-        mut client: PeerServiceClient<Channel>,
+        mut client: PeerServiceClient<PeerChannel>,
         target: NodeId,
         try_way_back: bool,
     ) -> Result<HelloResponse, String> {
