@@ -2,10 +2,10 @@
 
 mod excerpts;
 mod fsyncs;
-mod goals;
 mod memory;
 mod rates;
 mod series;
+mod shares;
 mod summary;
 mod table;
 mod words;
@@ -50,9 +50,17 @@ fn text(results: &Results) -> Result<String> {
     writeln!(page, "## In short\n\n{}", words::SHORT)?;
     page += &summary::table(results);
     writeln!(page, "\n{}", words::FAIR)?;
-    let goals = goals::table(results);
-    if !goals.is_empty() {
-        writeln!(page, "## Beside the floor\n\n{}\n{goals}", words::GOALS)?;
+    for (title, words, table) in [
+        ("Beside the floor", words::FLOOR, shares::of_floor(results)),
+        (
+            "What features cost",
+            words::FEATURES,
+            shares::of_simpler_loads(results),
+        ),
+    ] {
+        if !table.is_empty() {
+            writeln!(page, "## {title}\n\n{words}\n{table}")?;
+        }
     }
     writeln!(page, "## The systems\n")?;
     for system in measured(results) {

@@ -20,7 +20,11 @@ A ratio above 1 means more than Ticketrail. That is better for messages/s, and w
 Memory is the resident memory at the end of a load, not a peak.
 ";
 
-pub(super) const GOALS: &str = "\
+pub(super) const FEATURES: &str = "\
+Each figure is in messages/s. Its ratio to the simpler load on the same system follows in brackets.
+";
+
+pub(super) const FLOOR: &str = "\
 Here each figure's ratio to the floor follows in brackets. The floor is the system \"gRPC and fsync alone\".
 [FIGURES.md](FIGURES.md#bottlenecks) says what bounds each row.
 ";
