@@ -2,6 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 use core::ops::{Deref, DerefMut};
 
 /// A collection type with a shared static empty value, which readers get while nothing is allocated.
@@ -14,6 +15,10 @@ impl<K: 'static, V: 'static> Empty for BTreeMap<K, V> {
 }
 
 impl<T: 'static> Empty for BTreeSet<T> {
+    const EMPTY: &'static Self = &Self::new();
+}
+
+impl<T: 'static> Empty for Vec<T> {
     const EMPTY: &'static Self = &Self::new();
 }
 

@@ -83,17 +83,28 @@ impl<K: Ord, V> SmallMap<K, V> {
         }
     }
 
-    pub(crate) fn range_mut<R: RangeBounds<K>>(
-        &mut self,
-        range: R,
-    ) -> Entries<(&K, &mut V), btree_map::RangeMut<'_, K, V>> {
+    /// The first entry in a range. A queue works at its ends, where no search is needed.
+    pub(crate) fn first_in(&self, range: impl RangeBounds<K>) -> Option<(&K, &V)> {
+        match (self.first()?, self) {
+            (first, _) if range.contains(first.0) => Some(first),
+            (_, Self::Many(tree)) => tree.range(range).next(),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn last_in(&self, range: impl RangeBounds<K>) -> Option<(&K, &V)> {
+        let Self::Many(tree) = self else {
+            return self.first_in(range);
+        };
+        let last = tree.last_key_value().filter(|(key, _)| range.contains(key));
+        last.or_else(|| tree.range(range).next_back())
+    }
+
+    pub(crate) fn last_in_mut(&mut self, range: impl RangeBounds<K>) -> Option<(&K, &mut V)> {
         match self {
-            Self::None => entries(None, None),
-            Self::One(key, value) => {
-                let key = &*key;
-                entries(range.contains(key).then_some((key, value)), None)
-            }
-            Self::Many(tree) => entries(None, Some(tree.range_mut(range))),
+            Self::None => None,
+            Self::One(key, value) => range.contains(key).then_some((&*key, value)),
+            Self::Many(tree) => tree.range_mut(range).next_back(),
         }
     }
 
@@ -152,7 +163,6 @@ impl<K: Ord, V> SmallMap<K, V> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::vec::Vec;
 
     /// Checks that `SmallMap` behaves like a `BTreeMap` under random inserts and removals.
     #[test]
@@ -184,8 +194,9 @@ mod tests {
             assert_eq!(map.get(&key), tree.get(&key));
             assert_eq!(map.get_mut(&key), tree.get_mut(&key));
             assert!(map.range(key..).rev().eq(tree.range(key..).rev()));
-            let (own, its) = (map.range_mut(..=key), tree.range_mut(..=key));
-            assert_eq!(own.collect::<Vec<_>>(), its.collect::<Vec<_>>());
+            assert_eq!(map.first_in(key..), tree.range(key..).next());
+            assert_eq!(map.last_in(..=key), tree.range(..=key).next_back());
+            assert_eq!(map.last_in_mut(..=key), tree.range_mut(..=key).next_back());
         }
         assert!(were_one > 1_000);
     }

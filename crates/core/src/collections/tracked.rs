@@ -85,7 +85,7 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
 
     /// The last entry in `range`, without marking it as changed. Use this only to change fields that are not stored.
     pub(crate) fn last_unmarked(&mut self, range: impl RangeBounds<K>) -> Option<(&K, &mut V)> {
-        self.map_mut()?.range_mut(range).next_back()
+        self.map_mut()?.last_in_mut(range)
     }
 
     /// Marks an existing key as changed.
@@ -105,7 +105,7 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
     }
 
     pub(crate) fn first_in(&self, range: impl RangeBounds<K>) -> Option<(&K, &V)> {
-        self.map()?.range(range).next()
+        self.map()?.first_in(range)
     }
 
     pub(crate) fn range(&self, range: impl RangeBounds<K>) -> impl Iterator<Item = (&K, &V)> {
@@ -115,7 +115,7 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
     }
 
     pub(crate) fn last_in(&self, range: impl RangeBounds<K>) -> Option<(&K, &V)> {
-        self.map()?.range(range).next_back()
+        self.map()?.last_in(range)
     }
 
     pub(crate) fn insert(&mut self, key: K, value: V) -> Option<V> {
@@ -128,10 +128,9 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let inner = self.0.as_mut()?;
         let old = inner.map.remove(key)?;
-        match inner.dirty.get(key) {
-            None => inner.dirty.insert_new(key.clone(), true),
-            Some(false) => drop(inner.dirty.remove(key)),
-            Some(true) => {}
+        // A key that came after the last drain leaves nothing to report.
+        if inner.dirty.remove(key) != Some(false) {
+            inner.dirty.insert_new(key.clone(), true);
         }
         Some(old)
     }

@@ -60,9 +60,11 @@ pub(crate) fn route(
         }
     };
     hop().continue_value()?;
-    let mut seen = BTreeSet::from([from]);
-    let mut open = Vec::from([from]);
-    while let Some(at) = open.pop() {
+    // These stay empty, and allocate nothing, unless the message passes a second exchange.
+    let (mut seen, mut open) = (BTreeSet::new(), Vec::new());
+    let mut is_new = |exchange| exchange != from && seen.insert(exchange);
+    let mut first = Some(from);
+    while let Some(at) = first.take().or_else(|| open.pop()) {
         let Some(exchange) = exchanges.get(&at) else {
             continue;
         };
@@ -73,7 +75,7 @@ pub(crate) fn route(
             note(at, Some(number));
             match bindings.get(&number).map(|binding| binding.to) {
                 Some(RouteTarget::Queue(queue)) => queues.push(queue),
-                Some(RouteTarget::Exchange(next)) if seen.insert(next) => open.push(next),
+                Some(RouteTarget::Exchange(next)) if is_new(next) => open.push(next),
                 _ => {}
             }
             hop()
@@ -81,7 +83,7 @@ pub(crate) fn route(
         told.continue_value()?;
         if let (false, Some(alternate)) = (is_taken, exchange.row.alternate) {
             note(at, None);
-            if seen.insert(alternate) {
+            if is_new(alternate) {
                 open.push(alternate);
             }
             hop().continue_value()?;

@@ -22,13 +22,33 @@ pub(super) struct PatternTree {
 #[derive(Default)]
 struct Node {
     /// The index of the child node for each next word of a pattern, including `*` and `#`.
-    next: SmallMap<Box<str>, usize>,
+    next: SmallMap<Word, usize>,
     /// The child for `#`, which is looked up at every word.
     any_words: Option<usize>,
     /// Whether the node is reached by a `#`, which can match further words.
     takes_more: bool,
     /// Bindings whose patterns end here.
     ends: Numbers,
+}
+
+/// A word as a key of the tree. Most words are short, and are compared as numbers, without following a pointer.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Word {
+    /// The length and the bytes.
+    Short(u64, u64),
+    Long(Box<str>),
+}
+
+impl From<&str> for Word {
+    fn from(word: &str) -> Self {
+        if word.len() >= size_of::<u128>() {
+            return Self::Long(word.into());
+        }
+        let packed = word.bytes().fold(word.len() as u128, |packed, byte| {
+            packed << 8 | u128::from(byte)
+        });
+        Self::Short(packed as u64, (packed >> 64) as u64)
+    }
 }
 
 impl Default for PatternTree {
@@ -96,7 +116,7 @@ impl PatternTree {
     }
 
     fn child(&self, from: usize, word: &str) -> Option<usize> {
-        self.nodes.get(from)?.next.get(word).copied()
+        self.nodes.get(from)?.next.get(&Word::from(word)).copied()
     }
 
     pub(super) fn remove(&mut self, pattern: &str, number: u64) {
@@ -120,7 +140,7 @@ impl PatternTree {
             }
             self.unused.push(at);
             if let Some(node) = self.nodes.get_mut(from) {
-                node.next.remove(&Box::from(word));
+                node.next.remove(&Word::from(word));
                 if word == ANY_WORDS {
                     node.any_words = None;
                 }
@@ -134,7 +154,9 @@ impl PatternTree {
     pub(super) fn taking(&self, key: &str) -> Vec<u64> {
         let (mut here, mut next) = (Vec::new(), Vec::new());
         self.enter(ROOT, &mut here);
+        let one_word = Word::from(ONE_WORD);
         for word in words(key) {
+            let literal = Word::from(word);
             for at in here.drain(..) {
                 let Some(node) = self.nodes.get(at) else {
                     continue;
@@ -143,8 +165,8 @@ impl PatternTree {
                     next.push(at);
                 }
                 // In a routing key, `*` and `#` are literal words, not wildcards.
-                let itself = node.next.get(word).filter(|_| word != ANY_WORDS);
-                let one = node.next.get(ONE_WORD).filter(|_| word != ONE_WORD);
+                let itself = node.next.get(&literal).filter(|_| word != ANY_WORDS);
+                let one = node.next.get(&one_word).filter(|_| word != ONE_WORD);
                 for behind in itself.into_iter().chain(one) {
                     self.enter(*behind, &mut next);
                 }

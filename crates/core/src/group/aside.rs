@@ -5,6 +5,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
 use core::ops::{Bound, Range};
 
@@ -37,7 +38,8 @@ impl Aside {
 
     /// The key's first range at or after `at`, as (first offset, count).
     pub(super) fn at_or_after(&self, key: KeyHash, at: Offset) -> Option<(Offset, u64)> {
-        if let Some((start, chunk)) = self.chunk_upto(key, at)
+        if at > Offset(0)
+            && let Some((start, chunk)) = self.chunk_upto(key, at)
             && let Some(range) = chunk.ranges(start).find(|range| range.end > at)
         {
             let first = range.start.max(at);
@@ -54,6 +56,13 @@ impl Aside {
 
     /// Adds offsets. None of them may be present already.
     pub(super) fn insert(&mut self, key: KeyHash, first: Offset, end: Offset) {
+        // Most messages join at the end of their key and leave at its front, which needs no repacking.
+        if let Some((&(found, start), chunk)) = self.chunks.range_mut(..=(key, end)).next_back()
+            && found == key
+            && chunk.push(start, first..end)
+        {
+            return;
+        }
         let mut ranges = Vec::new();
         let before = self.chunk_upto(key, first).map(|(start, _)| start);
         for start in before.into_iter().chain([end]) {
@@ -73,6 +82,16 @@ impl Aside {
 
     /// Removes the offsets `first..end`, which must be all present or all absent. Returns false if they are absent.
     pub(super) fn remove(&mut self, key: KeyHash, first: Offset, end: Offset) -> bool {
+        if let Entry::Occupied(front) = self.chunks.entry((key, first))
+            && first.plus(front.get().count) == end
+        {
+            let mut rest = &*front.remove().rest;
+            if let Some(next) = read_range(&mut rest, end) {
+                let (count, rest) = (next.end.0 - next.start.0, rest.into());
+                self.chunks.insert((key, next.start), Chunk { count, rest });
+            }
+            return true;
+        }
         let found = self.chunk_upto(key, first);
         let Some((start, _)) = found.filter(|(start, chunk)| chunk.contains(*start, first)) else {
             return false;
@@ -124,11 +143,7 @@ impl Chunk {
     fn of(first: &Range<Offset>, others: &[Range<Offset>]) -> Self {
         let (mut rest, mut end) = (Vec::with_capacity(3 * others.len()), first.end);
         for range in others {
-            let (gap, count) = (range.start.0 - end.0, range.end.0 - range.start.0);
-            put_varint(&mut rest, gap << 1 | u64::from(count > 1));
-            if count > 1 {
-                put_varint(&mut rest, count);
-            }
+            put_range(&mut rest, end, range);
             end = range.end;
         }
         Self {
@@ -137,19 +152,25 @@ impl Chunk {
         }
     }
 
+    /// Appends a range, if there is room and it lies beyond the last one without touching it.
+    fn push(&mut self, start: Offset, range: Range<Offset>) -> bool {
+        match self.ranges(start).zip(1..).last() {
+            Some((last, ranges)) if ranges < CHUNK_RANGES && last.end < range.start => {
+                let mut packed = Vec::new();
+                put_range(&mut packed, last.end, &range);
+                self.rest = [&*self.rest, &packed].concat().into();
+                true
+            }
+            _ => false,
+        }
+    }
+
     fn ranges(&self, start: Offset) -> impl Iterator<Item = Range<Offset>> {
         let mut rest = &*self.rest;
         let mut next = Some(start..start.plus(self.count));
         core::iter::from_fn(move || {
             let range = next.take()?;
-            next = varint(&mut rest).and_then(|word| {
-                let first = range.end.plus(word >> 1);
-                let count = match word & 1 {
-                    0 => 1,
-                    _ => varint(&mut rest)?,
-                };
-                Some(first..first.plus(count))
-            });
+            next = read_range(&mut rest, range.end);
             Some(range)
         })
     }
@@ -158,6 +179,25 @@ impl Chunk {
         let found = self.ranges(start).find(|range| range.end > at);
         found.is_some_and(|range| range.start <= at)
     }
+}
+
+/// Packs a range that comes after one which ended at `after`.
+fn put_range(bytes: &mut Vec<u8>, after: Offset, range: &Range<Offset>) {
+    let (gap, count) = (range.start.0 - after.0, range.end.0 - range.start.0);
+    put_varint(bytes, gap << 1 | u64::from(count > 1));
+    if count > 1 {
+        put_varint(bytes, count);
+    }
+}
+
+fn read_range(bytes: &mut &[u8], after: Offset) -> Option<Range<Offset>> {
+    let word = varint(bytes)?;
+    let first = after.plus(word >> 1);
+    let count = match word & 1 {
+        0 => 1,
+        _ => varint(bytes)?,
+    };
+    Some(first..first.plus(count))
 }
 
 #[cfg(test)]

@@ -209,6 +209,7 @@ impl Queue {
         session: Option<SessionId>,
         context: &mut ApplyContext,
     ) -> Option<(Grant, LeaseRow)> {
+        context.messages[self.source].runs.bookmark(first);
         // The caller loops while anything is ready. So a ready message that cannot be granted
         // must halt the entry, or the loop would never end.
         let Some(run_part) =

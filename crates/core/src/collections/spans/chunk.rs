@@ -134,7 +134,17 @@ fn place(at: Offset) -> (Offset, u8) {
 
 impl<V: Value> SpanChunk<V> {
     fn find(&self, at: u8) -> Result<usize, usize> {
-        self.0.binary_search_by_key(&at, |packed| packed.at)
+        // Spans begin at least one offset apart. So the distance to the last one leaves little to search in a chunk that is growing or dense.
+        let Some(to_last) = self.0.last().and_then(|last| last.at.checked_sub(at)) else {
+            return Err(self.0.len());
+        };
+        let skipped = self.0.len().saturating_sub(usize::from(to_last) + 1);
+        let rest = self.0.split_at(skipped).1;
+        if rest.first().is_some_and(|packed| packed.at == at) {
+            return Ok(skipped);
+        }
+        let found = rest.binary_search_by_key(&at, |packed| packed.at);
+        found.map(|k| skipped + k).map_err(|k| skipped + k)
     }
 
     /// The last span that begins at `at` or before.
@@ -227,15 +237,14 @@ impl<V: Value> SpanChunks<V> {
 
     /// Takes out the span that begins at `at`.
     pub(crate) fn remove(&mut self, at: Offset) -> Option<Span<V>> {
-        let span = self.get(at)?;
         let (start, at) = place(at);
-        let chunk = self.0.get_mut(&start)?;
-        let k = chunk.find(at).ok()?;
-        chunk.0.remove(k);
-        if chunk.0.is_empty() {
-            self.0.remove(&start);
+        let chunk = self.0.get_unmarked(&start)?;
+        let packed = chunk.0.remove(chunk.find(at).ok()?);
+        match chunk.0.is_empty() {
+            true => drop(self.0.remove(&start)),
+            false => self.0.mark(&start),
         }
-        Some(span)
+        Some(unpack(start, &packed).1)
     }
 
     /// The chunks as rows.

@@ -79,8 +79,8 @@ impl<V: Value> Spans<V> {
     }
 
     pub(crate) fn get(&self, at: Offset) -> Option<V> {
-        let (first, span) = self.at_or_after(at)?;
-        (first == at).then_some(span.value)
+        let (first, span) = self.chunks.upto(at)?;
+        (first.plus(span.count) > at).then_some(span.value)
     }
 
     /// Returns (the value at `at` if any, the offset at which that value or gap ends, capped at `end`).
@@ -94,14 +94,9 @@ impl<V: Value> Spans<V> {
 
     /// The first offset of the span that ends just before `at`, if that span has `value`.
     pub(crate) fn ends_before(&self, at: Offset, value: V) -> Option<Offset> {
-        let (first, _) = self.touching(at, value)?;
-        Some(first)
-    }
-
-    fn touching(&self, at: Offset, value: V) -> Option<(Offset, Span<V>)> {
         let before = Offset(at.0.checked_sub(1)?);
         let (first, span) = self.chunks.upto(before)?;
-        (first.plus(span.count) == at && span.value == value).then_some((first, span))
+        (first.plus(span.count) == at && span.value == value).then_some(first)
     }
 
     /// Whether a span of this value begins at `at`.
@@ -114,12 +109,18 @@ impl<V: Value> Spans<V> {
         self.len = self.len.saturating_add(count);
         let (mut start, mut total) = (first, count);
         let end = first.plus(count);
-        if self.begins_at(end, value)
-            && let Some(after) = self.chunks.remove(end)
-        {
-            total = total.saturating_add(after.count);
+        // No span begins among the new offsets, so one lookup finds the next neighbour or else the previous one.
+        let mut near = self.chunks.upto(end);
+        if let Some((_, after)) = near.filter(|(at, _)| *at == end) {
+            if after.value == value {
+                self.chunks.remove(end);
+                total = total.saturating_add(after.count);
+            }
+            near = self.chunks.upto(first);
         }
-        if let Some((before, span)) = self.touching(first, value) {
+        if let Some((before, span)) = near
+            && (before.plus(span.count), span.value) == (first, value)
+        {
             (start, total) = (before, span.count.saturating_add(total));
         }
         let count = total;
@@ -128,23 +129,23 @@ impl<V: Value> Spans<V> {
 
     /// Removes the offsets in `first..end`, ignoring any that are absent.
     pub(crate) fn remove(&mut self, first: Offset, end: Offset) {
-        while let Some((at, span)) = self.at_or_after(first)
-            && at < end
+        let mut below = end;
+        while below > first
+            && let Some((at, Span { count, value })) = self.chunks.upto(Offset(below.0 - 1))
+            && at.plus(count) > first
         {
-            let value = span.value;
-            let stop = at.plus(span.count);
-            let gone = stop.min(end).0.saturating_sub(at.0);
-            self.len = self.len.saturating_sub(gone);
-            if self.chunks.remove(at).is_none()
-                && let Some((start, _)) = self.chunks.upto(at)
-            {
-                let count = at.0.saturating_sub(start.0);
-                self.chunks.insert(start, Span { count, value });
-            }
+            let stop = at.plus(count);
+            self.len = self.len.saturating_sub(stop.min(end).0 - at.max(first).0);
+            // Insert before removing, so that a chunk is not freed and made again.
             if stop > end {
-                let count = stop.0.saturating_sub(end.0);
+                let count = stop.0 - end.0;
                 self.chunks.insert(end, Span { count, value });
             }
+            match first.0.saturating_sub(at.0) {
+                0 => drop(self.chunks.remove(at)),
+                count => self.chunks.insert(at, Span { count, value }),
+            }
+            below = at;
         }
     }
 
@@ -155,7 +156,6 @@ impl<V: Value> Spans<V> {
         };
         let gone = count.min(span.count);
         self.len = self.len.saturating_sub(gone);
-        self.chunks.remove(first);
         if gone < span.count {
             let rest = Span {
                 count: span.count - gone,
@@ -163,6 +163,7 @@ impl<V: Value> Spans<V> {
             };
             self.chunks.insert(first.plus(gone), rest);
         }
+        self.chunks.remove(first);
     }
 
     /// Loads a stored row. Returns false if it is invalid.

@@ -5,6 +5,7 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use crate::collections::on_demand::OnDemand;
 use crate::collections::varint::{put_varint, varint};
 use crate::data::id::{MessageId, Offset, WallTime, saturating_u32};
 use crate::data::limits;
@@ -159,7 +160,7 @@ struct Tail {
     repeats: Option<(u32, u32)>,
 }
 
-/// A saved decoder position between two series of a chunk. Readers start here, to avoid unpacking messages that have left the queue.
+/// A saved decoder position between two series of a chunk. Readers start at the nearest one, instead of unpacking all earlier runs.
 struct Bookmark {
     /// The number of packed bytes before the bookmark.
     bytes: usize,
@@ -168,9 +169,10 @@ struct Bookmark {
     cursor: Cursor,
 }
 
-/// How many series the bookmark trails the front of the queue, since consumers settle slightly out of order. The lag also keeps it
-/// away from the chunk's last bytes, which are rewritten when a repeat count grows.
-const BOOKMARK_LAG: usize = 3;
+/// The packed bytes between two bookmarks, at least.
+const BOOKMARK_GAP_BYTES: usize = 8;
+/// A chunk with fewer packed bytes is unpacked quickly enough without bookmarks.
+const BOOKMARKED_BYTES_MIN: usize = 48;
 
 /// Runs that follow each other without a gap in the queue's offsets.
 pub(crate) struct RunChunk {
@@ -179,7 +181,8 @@ pub(crate) struct RunChunk {
     /// Messages that are still in the queue.
     pub(super) live: u64,
     tail: Option<Box<Tail>>,
-    bookmark: Option<Box<Bookmark>>,
+    /// Ascending. They take ten times the memory of `bytes`, so only chunks in use have them.
+    bookmarks: OnDemand<Vec<Bookmark>>,
 }
 
 impl RunChunk {
@@ -194,7 +197,7 @@ impl RunChunk {
             messages: u64::from(run.count),
             live: u64::from(run.count),
             tail: Some(Box::new(tail)),
-            bookmark: None,
+            bookmarks: OnDemand::default(),
         }
     }
 
@@ -352,16 +355,25 @@ impl RunChunk {
 
     /// Like `series`, but may skip the runs before `from`. If only the newest run is needed, as for waiting consumers, nothing is unpacked.
     pub(super) fn series_from(&self, first: Offset, from: Offset) -> Unpacking<'_> {
-        let mut series = self.series(first);
         if let Some(tail) = &self.tail {
-            let begins = first.plus(self.messages.saturating_sub(u64::from(tail.run.count)));
-            if from >= begins {
-                (series.bytes, series.next) = (&[], begins);
-                return series;
+            let next = first.plus(self.messages.saturating_sub(u64::from(tail.run.count)));
+            if from >= next {
+                return Unpacking {
+                    bytes: &[],
+                    next,
+                    ..self.series(first)
+                };
             }
         }
-        if let Some(mark) = &self.bookmark
-            && from >= first.plus(mark.messages)
+        self.series_from_bookmark(first, from)
+    }
+
+    fn series_from_bookmark(&self, first: Offset, from: Offset) -> Unpacking<'_> {
+        let mut series = self.series(first);
+        let before = self
+            .bookmarks
+            .partition_point(|mark| first.plus(mark.messages) <= from);
+        if let Some(mark) = self.bookmarks.get(before.wrapping_sub(1))
             && let Some(rest) = self.bytes.get(mark.bytes..)
         {
             (series.bytes, series.cursor) = (rest, mark.cursor);
@@ -370,23 +382,41 @@ impl RunChunk {
         series
     }
 
-    /// Advances the bookmark after messages have left. They mostly leave in order, so the number removed approximates the queue's front.
-    pub(super) fn follow_front(&mut self) {
-        let (start, front) = (Offset(0), Offset(self.messages.saturating_sub(self.live)));
-        let before_front = |(first, _): &(Offset, RunSeries)| *first < front;
-        let passed = self.series_from(start, front).take_while(before_front);
-        let passed = passed.count();
-        if passed < 2 * BOOKMARK_LAG {
-            return;
+    /// Adds bookmarks up to the end of the packed runs. Returns whether these are the chunk's first.
+    pub(super) fn add_bookmarks(&mut self) -> bool {
+        let (had, end) = (
+            self.bookmarks.last().map(|mark| mark.bytes),
+            self.bytes.len(),
+        );
+        let mut marked = had.unwrap_or(0);
+        if end < BOOKMARKED_BYTES_MIN.max(marked + 3 * BOOKMARK_GAP_BYTES) {
+            return false;
         }
-        let mut rest = self.series_from(start, front);
-        rest.nth(passed - BOOKMARK_LAG - 1);
-        let mark = Bookmark {
-            bytes: self.bytes.len() - rest.bytes.len(),
-            messages: rest.next.0,
-            cursor: rest.cursor,
-        };
-        self.bookmark = Some(Box::new(mark));
+        let mut rest = self.series_from_bookmark(Offset(0), Offset(u64::MAX));
+        let mut added = Vec::with_capacity((end - marked) / BOOKMARK_GAP_BYTES);
+        // No bookmark follows the last series, whose repeat count may still grow.
+        while rest.next().is_some() && !rest.bytes.is_empty() {
+            let bytes = end - rest.bytes.len();
+            if bytes >= marked + BOOKMARK_GAP_BYTES {
+                marked = bytes;
+                added.push(Bookmark {
+                    bytes,
+                    messages: rest.next.0,
+                    cursor: rest.cursor,
+                });
+            }
+        }
+        self.bookmarks.extend(added);
+        had.is_none() && marked > 0
+    }
+
+    pub(super) fn drop_bookmarks(&mut self) {
+        self.bookmarks = OnDemand::default();
+    }
+
+    #[cfg(test)]
+    pub(super) fn has_bookmarks(&self) -> bool {
+        !self.bookmarks.is_empty()
     }
 }
 

@@ -10,12 +10,16 @@ mod reader;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+use crate::collections::on_demand::OnDemand;
 use crate::collections::tracked::Tracked;
 use crate::data::id::{MessageId, Offset, saturating_u32};
 use crate::data::row::{Run, RunSeries};
 
 pub(crate) use chunk::RunChunk;
 pub(crate) use reader::RunReader;
+
+/// How many chunks of a queue may have bookmarks.
+const BOOKMARKED_CHUNKS_MAX: usize = 16;
 
 /// Messages of a range that came with one entry of the log, as reported by [`Runs::each_in`].
 pub(crate) struct EntryPart {
@@ -44,6 +48,8 @@ impl EntryPart {
 #[derive(Default)]
 pub(crate) struct Runs {
     pub(crate) chunks: Tracked<Offset, Box<RunChunk>>,
+    /// The chunks that got bookmarks, oldest first.
+    bookmarked: OnDemand<Vec<Offset>>,
 }
 
 impl Runs {
@@ -72,6 +78,24 @@ impl Runs {
     /// The run that holds this offset, and where it begins.
     pub(crate) fn at(&self, at: Offset) -> Option<(Offset, Run)> {
         RunReader::new(self).at(at)
+    }
+
+    /// Speeds up lookups near `at`, where messages are being delivered.
+    pub(crate) fn bookmark(&mut self, at: Offset) {
+        if let Some((&start, chunk)) = self.chunks.last_unmarked(..=at)
+            && chunk.add_bookmarks()
+        {
+            self.note_bookmarked(start);
+        }
+    }
+
+    fn note_bookmarked(&mut self, start: Offset) {
+        if self.bookmarked.len() == BOOKMARKED_CHUNKS_MAX
+            && let Some(oldest) = self.chunks.get_unmarked(&self.bookmarked.remove(0))
+        {
+            oldest.drop_bookmarks();
+        }
+        self.bookmarked.push(start);
     }
 
     /// Visits the messages of `first..end`, grouped by log entry. Returns false if some offset is in
@@ -142,8 +166,8 @@ impl Runs {
             each_part(chunk, start, at, stop, &mut each);
             if live == 0 {
                 self.chunks.remove(&start);
-            } else {
-                chunk.follow_front();
+            } else if chunk.add_bookmarks() {
+                self.note_bookmarked(start);
             }
             at = stop;
         }
@@ -217,23 +241,23 @@ fn each_part(
         if end <= from {
             continue;
         }
-        if first >= to {
-            return;
-        }
         let skip = from.max(first).0.saturating_sub(first.0);
         let upto = to.min(end).0.saturating_sub(first.0);
         if series.first.shared {
             each_shared(&series, skip, upto, each);
-            continue;
+        } else {
+            each(EntryPart {
+                index: series.first.body.position.index,
+                messages: upto.saturating_sub(skip),
+                bytes: series
+                    .bytes_before(upto)
+                    .saturating_sub(series.bytes_before(skip)),
+                shared: None,
+            });
         }
-        each(EntryPart {
-            index: series.first.body.position.index,
-            messages: upto.saturating_sub(skip),
-            bytes: series
-                .bytes_before(upto)
-                .saturating_sub(series.bytes_before(skip)),
-            shared: None,
-        });
+        if end >= to {
+            return;
+        }
     }
 }
 

@@ -235,3 +235,18 @@ fn runs_are_found_while_the_front_leaves_and_the_end_grows() {
         }
     }
 }
+
+#[test]
+fn only_the_chunks_in_use_keep_bookmarks() {
+    let mut pair = Pair::new(wild(3_000));
+    for (first, _) in &pair.plain {
+        pair.runs.bookmark(*first);
+    }
+    pair.check();
+    let chunks = || pair.runs.chunks.values();
+    assert!(chunks().count() > 2 * BOOKMARKED_CHUNKS_MAX);
+    assert_eq!(
+        chunks().filter(|chunk| chunk.has_bookmarks()).count(),
+        BOOKMARKED_CHUNKS_MAX
+    );
+}
