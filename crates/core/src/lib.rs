@@ -23,7 +23,7 @@
 //! | `exchanges` | bindings, and the route of a message |
 //! | `state` | [`State`]: all queues, namespaces, producers, labels, users and the audit log |
 //! | `dead_letters` | how a queue gives a message up, and where it goes |
-//! | `delivery` | handing out after each command, retries, the end of a session |
+//! | `delivery` | handing out after commands, retries, the end of a session |
 //! | `deletion` | removing a queue, a binding or a producer |
 //! | `timers` | what happens at a time: the end of a lease, of a delay, of an idle queue |
 //! | `queries` | reading the state without changing it |

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use ticketrail_core::command::Receive;
+use ticketrail_core::command::{Command, SettleKind};
 use ticketrail_core::event::Event;
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{
@@ -26,10 +27,38 @@ enum Turn {
 impl Model {
     /// Hands out whatever is ready, on every queue. Where nothing was touched, nothing happens.
     pub(super) fn deal_everywhere(&mut self) {
+        self.deal(false);
+    }
+
+    /// Hands out after the first of the entry's `remaining` commands.
+    pub(super) fn deal_after(&mut self, remaining: &[Command]) {
+        let is_routine = |command: &Command| match command {
+            Command::Publish(c) => c.takes.is_none(),
+            Command::Settle(c) => c.ranges.iter().all(|range| range.kind == SettleKind::Ack),
+            _ => false,
+        };
+        self.deal(
+            self.version >= 4 && remaining.len() > 1 && remaining[..2].iter().all(is_routine),
+        );
+    }
+
+    fn gathers(&self, id: QueueId) -> bool {
+        let queue = &self.queues[&id];
+        let ready = queue.ready(false).len() + queue.ready(true).len();
+        queue.stream.is_none()
+            && queue.group.is_none()
+            && !queue.settings.has_limit()
+            && (ready as u64) < limits::GATHERED_MESSAGES_MAX
+    }
+
+    fn deal(&mut self, may_gather: bool) {
         let ids: Vec<QueueId> = self.queues.keys().copied().collect();
         loop {
             self.expire();
             for id in &ids {
+                if may_gather && self.gathers(*id) {
+                    continue;
+                }
                 let mut turns_left = 0;
                 while self.deal_once(*id, &mut turns_left) {}
             }

@@ -110,7 +110,7 @@ impl Model {
             }
             outcomes.push(answer.unwrap_or_else(Outcome::Rejected));
             self.forget_labels();
-            self.deal_everywhere();
+            self.deal_after(&entry.commands[place as usize..]);
         }
         self.note_acts(entry, &outcomes, &routine);
         self.fire_timers();

@@ -81,7 +81,7 @@ impl State {
                 routine.push(place);
             }
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
-            self.hand_out();
+            self.hand_out_between(command, entry.commands.get(outcomes.len()));
         }
         self.record_acts(entry, &outcomes, &routine);
         self.fire_due();

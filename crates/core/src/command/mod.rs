@@ -3,7 +3,7 @@
 //! An [`Entry`] is applied in this order: the clocks advance to its stamps, each command runs in order, and then the expired timers fire
 //! (at most [`crate::data::limits::EXPIRIES_PER_ENTRY_MAX`] timers, oldest first). So an ack in the same entry as the end of its lease
 //! wins. An entry without commands is a tick. A queue *hands out* (delivers) its ready messages after every command and every timer that
-//! touched it.
+//! touched it, or after a series of publishes and acks.
 //!
 //! The exact rules follow. To *grant* a message is to lease it to a consumer, and a lease *lapses* when it expires.
 //!
@@ -35,6 +35,8 @@
 //!   turns than the entry can grant messages. A turn gets at most the grantable messages divided by the turns left, rounded up. Grantable
 //!   messages are ready, wait for no key, and are within the rate. In a group, a turn whose first message has a key gets only that message,
 //!   and is not part of a round.
+//! * From version 4 on, a work queue without limits does not hand out between two commands that are each a `Publish` without `takes` or
+//!   a `Settle` of only acks, while fewer than [`crate::data::limits::GATHERED_MESSAGES_MAX`] of its messages are ready and wait for no key.
 //! * From version 2 on, a consumer that let leases lapse has credit for one message, and gets it only while nobody else is connected and
 //!   holds less than its prefetch. The other consumers are served as if it were not in line.
 //! * From version 2 on, a message that may have crashed its consumers is *granted alone*: to the first consumer in line that holds nothing.

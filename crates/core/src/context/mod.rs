@@ -76,6 +76,8 @@ pub(crate) struct ApplyContext {
     pub(crate) fates: Fates,
     /// Queues that may have to hand out messages after the present command or timer.
     pub(crate) to_hand_out: Touched,
+    /// Queues that hand out only after further commands of the entry.
+    pub(crate) gathering: Touched,
     /// Queues changed by the present entry.
     pub(crate) touched: Touched,
     /// Queues changed since rows were last drained.
@@ -192,7 +194,12 @@ pub(crate) struct Touched {
 }
 
 impl Touched {
-    fn note(&mut self, queue: QueueId) {
+    /// Moves all ids of `other` here.
+    pub(crate) fn append(&mut self, other: &mut Self) {
+        self.ids.append(&mut other.ids);
+    }
+
+    pub(crate) fn note(&mut self, queue: QueueId) {
         if self.ids.last() != Some(&queue) {
             self.ids.push(queue);
         }

@@ -257,6 +257,8 @@ pub const FREED_RUNS_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
 pub const DECLARATIONS_MAX: usize = 8;
 /// Messages that one consumer is handed in its turn, before the next one's turn.
 pub const ROUND_ROBIN_QUANTUM: u32 = 16;
+/// From this many grantable messages on, a queue delivers without waiting for the further calls of the entry.
+pub const GATHERED_MESSAGES_MAX: u64 = 256;
 /// Deaths that a dead letter's history keeps; one record per queue and reason.
 pub const DEATHS_MAX: usize = 32;
 /// How many bytes of a failure's reason are kept.

@@ -1,19 +1,41 @@
-//! After each command and timer, the queues that it changed serve their consumers.
+//! After a command or timer, the queues that it changed serve their consumers. A series of publishes and acks may count as one command.
 
+use crate::command::{Command, SettleKind};
 use crate::data::id::{QueueId, WallTime};
+use crate::data::limits::GATHERED_MESSAGES_MAX;
+use crate::data::version::GATHERED_DELIVERIES;
+use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
     /// Lets the queues that the current command or timer changed serve their consumers, by id. Expired messages are removed first. It
     /// repeats while queues evict messages, or streams wake or sweep their groups.
     pub(crate) fn hand_out(&mut self) {
+        let context = &mut self.context;
+        context.to_hand_out.append(&mut context.gathering);
+        self.hand_out_touched(false);
+    }
+
+    /// Hands out after `command`, unless a queue can gather its messages with those of the `next` one.
+    pub(crate) fn hand_out_between(&mut self, command: &Command, next: Option<&Command>) {
+        let is_routine = next.is_some_and(publishes_or_acks) && publishes_or_acks(command);
+        match is_routine && self.has(GATHERED_DELIVERIES) {
+            true => self.hand_out_touched(true),
+            false => self.hand_out(),
+        }
+    }
+
+    fn hand_out_touched(&mut self, may_gather: bool) {
         self.expire_due();
         self.serve_readers();
         loop {
             let touched = self.context.to_hand_out.take();
             let mut has_cut = false;
             for id in &touched {
-                has_cut |= self.hand_out_queue(*id);
+                match may_gather && self.queues.get(id).is_some_and(|queue| gathers(queue)) {
+                    true => self.context.gathering.note(*id),
+                    false => has_cut |= self.hand_out_queue(*id),
+                }
             }
             self.context.to_hand_out.reuse(touched);
             let has_shed = !self.overfull.is_empty() && self.shed();
@@ -60,4 +82,24 @@ impl State {
         // `retain` normally reschedules the stream. With a saturated clock it removes nothing, so drop the deadline here or it would fire for ever.
         self.context.messages.aging.remove(&(due, id));
     }
+}
+
+fn publishes_or_acks(command: &Command) -> bool {
+    match command {
+        Command::Publish(publish) => publish.takes.is_none(),
+        Command::Settle(settle) => settle
+            .ranges
+            .iter()
+            .all(|range| range.kind == SettleKind::Ack),
+        _ => false,
+    }
+}
+
+/// Whether a queue waits for more messages. With a limit or a retention it never does, since a later publish could push out a message
+/// that a consumer would have got.
+fn gathers(queue: &Queue) -> bool {
+    let ready = &queue.group.ready;
+    queue.is_work_queue()
+        && !queue.settings.has_limit()
+        && ready.len() - ready.aside_len() < GATHERED_MESSAGES_MAX
 }

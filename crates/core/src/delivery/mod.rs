@@ -1,4 +1,4 @@
-//! Deliveries across the whole state: queues hand out after each command and timer (`hand_out`), failed messages are retried (`retry`),
+//! Deliveries across the whole state: queues hand out after commands and timers (`hand_out`), failed messages are retried (`retry`),
 //! sessions end (`session`), and late settlements still count (`late_settlement`). `recall` takes back what was granted behind a failed message
 //! of a key. `preview` tells what the settlements of a transaction will do.
 //!

@@ -48,3 +48,23 @@ fn idle_consumers_share_what_a_rate_allows() {
     });
     assert_eq!(shares(script, "q", &[99, 99], plain("q", 500)), [5, 5]);
 }
+
+/// The offsets that the first of two consumers gets from six single publishes in one entry.
+fn offsets_of_single_publishes(settings: QueueSettings) -> Vec<u64> {
+    let mut script = with_queue(settings);
+    script.run(attach("q", 1, 99));
+    script.run(attach("q", 2, 99));
+    script.entry(Stamps::default(), std::vec![publish("q", 1); 6]);
+    let held = script.state.held(SessionId(1));
+    held.iter().map(|grant| grant.first_offset.0).collect()
+}
+
+#[test]
+fn single_publishes_of_an_entry_are_delivered_in_ranges_unless_the_queue_has_a_limit() {
+    assert_eq!(offsets_of_single_publishes(impatient()), [0, 1, 2]);
+    let limited = QueueSettings {
+        max_messages: Some(100),
+        ..impatient()
+    };
+    assert_eq!(offsets_of_single_publishes(limited), [0, 2, 4]);
+}
