@@ -12,9 +12,12 @@ use crate::data::delivery::{Delivery, Receipt};
 use crate::data::random_id::random_id;
 use crate::data::settlement::{Settled, Settlement, settle_item};
 use crate::error::Result;
+use crate::transport::pool::Route;
 
 /// How many settlements one call carries.
 const SETTLE_ITEMS_MAX: usize = 1_000;
+/// A receive of more messages goes to any node, so that all nodes share the work of delivering.
+const AT_LEADER_MESSAGES_MAX: u32 = 10;
 
 /// What a [`Client::receive`] asks for.
 #[derive(Debug, Clone, Default)]
@@ -116,8 +119,13 @@ impl Client {
             consumer_name: wanted.name,
             key_prefetch: wanted.key_prefetch,
         };
+        let route = match wanted.max_messages > Some(AT_LEADER_MESSAGES_MAX) {
+            true => Route::AnyNode,
+            false => Route::Leader,
+        };
         let response = self
             .call_waiting(
+                route,
                 Repeat::Always,
                 wanted.wait.saturating_add(wanted.max_batch_wait),
                 request,

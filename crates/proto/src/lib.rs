@@ -35,4 +35,4 @@ pub mod store;
 pub mod stored;
 
 pub use public::PUBLIC_DESCRIPTORS;
-pub use ticketrail_api::{unary, v1};
+pub use ticketrail_api::{LEADER_METADATA, LEADER_QUIET, unary, v1};

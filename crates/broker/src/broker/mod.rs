@@ -94,6 +94,14 @@ impl Broker {
         self.log().leadership.clone()
     }
 
+    /// Whether the cluster delivers so little that its leader can serve all consumers; `None` if this node does not lead.
+    #[must_use]
+    pub fn leads_quiet_cluster(&self) -> Option<bool> {
+        let log = self.log();
+        let is_leader = log.leadership.borrow().is_leader;
+        is_leader.then(|| log.hub.traffic.is_quiet(tokio::time::Instant::now()))
+    }
+
     /// Marks a value as valid without checking it, so that tests can reach the state machine's own checks.
     /// Protocols cannot call this, since they have no [`Broker`].
     pub fn assume_valid<T>(&self, value: T) -> Valid<T> {

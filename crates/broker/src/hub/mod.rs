@@ -16,6 +16,7 @@ mod progress;
 pub(crate) mod queue_signal;
 pub(crate) mod recent_losses;
 pub(crate) mod sessions;
+mod traffic;
 pub(crate) mod waiters;
 
 use std::collections::BTreeMap;
@@ -33,6 +34,7 @@ use self::event_ring::EventRing;
 use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
+use self::traffic::Traffic;
 use self::waiters::{Answer, AppliedCommand, Waiters};
 use crate::bodies::{BacklogThrottle, DELIVERED_BYTES_MAX, RecentEntries};
 use crate::runtime::lock;
@@ -72,6 +74,8 @@ pub(crate) struct Hub {
     pub(crate) events: EventRing,
     /// Notifications for the dead-letter worker.
     pub(crate) letters: News,
+    /// How much the cluster delivers.
+    pub(crate) traffic: Traffic,
     /// How fast backlogs are delivered.
     pub(crate) throttle: BacklogThrottle,
     /// A cache of decoded new entries, for deliveries to this node's consumers.
@@ -104,6 +108,7 @@ impl Hub {
             losses: RecentLosses::default(),
             events: EventRing::default(),
             letters: News::default(),
+            traffic: Traffic::default(),
             throttle: BacklogThrottle::default(),
             recent: Arc::new(RecentEntries::new(DELIVERED_BYTES_MAX)),
         }
@@ -212,6 +217,8 @@ impl AppliedSink for Hub {
         let now = Instant::now();
         self.throttle
             .applied(&applied.entry.commands, state.lease_now(), now);
+        self.traffic
+            .applied(applied.events, applied.payload.len(), now);
         if self.delivers_from(&applied) {
             self.recent.keep_applied(&mut applied);
         }

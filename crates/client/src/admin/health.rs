@@ -8,6 +8,7 @@ use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 use crate::client::Client;
 use crate::client::call::Repeat;
 use crate::error::Result;
+use crate::transport::pool::Route;
 
 const CHECK: &str = "/grpc.health.v1.Health/Check";
 
@@ -32,7 +33,13 @@ impl Client {
             HealthOf::Liveness => "liveness".to_owned(),
         };
         let request = HealthCheckRequest { service };
-        let answer = self.call_path(CHECK, Repeat::Always, Duration::ZERO, request);
+        let answer = self.call_path(
+            CHECK,
+            Route::AnyNode,
+            Repeat::Always,
+            Duration::ZERO,
+            request,
+        );
         let answer: HealthCheckResponse = answer.await?.into_inner();
         Ok(answer.status == i32::from(ServingStatus::Serving))
     }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use prost::Message;
-use ticketrail_api::Reason;
 use ticketrail_api::unary::{AnyCodec, Outgoing, Unary, decode};
+use ticketrail_api::{Reason, v1};
 use tokio::time::{Instant, timeout_at};
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
@@ -20,7 +20,7 @@ use tracing::Instrument;
 use super::{Client, DECODE_BYTES_MAX, FOR_EVER};
 use crate::data::convert::millis;
 use crate::error::{Error, NOT_PROPOSED, Result};
-use crate::transport::pool::Pick;
+use crate::transport::pool::{Pick, Route};
 use crate::transport::retry::{Backoff, Failover};
 use crate::transport::tls::TlsFailures;
 
@@ -34,6 +34,14 @@ const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
 /// How long a call with a request id may be retried after an attempt with an unknown outcome. The cluster forgets the id after 5 minutes,
 /// and a later retry would store the messages twice.
 const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
+/// The frequent calls that a follower would only forward to the leader.
+const FORWARDED: [&str; 3] = [
+    v1::PublishRequest::PATH,
+    v1::SettleRequest::PATH,
+    v1::TransactRequest::PATH,
+];
+/// Larger requests go to any node, so that they use the memory budgets of all.
+const AT_LEADER_BYTES_MAX: usize = 16 * 1024;
 
 /// When a call may be repeated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,10 +61,10 @@ pub(crate) enum Repeat {
 struct Method {
     request_name: &'static str,
     path: &'static str,
-    decode: fn(Response<Bytes>) -> std::result::Result<Answer, Status>,
+    decode: fn(Bytes) -> std::result::Result<Answer, Status>,
 }
 
-/// A type-erased `Response`, which the caller downcasts to the call's response type.
+/// A type-erased message, which the caller downcasts to the call's response type.
 type Answer = Box<dyn Any + Send>;
 
 impl Method {
@@ -69,7 +77,12 @@ impl Method {
         let ready = grpc.ready().await;
         ready.map_err(|error| Status::unknown(format!("Service was not ready: {error}")))?;
         let path = PathAndQuery::from_static(self.path);
-        (self.decode)(grpc.unary(request, path, AnyCodec).await?).map(Response::new)
+        let (metadata, bytes, extensions) = grpc.unary(request, path, AnyCodec).await?.into_parts();
+        Ok(Response::from_parts(
+            metadata,
+            (self.decode)(bytes)?,
+            extensions,
+        ))
     }
 }
 
@@ -80,17 +93,23 @@ impl Client {
         repeat: Repeat,
         request: Q,
     ) -> impl Future<Output = Result<Q::Response>> {
-        self.call_waiting(repeat, Duration::ZERO, request)
+        let route =
+            match FORWARDED.contains(&Q::PATH) && request.encoded_len() <= AT_LEADER_BYTES_MAX {
+                true => Route::Leader,
+                false => Route::AnyNode,
+            };
+        self.call_waiting(route, repeat, Duration::ZERO, request)
     }
 
     /// Like `call`, for a long poll: the server may take up to `wait` longer to respond.
     pub(crate) async fn call_waiting<Q: Unary>(
         &self,
+        route: Route,
         repeat: Repeat,
         wait: Duration,
         request: Q,
     ) -> Result<Q::Response> {
-        let answer = self.call_path(Q::PATH, repeat, wait, request).await;
+        let answer = self.call_path(Q::PATH, route, repeat, wait, request).await;
         answer.map(Response::into_inner)
     }
 
@@ -98,6 +117,7 @@ impl Client {
     pub(crate) async fn call_path<Q: Message + 'static, R: Message + Default + 'static>(
         &self,
         path: &'static str,
+        route: Route,
         repeat: Repeat,
         wait: Duration,
         request: Q,
@@ -105,16 +125,12 @@ impl Client {
         let method = Method {
             request_name: name_of::<Q>(),
             path,
-            decode: |response| {
-                let (metadata, bytes, extensions) = response.into_parts();
-                let message: R = decode(bytes)?;
-                Ok(Box::new(Response::from_parts(
-                    metadata, message, extensions,
-                )))
-            },
+            decode: |bytes| Ok(Box::new(decode::<R>(bytes)?)),
         };
-        let answer = self.start(method, repeat, wait, Arc::new(request)).await?;
-        Ok(*answer.downcast().expect("`decode` above has made it"))
+        let answer = self
+            .start(method, route, repeat, wait, Arc::new(request))
+            .await?;
+        Ok(answer.map(|message| *message.downcast().expect("`decode` above has made it")))
     }
 
     /// Runs a call with retries. Boxed and not inlined, so that the retry loop is compiled once rather than in every calling crate.
@@ -122,32 +138,57 @@ impl Client {
     fn start(
         &self,
         method: Method,
+        route: Route,
         repeat: Repeat,
         wait: Duration,
         request: Outgoing,
-    ) -> BoxFuture<'_, Result<Answer>> {
+    ) -> BoxFuture<'_, Result<Response<Answer>>> {
         let span = tracing::debug_span!("call", request = method.request_name);
         let send = move |channel, request| method.send(channel, request);
-        Box::pin(self.attempt(repeat, wait, request, send).instrument(span))
+        Box::pin(
+            self.retry(route, repeat, wait, request, send)
+                .instrument(span),
+        )
     }
 
-    /// Runs a call's retry loop, making each attempt with `send`. Tests pass in a fake `send`.
-    pub(crate) async fn attempt<Q, R, F, Fut>(
+    /// Runs the retry loop with a fake `send`.
+    #[cfg(test)]
+    pub(crate) async fn attempt<R, F, Fut>(
         &self,
+        repeat: Repeat,
+        wait: Duration,
+        (): (),
+        send: F,
+    ) -> Result<R>
+    where
+        F: Fn(Channel, Request<()>) -> Fut,
+        Fut: Future<Output = std::result::Result<Response<R>, Status>>,
+    {
+        let answer = self.retry(Route::AnyNode, repeat, wait, (), send).await;
+        answer.map(Response::into_inner)
+    }
+
+    /// Runs a call's retry loop, making each attempt with `send`.
+    async fn retry<Q, R, F, Fut>(
+        &self,
+        route: Route,
         repeat: Repeat,
         wait: Duration,
         request: Q,
         send: F,
-    ) -> Result<R>
+    ) -> Result<Response<R>>
     where
         Q: Clone,
         F: Fn(Channel, Request<Q>) -> Fut,
         Fut: Future<Output = std::result::Result<Response<R>, Status>>,
     {
         let mut attempts = Attempts::new(self, repeat, wait);
+        let slot = self.shared.pool.leader_slot(route);
+        let mut prefers_leader = slot.is_some();
         let mut is_login_renewed = false;
         loop {
-            let (pick, timeout) = attempts.begin()?;
+            // A retry does not prefer the leader, which may be the problem.
+            let (pick, timeout) = attempts.begin(std::mem::take(&mut prefers_leader))?;
             let mut framed = pick.request(request.clone());
             framed.set_timeout(timeout);
             let answer =
@@ -155,8 +196,11 @@ impl Client {
             let error = match answer.await {
                 Ok(Ok(response)) => {
                     self.shared.pool.succeeded(pick.index);
+                    self.shared
+                        .pool
+                        .note_role(pick.index, response.metadata(), Instant::now());
                     self.shared.budget.succeeded();
-                    return Ok(response.into_inner());
+                    return Ok(response);
                 }
                 Ok(Err(status)) => Error::from_status(&status, &pick.endpoint),
                 Err(_) => Error::timed_out(&pick.endpoint, timeout),
@@ -238,7 +282,7 @@ impl<'a> Attempts<'a> {
     }
 
     /// Starts an attempt, and returns the node to send it to and its timeout.
-    fn begin(&mut self) -> Result<(Pick, Duration)> {
+    fn begin(&mut self, prefers_leader: bool) -> Result<(Pick, Duration)> {
         let now = Instant::now();
         let left = self.deadline.saturating_duration_since(now);
         if left.is_zero() {
@@ -252,7 +296,9 @@ impl<'a> Attempts<'a> {
             }
             Repeat::IfNothingDone => left,
         };
-        Ok((self.client.shared.pool.pick(now), timeout))
+        let pool = &self.client.shared.pool;
+        let leader = prefers_leader.then(|| pool.known_leader(now)).flatten();
+        Ok((leader.unwrap_or_else(|| pool.pick(now)), timeout))
     }
 
     /// Records a failed attempt. Returns the pause before the next attempt, or the final error if the call is not to be retried.

@@ -23,7 +23,7 @@ use crate::error::{Error, Result, TLS_FAILED};
 use crate::transport::dialer::Dialer;
 use crate::transport::endpoints::{self, Endpoints};
 use crate::transport::login::Login;
-use crate::transport::pool::Pool;
+use crate::transport::pool::{Pool, Route};
 use crate::transport::retry::RetryBudget;
 use crate::transport::tls::TlsOptions;
 
@@ -38,8 +38,8 @@ pub(crate) const DECODE_BYTES_MAX: usize = 20 * 1024 * 1024;
 
 /// A connection to a cluster. Cheap to clone; clones share their connections.
 ///
-/// Each call goes to the next endpoint in turn. Any node serves any call, so it does not matter which one
-/// answers. Calls that fail because a node is gone or has no leader are repeated, on another node, until
+/// Any node serves any call. Calls go to the endpoints in turn, but frequent small publishes, receives, settlements and transactions
+/// prefer the leader. Calls that fail because a node is gone or has no leader are repeated, on another node, until
 /// [`ClientOptions::timeout`], but only where a repetition does no harm: see [`Error::is_outcome_unknown`].
 #[derive(Clone)]
 pub struct Client {
@@ -229,7 +229,13 @@ impl Client {
     /// The errors common to all calls: see [`Error`].
     pub async fn cluster(&self) -> Result<v1::GetClusterResponse> {
         let (path, request) = (v1::GetClusterRequest::PATH, v1::GetClusterRequest {});
-        let answer = self.call_path(path, Repeat::Always, Duration::ZERO, request);
+        let answer = self.call_path(
+            path,
+            Route::AnyNode,
+            Repeat::Always,
+            Duration::ZERO,
+            request,
+        );
         Ok(clock::with_time(answer.await?).into_inner())
     }
 

@@ -2,6 +2,7 @@
 
 mod opening;
 mod outages;
+mod placement;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Status;
 
+use self::placement::Placement;
 use super::leases::extend_after;
 use super::ledger::Call;
 use super::session::{SILENCE_MAX, Session, Stopped};
@@ -47,6 +49,7 @@ pub(super) struct Driver {
     lease: Duration,
     /// The in-flight unary calls that settle deliveries by receipt, outside the stream.
     by_receipt: JoinSet<()>,
+    placement: Placement,
     outage: Outage,
     failed: FailedStreams,
     tls_failures: TlsFailures,
@@ -80,6 +83,7 @@ impl Driver {
             has_tried: false,
             lease: Duration::ZERO,
             by_receipt: JoinSet::new(),
+            placement: Placement::new(),
             outage: Outage::default(),
             failed: FailedStreams::default(),
             tls_failures: TlsFailures::default(),
@@ -190,11 +194,12 @@ impl Driver {
         };
         self.options.client.shared.pool.succeeded(pick.index);
         self.failed = FailedStreams::default();
+        self.placement = Placement::new();
         self.begin(&mut session, opened);
         let end = self.drive(&mut session, backoff).await;
         *down_since = Instant::now();
         if let End::Broken(error) = &end {
-            self.stream_failed(&pick, error);
+            self.stream_failed(&session.pick, error);
         }
         end
     }
@@ -210,6 +215,11 @@ impl Driver {
                 // The node is stopping. Wait for it to answer the settlements already sent, and keep unsent ones for the next node.
                 if session.has_left() || !self.shared.lock().ledger.is_waiting() {
                     return End::Left;
+                }
+            } else if self.placement.is_moving() {
+                if !self.shared.lock().ledger.is_waiting() {
+                    self.move_session(session).await;
+                    continue;
                 }
             } else if let Err(error) = self.send_pending(session).await {
                 return End::Broken(error);
@@ -335,10 +345,14 @@ impl Driver {
         match response.frame {
             Some(In::Deliveries(batch)) => {
                 tracing::trace!(messages = batch.deliveries.len(), "delivered");
-                let mut state = self.shared.lock();
-                let first_end = state.ledger.deliver(batch.deliveries, Instant::now());
+                let (mut state, now) = (self.shared.lock(), Instant::now());
+                let first_end = state.ledger.deliver(batch.deliveries, now);
                 state.keep_order();
                 drop(state);
+                if self.may_move() {
+                    let client = &self.options.client;
+                    self.placement.delivered(client, session.pick.index, now);
+                }
                 session.extend_before(first_end, self.lease);
                 self.shared.delivered.wake();
             }

@@ -162,7 +162,9 @@ impl fmt::Debug for Leased {
 impl Drop for Lease {
     fn drop(&mut self) {
         if !self.settled {
-            self.shared.lock().ledger.forget(self.key, &self.receipt);
+            let mut state = self.shared.lock();
+            state.ledger.forget(self.key, &self.receipt);
+            state.ledger.has_dropped = true;
         }
     }
 }

@@ -82,6 +82,8 @@ pub(super) struct Ledger {
     summary: WorkSummary,
     /// Delayed releases are sent without their delay, because the cluster is not fully upgraded from release 0.1.0.
     releases_at_once: bool,
+    /// Whether the program has dropped a delivery without settling it here. A new stream would deliver such a one again.
+    pub(super) has_dropped: bool,
 }
 
 impl PendingSettlement {

@@ -17,6 +17,7 @@ use crate::data::convert::{from_proto, millis, to_proto};
 use crate::data::message::Message;
 use crate::error::{Error, Result, TLS_FAILED};
 use crate::transport::outage::{Outage, Warning};
+use crate::transport::pool::Route;
 use crate::transport::retry::Backoff;
 
 /// In follow mode, how long each call waits for new messages at the end of the stream.
@@ -98,7 +99,8 @@ impl Client {
     ) -> Result<v1::ReadStreamResponse> {
         request.namespace = self.namespace.clone();
         let wait = from_proto(request.wait).unwrap_or_default();
-        self.call_waiting(Repeat::Always, wait, request).await
+        self.call_waiting(Route::AnyNode, Repeat::Always, wait, request)
+            .await
     }
 }
 

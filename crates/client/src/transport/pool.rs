@@ -1,13 +1,15 @@
 //! The connection pool: one HTTP/2 channel per endpoint, used round-robin. Failing endpoints are skipped for a while.
-//! A node that shuts down sends the addresses of other nodes, which are added to the pool.
+//! Producers and small calls prefer the leader, which marks its answers. A node that shuts down sends the addresses of other nodes, which are added to the pool.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
-use ticketrail_api::Reason;
+use ticketrail_api::{LEADER_METADATA, Reason};
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 use tonic::Request;
+use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
 
 use super::dialer::Dialer;
@@ -21,12 +23,16 @@ const AVOID_MAX: Duration = Duration::from_secs(5);
 
 /// How long a node is skipped after it reported that it is stopping.
 const AVOID_STOPPING: Duration = Duration::from_secs(1);
-/// How long producers keep away from a leader that did not open a stream in time.
+/// How long producers and calls keep away from a leader that did not open a stream in time.
 const AVOID_SLOW_LEADER: Duration = Duration::from_secs(5);
 /// The maximum number of publish streams directed to the leader. A connection allows 1,024 HTTP/2 streams, and other calls need some.
 const LEADER_STREAMS_MAX: usize = 256;
 /// The maximum number of endpoints, both configured and learned from nodes.
 const NODES_MAX: usize = 64;
+/// The maximum number of concurrent calls directed to the leader, beside its publish streams.
+const LEADER_CALLS_MAX: usize = 256;
+/// How long after its last answer the leader is preferred. So a leader that hangs soon gets only its share of the calls.
+const LEADER_KNOWN_FOR: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 pub(crate) struct Pool {
@@ -35,6 +41,18 @@ pub(crate) struct Pool {
     /// The list is append-only, so indices stay valid.
     nodes: RwLock<Vec<Arc<Node>>>,
     turn: AtomicUsize,
+    /// The endpoint that last answered as the leader, and when.
+    leader: Mutex<Option<(usize, Instant)>>,
+    leader_calls: Semaphore,
+}
+
+/// Which node a call goes to.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// The next one in turn.
+    AnyNode,
+    /// The leader if it is known, which saves two trips over the network.
+    Leader,
 }
 
 #[derive(Debug)]
@@ -99,6 +117,8 @@ impl Pool {
             dialer,
             nodes: RwLock::new(nodes),
             turn,
+            leader: Mutex::default(),
+            leader_calls: Semaphore::new(LEADER_CALLS_MAX),
         })
     }
 
@@ -152,7 +172,39 @@ impl Pool {
         let nodes = self.nodes();
         let is_it = |node: &Arc<Node>| address_of(&node.endpoint).eq_ignore_ascii_case(address);
         let index = nodes[..self.configured.len()].iter().position(is_it)?;
-        let node = &nodes[index];
+        self.pick_leader(&nodes[index], index, now)
+    }
+
+    /// Lets a call prefer the leader, if its route asks for that and not too many calls do.
+    pub(crate) fn leader_slot(&self, route: Route) -> Option<SemaphorePermit<'_>> {
+        (route == Route::Leader).then(|| self.leader_calls.try_acquire().ok())?
+    }
+
+    /// Picks the endpoint that has just answered as the leader, on the conditions of [`Self::leader`].
+    pub(crate) fn known_leader(&self, now: Instant) -> Option<Pick> {
+        let (index, _) = self
+            .last_leader()
+            .filter(|(_, at)| now < *at + LEADER_KNOWN_FOR)?;
+        self.pick_leader(&self.nodes()[index], index, now)
+    }
+
+    /// Learns from the metadata of an answer whether its node leads.
+    pub(crate) fn note_role(&self, index: usize, metadata: &MetadataMap, now: Instant) {
+        match metadata.contains_key(LEADER_METADATA) {
+            true => *self.last_leader() = Some((index, now)),
+            false => self.forget_leader(index),
+        }
+    }
+
+    fn forget_leader(&self, index: usize) {
+        self.last_leader().take_if(|(leader, _)| *leader == index);
+    }
+
+    fn last_leader(&self) -> MutexGuard<'_, Option<(usize, Instant)>> {
+        self.leader.lock().expect("nothing panics under this lock")
+    }
+
+    fn pick_leader(&self, node: &Node, index: usize, now: Instant) -> Option<Pick> {
         let health = node.health();
         let is_later = |until: Option<Instant>| until.is_some_and(|until| until > now);
         let takes_more = !is_later(health.avoid_until)
@@ -183,6 +235,7 @@ impl Pool {
 
     /// Avoids the node for a while, if the error shows that it is stopping or unreachable.
     pub(crate) fn note(&self, index: usize, error: &Error, now: Instant) {
+        self.forget_leader(index);
         if error.reason() == SHUTTING_DOWN || error.names_others() {
             self.leaves(index, error.other_nodes(), now);
         } else if error.is_connection() {
@@ -323,6 +376,25 @@ mod tests {
         assert!((0..4).any(|_| pool.pick(now).index == 1), "in its turn");
         let later = now + AVOID_SLOW_LEADER + Duration::from_millis(1);
         assert!(pool.leader("127.0.0.1:2", later).is_some());
+    }
+
+    #[tokio::test]
+    async fn the_leader_is_known_until_it_answers_as_a_follower_fails_or_is_silent() {
+        let (pool, now) = (pool(3), Instant::now());
+        let known = || pool.known_leader(now).map(|pick| pick.index);
+        let (mut leads, follows) = (MetadataMap::new(), MetadataMap::new());
+        leads.insert(LEADER_METADATA, "busy".parse().unwrap());
+        assert_eq!(known(), None);
+        pool.note_role(1, &leads, now);
+        pool.note_role(2, &follows, now);
+        assert_eq!(known(), Some(1));
+        assert!(pool.known_leader(now + LEADER_KNOWN_FOR).is_none());
+        pool.note_role(1, &follows, now);
+        assert_eq!(known(), None);
+        pool.note_role(2, &leads, now);
+        pool.note(2, &Error::timed_out("there", AVOID_FIRST), now);
+        pool.succeeded(2);
+        assert_eq!(known(), None);
     }
 
     #[tokio::test]

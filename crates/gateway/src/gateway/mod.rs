@@ -104,6 +104,11 @@ impl Gateway {
         self.broker.admission()
     }
 
+    /// Whether the cluster delivers so little that its leader can serve all consumers; `None` if this node does not lead.
+    pub fn leads_quiet_cluster(&self) -> Option<bool> {
+        self.broker.leads_quiet_cluster()
+    }
+
     /// The leader's client address, or `None` if the leader is unknown or is this node.
     pub fn leader_elsewhere(&self) -> Option<String> {
         let leader = self.broker.leadership().borrow().leader?;

@@ -21,6 +21,7 @@ use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Call, Gateway, Route};
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::{LEADER_METADATA, LEADER_QUIET};
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::codegen::http::header::{AUTHORIZATION, USER_AGENT};
@@ -47,6 +48,9 @@ const TIMEOUT: &str = "grpc-timeout";
 const ENCODING: &str = "grpc-encoding";
 const ACCEPT_ENCODING: HeaderName = HeaderName::from_static("grpc-accept-encoding");
 const NO_ENCODING: HeaderValue = HeaderValue::from_static("identity");
+const LEADER: HeaderName = HeaderName::from_static(LEADER_METADATA);
+const QUIET: HeaderValue = HeaderValue::from_static(LEADER_QUIET);
+const BUSY: HeaderValue = HeaderValue::from_static("busy");
 /// A request metadata key. If it is set to `1`, a node that is not the leader refuses the request instead of forwarding it.
 const NO_FORWARD: &str = "ticketrail-no-forward";
 
@@ -260,9 +264,10 @@ where
         let (body, shares) = counted::count(arrival.kind, body, admission, budget, bytes_max);
         parts.extensions.insert(shares.clone());
         let answer = self.inner.call(Request::from_parts(parts, body));
-        let quorum_loss = self.layer.gateway.quorum_loss.clone();
+        let gateway = Arc::clone(&self.layer.gateway);
+        let quorum_loss = gateway.quorum_loss.clone();
         Box::pin(async move {
-            let answer = tokio::select! {
+            let mut answer = tokio::select! {
                 biased;
                 answer = tokio::time::timeout_at(arrival.cut_off, answer) => match answer {
                     Ok(answer) if is_standard => answer?,
@@ -276,6 +281,10 @@ where
             };
             // Release the request's memory budget now that it is answered. A stream keeps its own handle to the shares.
             drop(shares);
+            if let Some(is_quiet) = gateway.leads_quiet_cluster() {
+                let load = if is_quiet { QUIET } else { BUSY };
+                answer.headers_mut().insert(LEADER, load);
+            }
             Ok(finish(call, answer))
         })
     }

@@ -154,11 +154,11 @@ async fn calls_that_all_fail_do_not_become_the_load() {
 async fn a_pause_that_takes_longer_than_the_time_left_hides_no_error() {
     let client = client(Duration::from_secs(1));
     let mut attempts = Attempts::new(&client, Repeat::Always, Duration::ZERO);
-    let (pick, _) = attempts.begin().unwrap();
+    let (pick, _) = attempts.begin(false).unwrap();
     let error = Error::from_status(&no_leader(), &pick.endpoint);
     attempts.failed(&pick, error).unwrap();
     tokio::time::advance(Duration::from_secs(2)).await;
-    assert_eq!(attempts.begin().err().unwrap().reason(), "NO_LEADER");
+    assert_eq!(attempts.begin(false).err().unwrap().reason(), "NO_LEADER");
 }
 
 #[tokio::test(start_paused = true)]
