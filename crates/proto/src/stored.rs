@@ -1,11 +1,12 @@
 //! Converts between `ticketrail-core` types and their stored form, `ticketrail.store.v1` bytes, without copying a message body.
 //!
-//! A node encodes a command once ([`encode_command`]), and the leader copies encoded commands into an entry unchanged ([`encode_entry`]).
+//! A follower forwards commands to the leader ([`encode_commands`]), which merges those of all nodes into an entry ([`encode_entry`]).
 //! Every node decodes the entry for its state machine ([`decode_entry`]), and later looks up message bodies in it ([`Bodies`]),
 //! even after compaction has kept only some of them ([`keep_bodies`]). Checkpoints and snapshot files hold rows
 //! ([`encode_row_key`], [`encode_row`]). Bytes that do not decode cause an error, never a panic: the caller stops and reports it.
 
 mod bodies;
+mod calls;
 mod command;
 mod entry;
 mod error;
@@ -26,12 +27,13 @@ mod settings;
 mod tls;
 mod users;
 
-pub use bodies::{Bodies, StoredBody, decode_bodies};
-pub use command::{Origin, StoredCommand, decode_command, encode_command, encode_command_with_act};
+pub use bodies::{Bodies, StoredBody};
+pub use calls::{decode_commands, encode_commands};
+pub use command::{Origin, StoredCommand, encode_command};
 pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};
-pub use kept_bodies::{Items, keep_bodies};
+pub use kept_bodies::{Items, decode_bodies, keep_bodies};
 pub use message::{correction_of, decode_message, encode_corrected, encode_message};
 pub use row::{decode_row, encode_row};
 pub use row_key::{decode_row_key, encode_row_key};

@@ -2,6 +2,7 @@
 //! simulated around the product; the product is as it is.
 
 use prost::Message as _;
+use ticketrail_proto::stored::{decode_commands, encode_commands};
 use ticketrail_proto::{peer, store};
 use ticketrail_raft::{PeerRequest, PeerResponse};
 
@@ -58,10 +59,20 @@ pub(crate) fn on_arrival(planted: Option<Planted>, node: u64, mut letter: Letter
 fn halve(entry: &mut peer::Entry) {
     if let Some(peer::entry::Payload::Normal(payload)) = &mut entry.payload
         && let Ok(mut stored) = store::Entry::decode(payload.clone())
-        && stored.commands.len() > 1
     {
-        stored.commands.pop();
-        *payload = stored.encode_to_vec().into();
+        let split = |one: store::Command| decode_commands(one.encode_to_vec().into());
+        let mut calls: Vec<_> = stored
+            .commands
+            .drain(..)
+            .flat_map(split)
+            .flatten()
+            .collect();
+        if calls.len() > 1 {
+            calls.pop();
+            let encoded = encode_commands(calls, 1).into_iter();
+            stored.commands = encoded.flat_map(store::Command::decode).collect();
+            *payload = stored.encode_to_vec().into();
+        }
     }
 }
 

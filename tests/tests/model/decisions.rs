@@ -10,7 +10,7 @@ use std::process::Command as Process;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use ticketrail_core::{Command, Entry, State, digest};
 use ticketrail_proto::stored::{
-    decode_entry, encode_command_with_act, encode_entry, encode_row, encode_row_key,
+    StoredCommand, decode_entry, encode_entry, encode_row, encode_row_key,
 };
 use ticketrail_tests::model::compare::{Life, Script};
 use ticketrail_tests::model::coverage::Coverage;
@@ -30,12 +30,15 @@ fn messages(command: &Command) -> usize {
 }
 
 /// Each command as the log holds it, with its first act and empty bodies; none where it claims more messages than a log would hold.
-pub(crate) fn encoded(entry: &Entry) -> impl Iterator<Item = Option<Bytes>> {
+pub(crate) fn stored(entry: &Entry) -> impl Iterator<Item = Option<StoredCommand>> {
     (0..).zip(&entry.commands).map(|(place, command)| {
         let act = entry.acts.iter().find(|(of, _)| *of == place);
         let (messages, act) = (messages(command), act.map(|(_, act)| act));
-        let bodies = || vec![Bytes::new(); messages];
-        (messages < 5_000).then(|| encode_command_with_act(command, None, &bodies(), act))
+        (messages < 5_000).then(|| StoredCommand {
+            messages: vec![Bytes::new(); messages],
+            act: act.cloned().map(Box::new),
+            ..command.clone().into()
+        })
     })
 }
 
@@ -72,10 +75,12 @@ fn record(release: Release) {
                     set.version = set.version.min(release.state_version);
                 }
             }
-            let stored: Vec<Bytes> = encoded(&entry).flatten().collect();
-            let mut payload = BytesMut::new();
-            encode_entry(entry.stamps, &stored, &mut payload);
-            let entry = decode_entry(payload.clone().freeze()).unwrap().entry;
+            let payload = encode_entry(
+                entry.stamps,
+                stored(&entry).flatten().collect(),
+                state.version(),
+            );
+            let entry = decode_entry(payload.clone()).unwrap().entry;
             state.apply(index, &entry, &DrawnHeaders).unwrap();
             recorded.put_u64(index);
             recorded.put_u64(state.digest());

@@ -10,7 +10,7 @@ use prost::encoding::{DecodeContext, decode_key, decode_varint, skip_field};
 use ticketrail_broker::needed_version;
 use ticketrail_core::STATE_VERSION;
 use ticketrail_proto::checklist::commands_with_newer_scalars;
-use ticketrail_proto::stored::encode_command;
+use ticketrail_proto::stored::{encode_command, encode_commands};
 use ticketrail_tests::model::compare::Life;
 use ticketrail_tests::model::dice::Dice;
 use ticketrail_tests::model::generate::wild;
@@ -142,7 +142,9 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
     let entries = wild.chain(drawn.map(|(_, entry)| entry));
     let (mut seen, mut wrong) = (BTreeSet::new(), BTreeSet::new());
     let commands = entries.flat_map(|entry| {
-        let encoded: Vec<_> = crate::decisions::encoded(&entry).collect();
+        let encoded: Vec<_> = crate::decisions::stored(&entry)
+            .map(|one| encode_commands(vec![one?], 1).pop())
+            .collect();
         entry.commands.into_iter().zip(encoded)
     });
     let scalars = commands_with_newer_scalars()
@@ -177,7 +179,9 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
         .filter_map(|field| today.0.get(&field.kind))
         .filter(|parts| !parts.contains_key(&0));
     seen.extend(wrappers.flat_map(BTreeMap::values).map(|part| &*part.name));
-    let unseen = &new - &seen;
+    // Merged calls are no command of the core. The test `golden` checks their version.
+    let mut unseen = &new - &seen;
+    unseen.retain(|part| *part != "Command.calls" && !part.starts_with("Calls."));
     assert!(
         unseen.is_empty(),
         "tests/model/src/generate never draws {unseen:#?}"

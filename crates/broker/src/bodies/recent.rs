@@ -52,7 +52,7 @@ impl RecentEntries {
     }
 
     pub(super) fn keep(&self, index: u64, entry: Entry) {
-        let (mut kept, bytes) = (lock(&self.kept), entry.bytes);
+        let (mut kept, bytes) = (lock(&self.kept), memory_of(&entry));
         if kept.entries.insert(index, entry).is_some() {
             return;
         }
@@ -62,9 +62,13 @@ impl RecentEntries {
             let Some(oldest) = kept.order.pop_front() else {
                 return;
             };
-            if let Some(Entry { bytes, .. }) = kept.entries.remove(&oldest) {
-                kept.bytes -= bytes;
+            if let Some(evicted) = kept.entries.remove(&oldest) {
+                kept.bytes -= memory_of(&evicted);
             }
         }
     }
+}
+
+fn memory_of(entry: &Entry) -> usize {
+    entry.bytes + entry.messages.index_bytes()
 }

@@ -1,9 +1,9 @@
 //! The way of a command to the replicated log, and of its outcome back to the call.
 //!
-//! A call encodes its command with an *origin* (this node, this boot, a number) and waits in the hub under that number (`submit`). The `route`
-//! task hands the command to whoever leads, and the leader's `proposer` puts it into an entry. Every node applies the committed entry, and
-//! the hub completes the call. So an answer always comes from this node's own applied state. A command whose term ended without it is known
-//! to be lost, and is tried again.
+//! A call gives its command an *origin* (this node, this boot, a number) and waits in the hub under that number (`submit`). The `route`
+//! task hands the command to whoever leads, and the leader's `proposer` merges the commands of all nodes into an entry. Every node applies
+//! the committed entry, and the hub completes the call. So an answer always comes from this node's own applied state. A command whose
+//! term ended without it is known to be lost, and is tried again.
 //!
 //! Start at [`Log::submit`].
 
@@ -185,19 +185,20 @@ impl Log {
         if !lead.is_leader || lead.term != forward.term {
             return Err(LinkError::NotTaken);
         }
-        // Decode the commands before proposing them: a committed command that does not decode would stop every node.
-        let decode = |command: &bytes::Bytes| stored::decode_command(command.clone()).map(Box::new);
-        let decoded = forward.commands.iter().map(decode);
-        let decoded = decoded.collect::<Result<Vec<_>, _>>().map_err(|error| {
-            tracing::error!(%error, "a forwarded command does not decode and was not proposed");
-            LinkError::NotTaken
-        })?;
-        let lane = lane_of(&decoded);
-        let bytes = forward.commands.iter().map(bytes::Bytes::len).sum();
+        let mut commands = Vec::new();
+        for encoded in forward.commands {
+            commands.extend(stored::decode_commands(encoded).map_err(|error| {
+                tracing::error!(%error, "a forwarded command does not decode and was not proposed");
+                LinkError::NotTaken
+            })?);
+        }
+        let lane = lane_of(&commands);
+        let bytes = commands.iter().map(StoredCommand::bytes_max).sum();
         let share = self.forwarded.of(lane).try_take(bytes);
         let proposal = Proposal {
-            forward,
-            decoded,
+            term: forward.term,
+            commands,
+            urgency: forward.urgency,
             _share: Some(share.ok_or(LinkError::NotTaken)?),
         };
         self.forwarder
@@ -208,21 +209,10 @@ impl Log {
 
     /// Hands commands to this node's own proposer, for `term`, and does not wait for their outcome.
     pub(crate) async fn propose_here(&self, term: u64, commands: Vec<Command>) {
-        let encoded = |command| stored::encode_command(command, None, &[]);
-        let forward = Forward {
-            term,
-            commands: commands.iter().map(encoded).collect(),
-            urgency: Urgency::Now,
-        };
-        let decoded = |command| StoredCommand {
-            origin: None,
-            command,
-            messages: Vec::new(),
-            act: None,
-        };
         let proposal = Proposal {
-            forward,
-            decoded: commands.into_iter().map(decoded).map(Box::new).collect(),
+            term,
+            commands: commands.into_iter().map(Into::into).collect(),
+            urgency: Urgency::Now,
             _share: None,
         };
         // Sending fails only if this node is shutting down.
@@ -231,7 +221,7 @@ impl Log {
 }
 
 /// The lane of a forwarded batch. All commands in a batch belong to the same lane.
-fn lane_of(commands: &[Box<StoredCommand>]) -> Lane {
+fn lane_of(commands: &[StoredCommand]) -> Lane {
     let mut lanes = commands.iter().map(|stored| Lane::of(&stored.command));
     let publish = lanes.find(|lane| *lane == Lane::Publish);
     publish.unwrap_or(Lane::Reserved)

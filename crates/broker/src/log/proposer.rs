@@ -3,7 +3,7 @@
 //! On an idle cluster the first command is proposed at once. An entry costs syncs and network messages whatever it contains. So while one
 //! entry is in flight, commands accumulate for the next, as in Nagle's algorithm. To keep a slow network or disk busy, they accumulate
 //! for at most [`GATHER_MAX`], and commands that did not fit the last entry are proposed at once.
-//! If several commands wait, the proposer yields once, so that ready tasks can add theirs. Commands that no delivery depends on
+//! If several commands wait, the proposer yields, so that ready tasks can add theirs. Commands that no delivery depends on
 //! ([`Urgency::WithOthers`]) wait up to [`ACKS_HELD_MAX`] to share another command's entry.
 //!
 //! An entry is limited by [`ENTRY_COMMANDS_MAX`], [`ENTRY_BYTES_MAX`] and the size of a log segment; a larger command gets its own entry.
@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use ticketrail_core::limits::{ENTRY_EFFORT_MAX, REQUEST_TICK_MS};
 use ticketrail_core::{LeaseTime, Stamps};
 use ticketrail_proto::stored::{self, StoredCommand};
@@ -26,7 +26,7 @@ use tokio::time::{Instant, sleep_until};
 use super::clock::{LeaseClock, WallClock};
 use super::lane::Intake;
 use super::peers::Peers;
-use super::route::{Forward, Urgency};
+use super::route::Urgency;
 use crate::hub::Hub;
 use crate::overload::Share;
 use crate::runtime::in_flight::InFlight;
@@ -35,11 +35,13 @@ use crate::runtime::sleep_until_some;
 /// The maximum number of commands in one entry.
 const ENTRY_COMMANDS_MAX: usize = 512;
 /// The maximum size of an entry in bytes, unless it holds a single larger command.
-const ENTRY_BYTES_MAX: usize = 512 * 1024;
+const ENTRY_BYTES_MAX: usize = 1024 * 1024;
 /// The maximum number of entries that are proposed but not yet committed.
 const IN_FLIGHT_MAX: usize = 4;
 /// How long commands accumulate for the next entry while another entry is in flight. The runtime's timers may add 1 ms.
 const GATHER_MAX: Duration = Duration::from_millis(1);
+/// How often the proposer lets other tasks run before it closes an entry. A call passes three: its connection, its handler and the route.
+const YIELDS: usize = 3;
 /// How long the leader holds acks that are not urgent, so that they can share another command's entry. Timers add up to 1 ms. With this
 /// delay, a steady trickle of messages costs 1.1 entries each.
 pub const ACKS_HELD_MAX: Duration = Duration::from_millis(2);
@@ -55,13 +57,10 @@ const TICK_MAX: Duration = Duration::from_secs(1);
 /// Commands to be proposed.
 #[derive(Debug)]
 pub(crate) struct Proposal {
-    pub(crate) forward: Forward,
-    /// The commands of `forward`, decoded. The sender already has them in this form, and decoding costs more than estimating their effort.
-    #[expect(
-        clippy::vec_box,
-        reason = "a command is large, and passes through two channels"
-    )]
-    pub(crate) decoded: Vec<Box<StoredCommand>>,
+    /// The only Raft term in which they may be proposed.
+    pub(crate) term: u64,
+    pub(crate) commands: Vec<StoredCommand>,
+    pub(crate) urgency: Urgency,
     /// For a proposal forwarded by another node: its permit from this node's byte budget for waiting commands.
     pub(crate) _share: Option<Share>,
 }
@@ -87,20 +86,20 @@ struct Held {
 impl Held {
     fn push(&mut self, proposal: Proposal) {
         self.since.get_or_insert_with(Instant::now);
-        self.commands += proposal.forward.commands.len();
+        self.commands += proposal.commands.len();
         self.proposals.push_back(proposal);
     }
 
     /// Puts back the rest of the first proposal, which did not fit into an entry. It has already waited.
     fn put_back(&mut self, mut proposal: Proposal) {
-        proposal.forward.urgency = Urgency::Now;
-        self.commands += proposal.forward.commands.len();
+        proposal.urgency = Urgency::Now;
+        self.commands += proposal.commands.len();
         self.proposals.push_front(proposal);
     }
 
     fn pop(&mut self) -> Option<Proposal> {
         let first = self.proposals.pop_front()?;
-        self.commands -= first.forward.commands.len();
+        self.commands -= first.commands.len();
         if self.proposals.is_empty() {
             self.since = None;
         }
@@ -111,25 +110,25 @@ impl Held {
     fn forget_before(&mut self, term: u64) {
         let proposals = std::mem::take(self).proposals;
         let rest = proposals.into_iter();
-        rest.filter(|proposal| proposal.forward.term >= term)
+        rest.filter(|proposal| proposal.term >= term)
             .for_each(|proposal| self.push(proposal));
     }
 
     fn is_of_later_than(&self, term: u64) -> bool {
-        let mut terms = self.proposals.iter().map(|one| one.forward.term);
+        let mut terms = self.proposals.iter().map(|one| one.term);
         terms.any(|other| other > term)
     }
 
     /// Whether the held commands need an entry now.
     fn is_urgent(&self) -> bool {
         let mut all = self.proposals.iter();
-        self.commands >= HELD_COMMANDS_MAX || all.any(|one| one.forward.urgency == Urgency::Now)
+        self.commands >= HELD_COMMANDS_MAX || all.any(|one| one.urgency == Urgency::Now)
     }
 
     fn urgent_commands(&self) -> usize {
-        let all = self.proposals.iter().map(|one| &one.forward);
-        let urgent = all.filter(|forward| forward.urgency == Urgency::Now);
-        urgent.map(|forward| forward.commands.len()).sum()
+        let all = self.proposals.iter();
+        let urgent = all.filter(|one| one.urgency == Urgency::Now);
+        urgent.map(|one| one.commands.len()).sum()
     }
 
     /// When the held commands get an entry at the latest.
@@ -218,7 +217,7 @@ impl Proposer {
                         continue;
                     }
                     next = proposals.recv(), if may_go => match next {
-                        Some(next) if next.forward.term < term => continue,
+                        Some(next) if next.term < term => continue,
                         Some(next) => {
                             held.push(next);
                             continue;
@@ -231,9 +230,11 @@ impl Proposer {
                 }
             }
             if held.urgent_commands() > 1 || !proposals.is_empty() {
-                // When several commands wait, more are usually about to arrive, so yield once. Yielding more often would make all producers
-                // move in step while cores idle.
-                yield_now().await;
+                // When several commands wait, more are usually about to arrive. Waiting for all would make the producers move in step
+                // while cores idle.
+                for _ in 0..YIELDS {
+                    yield_now().await;
+                }
             }
             let payload = self.entry(&mut tenure, proposals, held);
             gathered_at = Instant::now() + GATHER_MAX;
@@ -264,51 +265,48 @@ impl Proposer {
         };
         // Leave a quarter of the largest entry for framing, which needs less.
         let bytes_max = ENTRY_BYTES_MAX.min(self.replica.entry_bytes_max() / 4 * 3);
-        let mut commands: Vec<Bytes> = Vec::new();
+        let mut commands: Vec<StoredCommand> = Vec::new();
         let (mut bytes, mut effort) = (0, 0);
         let effort_of = |command: &StoredCommand| self.effort(command, stamps.lease_now);
-        // A single command is always proposed, so its effort need not be estimated.
-        let mut first: Option<Box<StoredCommand>> = None;
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
-            if next.forward.term < tenure.term {
+            if next.term < tenure.term {
                 continue;
             }
-            if next.forward.term > tenure.term {
+            if next.term > tenure.term {
                 held.put_back(next);
                 break;
             }
             let mut taken = 0;
-            for (command, decoded) in next.forward.commands.iter().zip(&next.decoded) {
-                let count = commands.len() + taken;
-                let fits = count < ENTRY_COMMANDS_MAX && bytes + command.len() <= bytes_max;
-                if !fits && count > 0 {
-                    break;
-                }
-                if count == 1 {
-                    effort = effort_of(first.as_ref().unwrap_or(&next.decoded[0]));
-                }
+            for command in &next.commands {
+                let (count, with_it) = (commands.len() + taken, bytes + command.bytes_max());
+                // A single command is always proposed, so its effort need not be estimated.
                 if count > 0 {
-                    effort += effort_of(decoded);
+                    if count == ENTRY_COMMANDS_MAX || with_it > bytes_max {
+                        break;
+                    }
+                    if count == 1 {
+                        effort = effort_of(commands.first().unwrap_or(&next.commands[0]));
+                    }
+                    effort += effort_of(command);
+                    if effort > ENTRY_EFFORT_MAX {
+                        break;
+                    }
                 }
-                if effort > ENTRY_EFFORT_MAX {
-                    break;
-                }
-                bytes += command.len();
+                bytes = with_it;
                 taken += 1;
             }
-            commands.extend(next.forward.commands.drain(..taken));
-            first = first.or(next.decoded.drain(..taken).next());
-            if !next.forward.commands.is_empty() {
+            commands.extend(next.commands.drain(..taken));
+            if !next.commands.is_empty() {
                 held.put_back(next);
                 break;
             }
         }
         let counts = &self.hub.counts;
         counts.set_clock_alarm(tenure.wall.disagrees());
-        counts.note_entry(commands.len(), bytes);
-        let mut payload = BytesMut::with_capacity(bytes + commands.len() * 8 + 32);
-        stored::encode_entry(stamps, &commands, &mut payload);
-        payload.freeze()
+        let count = commands.len();
+        let payload = stored::encode_entry(stamps, commands, self.hub.state_version());
+        counts.note_entry(count, payload.len());
+        payload
     }
 
     fn effort(&self, stored: &StoredCommand, now: LeaseTime) -> u64 {
@@ -345,15 +343,10 @@ mod tests {
     use super::*;
 
     fn proposal(term: u64, urgency: Urgency, commands: usize) -> Proposal {
-        let commands = vec![Bytes::from_static(b"command"); commands];
-        let forward = Forward {
-            term,
-            commands,
-            urgency,
-        };
         Proposal {
-            forward,
-            decoded: Vec::new(),
+            term,
+            commands: vec![ticketrail_core::Command::Note.into(); commands],
+            urgency,
             _share: None,
         }
     }
@@ -409,10 +402,10 @@ mod tests {
         held.push(proposal(1, Urgency::WithOthers, 5));
         held.push(proposal(1, Urgency::WithOthers, 1));
         let mut first = held.pop().unwrap();
-        first.forward.commands.truncate(2);
+        first.commands.truncate(2);
         held.put_back(first);
         assert!(held.is_urgent());
         assert_eq!(held.commands, 3);
-        assert_eq!(held.pop().unwrap().forward.commands.len(), 2);
+        assert_eq!(held.pop().unwrap().commands.len(), 2);
     }
 }

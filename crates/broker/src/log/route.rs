@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use ticketrail_core::NodeId;
-use ticketrail_proto::stored::StoredCommand;
+use ticketrail_proto::stored::{StoredCommand, encode_commands};
 use ticketrail_raft::{Leadership, Watcher};
 use tokio::sync::mpsc;
 
@@ -73,9 +73,7 @@ pub enum LinkError {
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     pub(crate) correlation: u64,
-    pub(crate) command: Bytes,
-    /// See [`Proposal::decoded`].
-    pub(crate) decoded: Box<StoredCommand>,
+    pub(crate) command: Box<StoredCommand>,
     pub(crate) urgency: Urgency,
     /// The command's permit from this node's byte budget for waiting commands.
     pub(crate) _share: Option<Arc<Share>>,
@@ -135,7 +133,12 @@ impl Route {
                     return;
                 }
             } else {
-                let sent = self.link.forward(leader, proposal.forward);
+                let forward = Forward {
+                    term,
+                    commands: encode_commands(proposal.commands, self.hub.state_version()),
+                    urgency: proposal.urgency,
+                };
+                let sent = self.link.forward(leader, forward);
                 let hub = Arc::clone(&self.hub);
                 links.push(async move {
                     if sent.await == Err(LinkError::NotTaken) {
@@ -155,34 +158,30 @@ impl Route {
         commands: &mut mpsc::Receiver<Outgoing>,
         term: u64,
     ) -> (Vec<u64>, Proposal) {
-        let (mut correlations, mut decoded, mut bytes) = (Vec::new(), Vec::new(), 0);
-        let mut batch = Forward {
+        let (mut correlations, mut bytes) = (Vec::new(), 0);
+        let mut batch = Proposal {
             term,
-            commands: Vec::new(),
+            commands: Vec::with_capacity(BATCH_COMMANDS_MAX.min(1 + commands.len())),
             urgency: Urgency::WithOthers,
+            _share: None,
         };
         while let Some(next) = held.take().or_else(|| commands.try_recv().ok()) {
-            if !batch.commands.is_empty() && bytes + next.command.len() > BATCH_BYTES_MAX {
+            let with_next = bytes + next.command.bytes_max();
+            if !batch.commands.is_empty() && with_next > BATCH_BYTES_MAX {
                 *held = Some(next);
                 break;
             }
             if self.hub.hand_over(next.correlation, term) {
-                bytes += next.command.len();
+                bytes = with_next;
                 correlations.push(next.correlation);
-                batch.commands.push(next.command);
-                decoded.push(next.decoded);
+                batch.commands.push(*next.command);
                 batch.urgency = batch.urgency.max(next.urgency);
             }
             if batch.commands.len() == BATCH_COMMANDS_MAX {
                 break;
             }
         }
-        let proposal = Proposal {
-            forward: batch,
-            decoded,
-            _share: None,
-        };
-        (correlations, proposal)
+        (correlations, batch)
     }
 }
 
@@ -191,7 +190,7 @@ mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
     use std::time::Duration;
 
-    use ticketrail_core::command::SetVersion;
+    use ticketrail_core::command::CreateNamespace;
     use ticketrail_core::{BootId, Command, Owner};
     use ticketrail_raft::Watched;
     use tokio::sync::oneshot;
@@ -270,13 +269,12 @@ mod tests {
             let (correlation, answer) = self.hub.wait();
             let outgoing = Outgoing {
                 correlation,
-                command: Bytes::from(vec![0; bytes]),
-                decoded: Box::new(StoredCommand {
-                    origin: None,
-                    command: Command::SetVersion(SetVersion { version: 1 }),
-                    messages: Vec::new(),
-                    act: None,
-                }),
+                command: Box::new(
+                    Command::CreateNamespace(CreateNamespace {
+                        namespace: "n".repeat(bytes),
+                    })
+                    .into(),
+                ),
                 urgency: Urgency::Now,
                 _share: None,
             };

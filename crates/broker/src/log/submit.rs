@@ -1,4 +1,4 @@
-//! Submits a command: encodes it, routes it to the leader, and waits for its outcome, which comes when this node applies its entry.
+//! Submits a command: routes it to the leader, and waits for its outcome, which comes when this node applies its entry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use ticketrail_core::{Act, Command, Outcome, Position, Rejection};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::stored::{self, Origin, StoredCommand};
+use ticketrail_proto::stored::{Origin, StoredCommand};
 use tokio::time::Instant;
 
 use super::Log;
@@ -159,9 +159,7 @@ impl Log {
         let may_repeat = is_idempotent(command);
         let lane = Lane::of(command);
         let act = act.map(|act| Box::new(act.shortened()));
-        let encoded =
-            stored::encode_command_with_act(command, Some(origin), messages, act.as_deref());
-        let decoded = Box::new(StoredCommand {
+        let command = Box::new(StoredCommand {
             origin: Some(origin),
             command: command.clone(),
             messages: messages.to_vec(),
@@ -170,11 +168,10 @@ impl Log {
         let waiting = async {
             // This permit limits the bytes of commands waiting on this node. It is held until the answer arrives or,
             // if the caller gives up, until the command leaves the route's queue.
-            let share = Arc::new(self.waiting.of(lane).take(encoded.len()).await);
+            let share = Arc::new(self.waiting.of(lane).take(command.bytes_max()).await);
             let outgoing = Outgoing {
                 correlation,
-                command: encoded,
-                decoded,
+                command,
                 urgency,
                 _share: Some(Arc::clone(&share)),
             };

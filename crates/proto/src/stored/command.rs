@@ -13,8 +13,8 @@ use prost::Message as _;
 use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Bootstrap, DeleteBinding, DeleteExchange, DeleteNamespace,
     DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, NodeBooted, OpenProducer,
-    ProducerPast, PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost, SetPrefetch,
-    SetVersion, UpdateExchange, UpdateQueue,
+    ProducerPast, PublishRun, PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost,
+    SetPrefetch, SetVersion, UpdateExchange, UpdateQueue,
 };
 use ticketrail_core::{
     Act, BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId, UserId,
@@ -23,7 +23,6 @@ use ticketrail_core::{
 use self::publish::{publish, publish_from};
 use self::settle::{settle, settle_from};
 use self::transact::{transact, transact_from};
-use super::bodies::take_bodies;
 use super::error::{DecodeError, required};
 use super::exchange::{binding, binding_from};
 use super::parts::{
@@ -58,47 +57,91 @@ pub struct StoredCommand {
     pub act: Option<Box<Act>>,
 }
 
+impl From<Command> for StoredCommand {
+    /// A command without messages, for which nobody waits.
+    fn from(command: Command) -> Self {
+        Self {
+            origin: None,
+            command,
+            messages: Vec::new(),
+            act: None,
+        }
+    }
+}
+
+impl StoredCommand {
+    /// An upper bound of the bytes that the command adds to an entry. Frequent commands need no encoding for it.
+    #[must_use]
+    pub fn bytes_max(&self) -> usize {
+        /// Covers the origin, a call's numbers and the framing.
+        const FIXED_BYTES: usize = 256;
+        let messages = self.messages.iter().map(|message| message.len() + 6);
+        FIXED_BYTES
+            + match (&self.command, &self.act) {
+                (Command::Publish(c), None) => publish::bytes_max(c) + messages.sum::<usize>(),
+                (Command::Settle(c), None) => settle::bytes_max(c),
+                (Command::Transact(c), None) => {
+                    let parts = settle::bytes_max(&c.settle) + publish::bytes_max(&c.publish);
+                    FIXED_BYTES + c.namespace.len() + parts + messages.sum::<usize>()
+                }
+                (Command::Receive(c), None) => {
+                    c.namespace.len() + c.queue.len() + c.consumer_name.len() + 2 * c.attempt.len()
+                }
+                _ => stored_command(self).encoded_len(),
+            }
+    }
+}
+
 /// Encodes a command. For a publish or a transaction, `messages` holds its encoded messages, as many as the sum of its runs' counts.
 /// For any other command it is empty.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
-    encode_command_with_act(command, origin, messages, None)
-}
-
-/// Like `encode_command`, but also stores the audit record `act`, shortened to the size that the audit log keeps.
-#[must_use]
-pub fn encode_command_with_act(
-    command: &Command,
-    origin: Option<Origin>,
-    messages: &[Bytes],
-    act: Option<&Act>,
-) -> Bytes {
-    let kind = kind_of(command, messages);
-    store::Command {
+    let stored = store::Command {
         origin: origin.map(Into::into),
-        kind: Some(kind),
-        act: act.map(|act| Box::new(users::act(act.shortened()))),
-    }
-    .encode_to_vec()
-    .into()
+        kind: Some(kind_of(command, messages)),
+        act: None,
+    };
+    stored.encode_to_vec().into()
 }
 
-/// Decodes one command, such as a forwarded one before it is proposed: once committed it must decode
-/// on every node.
-///
-/// # Errors
-/// When the bytes are not a command that this program knows completely.
-pub fn decode_command(encoded: Bytes) -> Result<StoredCommand, DecodeError> {
-    let mut stored = store::Command::decode(encoded).map_err(DecodeError::malformed("Command"))?;
-    let (_, messages) = take_bodies(&mut stored)?.unwrap_or_default();
-    let origin = stored.origin.map(Into::into);
-    let act = stored.act.take().map(|act| Box::new(users::act_from(*act)));
+/// The stored form of a command. Its audit record is shortened to the size that the audit log keeps.
+pub(super) fn stored_command(call: &StoredCommand) -> store::Command {
+    store::Command {
+        origin: call.origin.map(Into::into),
+        kind: Some(kind_of(&call.command, &call.messages)),
+        act: call
+            .act
+            .as_ref()
+            .map(|act| Box::new(users::act(act.shortened()))),
+    }
+}
+
+pub(super) fn stored_command_from(
+    mut stored: store::Command,
+) -> Result<StoredCommand, DecodeError> {
+    let publish = match &mut stored.kind {
+        Some(Kind::Publish(publish)) => Some(publish),
+        Some(Kind::Transact(transact)) => transact.publish.as_mut(),
+        _ => None,
+    };
     Ok(StoredCommand {
-        origin,
+        messages: publish.map_or_else(Vec::new, |publish| std::mem::take(&mut publish.messages)),
+        origin: stored.origin.map(Into::into),
+        act: stored.act.take().map(|act| Box::new(users::act_from(*act))),
         command: command_from(stored)?,
-        messages,
-        act,
     })
+}
+
+/// The runs of the messages that a command stores.
+pub(super) fn runs_of(command: &Command) -> &[PublishRun] {
+    command.publish().map_or(&[], |publish| &publish.runs)
+}
+
+pub(super) fn message_count(command: &Command) -> u64 {
+    runs_of(command)
+        .iter()
+        .map(|run| u64::from(run.count))
+        .sum()
 }
 
 impl From<Origin> for store::Origin {
@@ -265,8 +308,10 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
 }
 
 /// The command for the state machine; messages that a publish holds are not part of it.
-pub(crate) fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
+fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
     Ok(match stored.kind.ok_or(DecodeError::UnknownCommand)? {
+        // Only `calls::split` reads merged calls, and they do not nest.
+        Kind::Calls(_) => return Err(DecodeError::UnknownCommand),
         Kind::Bootstrap(c) => Command::Bootstrap(Bootstrap {
             cluster_id: id128_from(required(c.cluster_id, "Bootstrap.cluster_id")?),
             hash_seed: c.hash_seed,

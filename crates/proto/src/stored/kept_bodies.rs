@@ -3,12 +3,13 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
 
-use super::bodies::{Bodies, decode_bodies};
+use super::bodies::Bodies;
+use super::entry::decode_entry;
 use super::error::{DecodeError, known_version};
 use crate::store::{KeptBodies, KeptRun};
 
 /// The first byte of a compacted payload, as written by `keep_bodies`.
-pub(super) const KEPT: u8 = 2;
+const KEPT: u8 = 2;
 /// The version of `store.v1.KeptBodies` that this program writes, and the highest that it reads.
 const KEPT_VERSION: u32 = 1;
 
@@ -21,6 +22,17 @@ pub struct Items {
     pub first_item: u32,
     /// How many, at least 1.
     pub count: u32,
+}
+
+/// Decodes the message bodies of an entry's payload, whether whole or compacted.
+///
+/// # Errors
+/// When the bytes are not an entry of a known version.
+pub fn decode_bodies(payload: Bytes) -> Result<Bodies, DecodeError> {
+    match payload.first() {
+        Some(&KEPT) => decode_kept(payload.slice(1..)),
+        _ => decode_entry(payload).map(|stored| stored.bodies),
+    }
 }
 
 /// Returns a payload with only the `wanted` messages, which must be in ascending order. They keep their `place` and `item` indexes,
@@ -76,7 +88,7 @@ fn keep_one(
 }
 
 /// Decodes what [`keep_bodies`] wrote after the first byte.
-pub(super) fn decode_kept(bytes: Bytes) -> Result<Bodies, DecodeError> {
+fn decode_kept(bytes: Bytes) -> Result<Bodies, DecodeError> {
     let kept = KeptBodies::decode(bytes).map_err(DecodeError::malformed("KeptBodies"))?;
     let version = kept.version;
     known_version("KeptBodies", "KeptBodies.version", version, KEPT_VERSION)?;

@@ -7,8 +7,8 @@ use prost::Message as _;
 use ticketrail_core::row::Row;
 use ticketrail_proto::receipt::Receipt;
 use ticketrail_proto::stored::{
-    DecodeError, Items, decode_bodies, decode_command, decode_entry, decode_message, decode_row,
-    decode_row_key, encode_command, encode_row, encode_row_key, keep_bodies,
+    DecodeError, Items, decode_bodies, decode_commands, decode_entry, decode_message, decode_row,
+    decode_row_key, encode_command, encode_commands, encode_row, encode_row_key, keep_bodies,
 };
 use ticketrail_proto::{peer, store, v1};
 
@@ -18,7 +18,7 @@ fn decode_as_everything(bytes: &[u8]) {
     let shared = Bytes::copy_from_slice(bytes);
     let _ = decode_entry(shared.clone());
     let _ = decode_bodies(shared.clone());
-    let _ = decode_command(shared.clone());
+    let _ = decode_commands(shared.clone());
     let _ = decode_message(shared.clone());
     let _ = decode_row(bytes);
     let _ = decode_row_key(bytes);
@@ -102,6 +102,32 @@ fn what_a_later_release_wrote_asks_for_an_upgrade() {
 }
 
 #[test]
+fn merged_calls_whose_lists_do_not_fit_are_refused() {
+    let merged =
+        encode_commands(samples::frequent_calls(), ticketrail_core::STATE_VERSION).remove(0);
+    let damages: [fn(&mut store::Calls); 6] = [
+        |calls| calls.order[0] = 999,
+        |calls| calls.words.push(0),
+        |calls| calls.words.truncate(1),
+        |calls| calls.messages.push(Bytes::new()),
+        |calls| calls.messages.truncate(1),
+        |calls| calls.templates[0].kind = Some(store::command::Kind::Calls(calls.clone())),
+    ];
+    for (nth, damage) in damages.into_iter().enumerate() {
+        let mut stored = store::Command::decode(merged.clone()).unwrap();
+        let Some(store::command::Kind::Calls(calls)) = &mut stored.kind else {
+            panic!("the calls were not merged");
+        };
+        assert!(calls.templates.len() <= calls.order.len() / 2);
+        damage(calls);
+        assert!(
+            decode_commands(stored.encode_to_vec().into()).is_err(),
+            "{nth}"
+        );
+    }
+}
+
+#[test]
 fn an_entry_without_version_is_no_entry() {
     let found = decode_entry(Bytes::new());
     assert_eq!(
@@ -128,7 +154,7 @@ fn a_publish_whose_runs_do_not_add_up_is_refused() {
         origin: None,
         kind: Some(store::command::Kind::Publish(publish)),
     };
-    let found = decode_command(command.encode_to_vec().into());
+    let found = decode_commands(command.encode_to_vec().into());
     let counted = 2 * u64::from(u32::MAX);
     assert_eq!(
         found,
@@ -156,7 +182,7 @@ fn a_transaction_whose_runs_do_not_add_up_is_refused() {
     };
     let (messages, counted) = (1, 0);
     assert_eq!(
-        decode_command(command.encode_to_vec().into()),
+        decode_commands(command.encode_to_vec().into()),
         Err(DecodeError::MessageCount { messages, counted })
     );
 }
@@ -223,7 +249,7 @@ fn what_no_writer_writes_is_refused_by_its_field() {
             origin: None,
             kind: Some(kind),
         };
-        let found = decode_command(command.encode_to_vec().into());
+        let found = decode_commands(command.encode_to_vec().into());
         assert_eq!(found, Err(DecodeError::OutOfRange { field }));
     }
 }

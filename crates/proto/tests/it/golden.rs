@@ -14,12 +14,13 @@ use std::{env, fs};
 use bytes::Bytes;
 use prost::Message;
 use prost_types::FileDescriptorSet;
+use ticketrail_core::version::MERGED_CALLS;
 use ticketrail_core::{Command, Fence, Offset, QueueId};
 use ticketrail_proto::receipt::{Receipt, queue_tag};
 use ticketrail_proto::store;
 use ticketrail_proto::stored::{
-    Items, decode_bodies, decode_command, decode_entry, decode_row, decode_row_key, encode_command,
-    encode_command_with_act, encode_entry, encode_row, encode_row_key, keep_bodies,
+    Items, StoredCommand, decode_bodies, decode_commands, decode_entry, decode_row, decode_row_key,
+    encode_command, encode_commands, encode_entry, encode_row, encode_row_key, keep_bodies,
 };
 
 use crate::samples;
@@ -78,7 +79,7 @@ fn commands() {
     for (name, command, messages) in all {
         let encoded = encode_command(&command, Some(samples::origin()), &messages);
         let stored = fixture(&format!("store/command_{name}"), &encoded);
-        let read = decode_command(stored).unwrap();
+        let read = decode_commands(stored).unwrap().remove(0);
         assert_eq!(read.command, command, "{name}");
         assert_eq!(read.origin, Some(samples::origin()), "{name}");
         assert_eq!(read.messages, messages, "{name}");
@@ -88,15 +89,32 @@ fn commands() {
 #[test]
 fn an_act_travels_beside_its_command() {
     let act = samples::act();
-    let encoded = encode_command_with_act(&Command::Note, None, &[], Some(&act));
-    let stored = fixture("store/command_with_an_act", &encoded);
-    let read = decode_command(stored.clone()).unwrap();
-    assert_eq!(read.act.as_deref(), Some(&act));
-    let commands = [encode_command(&Command::Note, None, &[]), stored];
-    let mut payload = bytes::BytesMut::new();
-    encode_entry(samples::stamps(), &commands, &mut payload);
-    let read = decode_entry(payload.freeze()).unwrap();
+    let noted = StoredCommand {
+        act: Some(Box::new(act.clone())),
+        ..Command::Note.into()
+    };
+    let encoded = encode_commands(vec![noted.clone()], MERGED_CALLS);
+    let stored = fixture("store/command_with_an_act", &encoded[0]);
+    assert_eq!(decode_commands(stored).unwrap()[0], noted);
+    let commands = vec![Command::Note.into(), noted];
+    let read = decode_entry(encode_entry(samples::stamps(), commands, MERGED_CALLS)).unwrap();
     assert_eq!(read.entry.acts, [(1, act)]);
+}
+
+#[test]
+fn calls_are_one_command_once_all_nodes_can_read_that() {
+    let calls = samples::frequent_calls();
+    assert_eq!(
+        encode_commands(calls.clone(), MERGED_CALLS - 1).len(),
+        calls.len()
+    );
+    let [merged] = &encode_commands(calls.clone(), MERGED_CALLS)[..] else {
+        panic!("the calls were not merged");
+    };
+    assert_eq!(
+        decode_commands(fixture("store/command_calls", merged)).unwrap(),
+        calls
+    );
 }
 
 #[test]

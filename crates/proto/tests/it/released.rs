@@ -5,7 +5,7 @@ use ticketrail_core::command::{CreateQueue, UpdateQueue};
 use ticketrail_core::{Command, QueueChanges, QueueSettings, RetryBackoff};
 use ticketrail_proto::store;
 use ticketrail_proto::store::command::Kind;
-use ticketrail_proto::stored::{decode_command, encode_command};
+use ticketrail_proto::stored::{decode_commands, encode_command};
 
 /// Reads a command as release 0.1.0 does.
 fn as_released(command: &Command) -> Command {
@@ -23,8 +23,9 @@ fn as_released(command: &Command) -> Command {
         }
         other => panic!("{other:?}"),
     }
-    decode_command(stored.encode_to_vec().into())
+    decode_commands(stored.encode_to_vec().into())
         .unwrap()
+        .remove(0)
         .command
 }
 

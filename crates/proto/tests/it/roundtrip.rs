@@ -1,12 +1,14 @@
 //! Nothing is lost between the core and the bytes.
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
+use ticketrail_core::version::MERGED_CALLS;
 use ticketrail_core::{Command, LeaseTime, Stamps, WallTime};
 use ticketrail_proto::stored::{
-    Items, Origin, decode_bodies, decode_command, decode_entry, decode_row, decode_row_key,
-    encode_command, encode_entry, encode_row, encode_row_key, keep_bodies,
+    Items, Origin, StoredCommand, decode_bodies, decode_commands, decode_entry, decode_row,
+    decode_row_key, encode_command, encode_commands, encode_entry, encode_row, encode_row_key,
+    keep_bodies,
 };
 
 use crate::arbitrary;
@@ -23,12 +25,23 @@ fn any_command() -> impl Strategy<Value = (Command, Vec<Bytes>)> {
     ]
 }
 
+type Drawn = ((Command, Vec<Bytes>), Option<Origin>);
+
+fn calls(drawn: &[Drawn]) -> Vec<StoredCommand> {
+    let call = |((command, messages), origin): Drawn| StoredCommand {
+        origin,
+        messages,
+        ..command.into()
+    };
+    drawn.iter().cloned().map(call).collect()
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
     fn a_command_reads_back((command, messages) in any_command(), origin in arbitrary::origin()) {
-        let read = decode_command(encode_command(&command, origin, &messages)).unwrap();
+        let read = decode_commands(encode_command(&command, origin, &messages)).unwrap().remove(0);
         prop_assert_eq!(read.command, command);
         prop_assert_eq!(read.origin, origin);
         prop_assert_eq!(read.messages, messages);
@@ -52,16 +65,18 @@ proptest! {
     #[test]
     fn an_entry_reads_back(
         stamps in any::<(u64, u64)>(),
-        commands in vec((any_command(), arbitrary::origin()), 0..12),
+        mut commands in vec((any_command(), arbitrary::origin()), 0..12),
+        version in MERGED_CALLS - 1..=MERGED_CALLS,
     ) {
+        // Repeated commands share their templates.
+        commands.extend_from_within(..);
         let stamps = Stamps { lease_now: LeaseTime(stamps.0), wall_now: WallTime(stamps.1) };
-        let encoded: Vec<Bytes> = commands
-            .iter()
-            .map(|((command, messages), origin)| encode_command(command, *origin, messages))
-            .collect();
-        let mut payload = BytesMut::new();
-        encode_entry(stamps, &encoded, &mut payload);
-        let payload = payload.freeze();
+        let payload = encode_entry(stamps, calls(&commands), version);
+        let bytes_max: usize = calls(&commands).iter().map(StoredCommand::bytes_max).sum();
+        prop_assert!(payload.len() <= bytes_max + 24);
+        let forwarded = encode_commands(calls(&commands), version).into_iter();
+        let forwarded: Vec<_> = forwarded.flat_map(|one| decode_commands(one).unwrap()).collect();
+        prop_assert_eq!(forwarded, calls(&commands));
 
         let read = decode_entry(payload.clone()).unwrap();
         prop_assert_eq!(read.entry.stamps, stamps);
@@ -126,14 +141,7 @@ proptest! {
         bits in any::<u64>(),
         fewer in any::<u64>(),
     ) {
-        let encoded: Vec<Bytes> = commands
-            .iter()
-            .map(|((command, messages), origin)| encode_command(command, *origin, messages))
-            .collect();
-        let mut payload = BytesMut::new();
-        let stamps = Stamps { lease_now: LeaseTime(1), wall_now: WallTime(2) };
-        encode_entry(stamps, &encoded, &mut payload);
-        let payload = payload.freeze();
+        let payload = encode_entry(Stamps::default(), calls(&commands), MERGED_CALLS);
         let whole = decode_bodies(payload.clone()).unwrap();
         let first = wanted(&commands, bits);
         let kept = keep_bodies(payload.clone(), &first).unwrap();

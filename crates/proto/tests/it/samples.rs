@@ -20,7 +20,7 @@ use prost_types::{Duration, Timestamp};
 use ticketrail_core::command::*;
 use ticketrail_core::*;
 use ticketrail_proto::checklist::commands_with_newer_scalars;
-use ticketrail_proto::stored::{Origin, encode_command, encode_entry};
+use ticketrail_proto::stored::{Origin, StoredCommand, encode_entry};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 
@@ -192,11 +192,28 @@ pub(crate) fn stamps() -> Stamps {
 
 /// An entry of all commands.
 pub(crate) fn entry() -> Bytes {
-    let encoded: Vec<Bytes> = commands()
-        .iter()
-        .map(|(_, command, messages)| encode_command(command, Some(origin()), messages))
-        .collect();
-    let mut payload = bytes::BytesMut::new();
-    encode_entry(stamps(), &encoded, &mut payload);
-    payload.freeze()
+    encode_entry(stamps(), commands().into_iter().map(call).collect(), 1)
+}
+
+fn call((_, command, messages): (&str, Command, Vec<Bytes>)) -> StoredCommand {
+    StoredCommand {
+        origin: Some(origin()),
+        messages,
+        ..command.into()
+    }
+}
+
+/// Each kind of command that has words of its own in a merged command, from two calls.
+pub(crate) fn frequent_calls() -> Vec<StoredCommand> {
+    let mut calls = Vec::new();
+    for mut call in commands().into_iter().chain(newer_commands()).map(call) {
+        if call.command.publish().is_some()
+            || matches!(call.command, Command::Settle(_) | Command::Receive(_))
+        {
+            calls.push(call.clone());
+            call.origin.as_mut().unwrap().correlation = calls.len() as u64;
+            calls.push(call);
+        }
+    }
+    calls
 }

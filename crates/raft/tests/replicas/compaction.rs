@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use crate::harness::{Cluster, create_queue, eventually};
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use ticketrail_core::command::{
     CreateBinding, CreateExchange, CreateQueue, DeleteQueue, Publish, PublishRun, Receive,
     SetVersion, Settle, SettleKind, SettleRange, Transact,
@@ -16,7 +16,7 @@ use ticketrail_core::{
     Binding, BindingRule, BodyRef, Command, DeadLetter, Destination, ExchangeSettings,
     ExchangeType, Grant, NodeId, Offset, Outcome, Position, QueueSettings, STATE_VERSION, Stamps,
 };
-use ticketrail_proto::stored::{decode_bodies, encode_command, encode_entry, encode_message};
+use ticketrail_proto::stored::{StoredCommand, decode_bodies, encode_entry, encode_message};
 use ticketrail_raft::{DiskUse, Replica, ReplicaConfig};
 
 const NODE: NodeId = NodeId(1);
@@ -129,15 +129,13 @@ impl Scene {
             }),
             false => Command::Publish(publish),
         };
-        let mut payload = BytesMut::new();
-        let encoded = encode_command(&command, None, &messages);
-        encode_entry(Stamps::default(), &[encoded], &mut payload);
+        let stored = StoredCommand {
+            messages: messages.clone(),
+            ..command.into()
+        };
+        let payload = encode_entry(Stamps::default(), vec![stored], 1);
         let term = self.replica().leadership().borrow().term;
-        let committed = self
-            .replica()
-            .propose(term, payload.freeze())
-            .await
-            .unwrap();
+        let committed = self.replica().propose(term, payload).await.unwrap();
         for (item, message) in (0..).zip(messages) {
             let position = Position {
                 index: committed.index,

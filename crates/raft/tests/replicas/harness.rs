@@ -7,14 +7,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tempfile::TempDir;
 use ticketrail_core::command::{Bootstrap, CreateQueue, Publish, PublishRun, Settle, SettleRange};
 use ticketrail_core::command::{Receive, SettleKind};
 use ticketrail_core::{BootId, Command, Fence, NodeId, Offset, Outcome, QueueId, Stamps, State};
-use ticketrail_proto::stored::{encode_command, encode_entry};
+use ticketrail_proto::stored::{StoredCommand, encode_entry};
 use ticketrail_raft::{
     AppliedEntry, AppliedSink, Folders, Past, PeerAddress, PeerRequest, PeerResponse, Replaced,
     Replica, ReplicaConfig, Transport, TransportError,
@@ -385,19 +385,20 @@ pub(crate) async fn eventually<T, F: Future<Output = Option<T>>>(
 }
 
 pub(crate) fn entry(commands: &[Command]) -> Bytes {
-    let encoded: Vec<Bytes> = commands
+    let stored = commands
         .iter()
         .map(|command| {
             let messages = command
                 .publish()
                 .map_or(0, |publish| publish.runs.iter().map(|run| run.count).sum());
             let messages: Vec<Bytes> = (0..messages).map(message).collect();
-            encode_command(command, None, &messages)
+            StoredCommand {
+                messages,
+                ..command.clone().into()
+            }
         })
         .collect();
-    let mut payload = BytesMut::new();
-    encode_entry(Stamps::default(), &encoded, &mut payload);
-    payload.freeze()
+    encode_entry(Stamps::default(), stored, ticketrail_core::STATE_VERSION)
 }
 
 fn message(number: u32) -> Bytes {

@@ -47,6 +47,15 @@ pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
     }
 }
 
+/// An upper bound of the stored size of a publish's names and lists, without its messages.
+pub(super) fn bytes_max(publish: &Publish) -> usize {
+    let run = |run: &PublishRun| 64 + run.exchange.len() + run.routing_key.len();
+    let producer = publish.producer.as_ref();
+    let digests = producer.map_or(0, |it| it.digests.len() + it.former_digests.len());
+    let hashes = 16 * (digests + publish.deduplication_ids.len()) + 8 * publish.keys.len();
+    publish.namespace.len() + publish.runs.iter().map(run).sum::<usize>() + hashes
+}
+
 pub(super) fn request(request: PublishRequest) -> store::PublishRequest {
     store::PublishRequest {
         id: Some(id128(request.id)),

@@ -16,6 +16,12 @@ pub(super) fn settle(settle: &Settle) -> store::Settle {
     }
 }
 
+/// An upper bound of the stored size of a settlement's ranges and reasons.
+pub(super) fn bytes_max(settle: &Settle) -> usize {
+    let reasons = settle.reasons.iter().map(|reason| reason.len() + 6);
+    58 * settle.ranges.len() + reasons.sum::<usize>()
+}
+
 pub(super) fn settle_from(settle: store::Settle) -> Result<Settle, DecodeError> {
     let ranges = settle.ranges.into_iter().map(settle_range_from);
     Ok(Settle {
