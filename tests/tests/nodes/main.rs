@@ -21,6 +21,7 @@ mod limits;
 mod line_protocol;
 mod logins;
 mod messages;
+mod placement;
 mod programs;
 mod rights_messages;
 mod rights_names;

@@ -6,6 +6,7 @@ mod full_node;
 pub(crate) mod http;
 mod prometheus;
 mod quotas;
+mod small_calls;
 mod streams;
 
 use std::collections::BTreeMap;

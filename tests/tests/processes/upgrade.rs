@@ -6,6 +6,7 @@ pub(crate) mod features;
 mod letters;
 pub(crate) mod old_program;
 mod secure;
+mod small_calls;
 
 use std::time::Duration;
 
@@ -19,6 +20,7 @@ use ticketrail_tests::cluster::{Cluster, NodeId, Program, secs, until, within};
 use ticketrail_tests::release::Release;
 
 use self::old_program::OldProgram;
+use self::small_calls::SmallCalls;
 use crate::number;
 use crate::rolling::load::{Load, QUEUE, QUIET_QUEUE};
 use crate::tls::rollout::{OldPrograms, Rollout};
@@ -130,20 +132,29 @@ async fn upgrade_from(release: Release) {
     let rollout = Rollout::prepare(&cluster, release).await;
     let mut load = Load::start(&cluster, rate).await;
     load.flows(&cluster, "before").await;
+    // The callers rely on ids in their requests as release 0.3.0 knows them.
+    let mut small_calls = match release.state_version >= 3 {
+        true => SmallCalls::start(&cluster).await,
+        false => SmallCalls::default(),
+    };
+    small_calls.flow("before").await;
     let ids = cluster.ids();
     for (done, id) in ids.iter().enumerate() {
         change_program(&cluster, *id, Program::Product).await;
         load.flows(&cluster, "with a node upgraded").await;
+        small_calls.flow("with a node upgraded").await;
         if done == 0 {
             // Somebody has second thoughts.
             change_program(&cluster, *id, Program::Released(release)).await;
             load.flows(&cluster, "with the old program again").await;
+            small_calls.flow("with the old program again").await;
             // Two nodes get their certificates with the upgrade, and the third one later.
             ids[..2].iter().for_each(|id| rollout.give(&cluster, *id));
             change_program(&cluster, *id, Program::Product).await;
             load.flows(&cluster, "with the new program again").await;
             // The one node that knows better leads two that do not.
             cluster.ok(&["cluster", "transfer", &id.to_string()]).await;
+            small_calls.flow("with a new leader of old nodes").await;
             Rollout::is_plain_with_old_nodes(&cluster, *id).await;
             features::ask_for_each(&cluster, *id, release.state_version).await;
             if let Some(program) = &old_program {
@@ -174,6 +185,9 @@ async fn upgrade_from(release: Release) {
         )
         .await;
     }
+    small_calls.flow("at the new version").await;
+    // They connect without TLS, which the cluster is about to require.
+    small_calls.finish(&cluster).await;
     let said = cluster.ok(&["cluster", "status"]).await;
     assert!(!said.contains("waits for"), "{said}");
     cluster.queue("new").create().await;
