@@ -100,6 +100,8 @@ impl Schema {
         let parts = self.0.get(owner).into_iter().flatten();
         // An enum's 0 is never written.
         let parts = parts.filter(|(number, _)| **number > 0);
+        // Merged calls only wrap other commands. The test `golden` checks their version.
+        let parts = parts.filter(|(_, part)| part.kind != "Calls");
         parts
             .flat_map(|(_, part)| self.parts(&part.kind).into_iter().chain([&*part.name]))
             .collect()
@@ -179,9 +181,7 @@ fn a_command_needs_a_newer_version_than_each_release_that_lacks_a_part_of_it() {
         .filter_map(|field| today.0.get(&field.kind))
         .filter(|parts| !parts.contains_key(&0));
     seen.extend(wrappers.flat_map(BTreeMap::values).map(|part| &*part.name));
-    // Merged calls are no command of the core. The test `golden` checks their version.
-    let mut unseen = &new - &seen;
-    unseen.retain(|part| *part != "Command.calls" && !part.starts_with("Calls."));
+    let unseen = &new - &seen;
     assert!(
         unseen.is_empty(),
         "tests/model/src/generate never draws {unseen:#?}"
