@@ -175,6 +175,7 @@ pub(super) async fn a_stranger_can_neither_join_nor_be_added(site: &mut Site) {
         if entrance == Entrance::Join {
             site.cluster.says(id, why).await;
         } else {
+            site.cluster.says(id, "waiting to be added").await;
             let (peer, client) = (site.cluster.peer_address(id), site.cluster.address(id));
             let add = format!("ticketrail cluster add {id} --peer {peer} --client {client}");
             site.refused(&add, &[&format!("node {id}"), why]).await;
