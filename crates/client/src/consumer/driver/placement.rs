@@ -129,3 +129,41 @@ impl Driver {
         self.begin(session, opened);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LEADER: usize = 1;
+
+    /// Where each of six consumers at the leader of three nodes is served once they have learned that the cluster is busy.
+    async fn places_when_busy(has_moved: bool) -> [usize; 6] {
+        let client = Client::connect_lazy("127.0.0.1:1,127.0.0.1:2,127.0.0.1:3").unwrap();
+        let mut places = [LEADER; 6];
+        for place in &mut places {
+            let mut placement = Placement::new();
+            placement.has_moved = has_moved;
+            let answer = placement.asking.spawn(async { Some(false) });
+            while !answer.is_finished() {
+                tokio::task::yield_now().await;
+            }
+            placement.delivered(&client, LEADER, placement.counted_from);
+            match placement.target {
+                Some((target, _)) => *place = target.index,
+                None => assert!(!placement.has_moved, "it would leave at the next answer"),
+            }
+        }
+        places.sort_unstable();
+        places
+    }
+
+    #[tokio::test]
+    async fn consumers_that_came_to_the_leader_spread_evenly_when_the_cluster_gets_busy() {
+        assert_eq!(places_when_busy(true).await, [0, 0, 1, 1, 2, 2]);
+    }
+
+    #[tokio::test]
+    async fn consumers_that_began_at_the_leader_stay_there() {
+        assert_eq!(places_when_busy(false).await, [LEADER; 6]);
+    }
+}
