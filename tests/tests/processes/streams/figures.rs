@@ -2,14 +2,15 @@
 
 use std::time::Instant;
 
-use ticketrail_tests::cluster::producer::{batch, item};
+use ticketrail_tests::cluster::Cluster;
 use ticketrail_tests::cluster::streams::EARLIEST;
-use ticketrail_tests::cluster::{Cluster, secs, within};
 
-use super::users::STREAM;
+use crate::backlog::cold::bench;
 use crate::backlog::load::{Messages, fill};
 use crate::number;
 
+/// The name that `ticketrail bench` publishes to.
+const STREAM: &str = "bench.1";
 /// Bodies are on the disk.
 const BYTES_PER_MESSAGE_MAX: u64 = 64;
 /// What caches and the allocator may take beside that.
@@ -40,12 +41,9 @@ async fn memory_of_messages_that_came_one_by_one() {
 #[ignore = "it measures a release build for minutes"]
 async fn memory_of_messages_that_have_an_entry_each() {
     measure("an entry each", async |cluster, count| {
-        let mut node = cluster.on(1);
-        let request = batch(vec![item(STREAM, vec![b'x'; 100])]);
-        for _ in 0..count {
-            let call = within(secs(30), request.clone());
-            node.publisher.publish(call).await.unwrap();
-        }
+        // The program is optimised and this test is not, which matters for a million round trips.
+        let load = "bench publish --producers 1 --window 1 --batch 1 --size 100 --reuse";
+        bench(cluster, &format!("{load} --count {count}")).await;
     })
     .await;
 }
