@@ -5,7 +5,7 @@ use std::time::Instant;
 use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::producer::{item, publish};
 use ticketrail_tests::cluster::{
-    Behaviour, Clients, Cluster, ELECTION_TIMEOUT_MS, Producer, millis, secs,
+    Behaviour, Clients, Cluster, ELECTION_TIMEOUT_MS, Producer, millis, secs, until,
 };
 
 use crate::leader_kills;
@@ -94,7 +94,14 @@ async fn distant_nodes_keep_their_leader_with_a_longer_election_timeout() {
         }
     }
     for id in cluster.ids() {
-        let view = cluster.view(id).await.unwrap();
+        // A node names no leader after a second of silence, which is less than the election timeout.
+        let view = until("a known leader", secs(30), async || {
+            match cluster.view(id).await {
+                Ok(view) if view.leader_node_id != 0 => Ok(view),
+                other => Err(other),
+            }
+        })
+        .await;
         assert_eq!((view.leader_node_id, view.term), (leader, term));
     }
 }

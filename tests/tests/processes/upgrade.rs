@@ -53,7 +53,8 @@ pub(crate) async fn says_all(cluster: &Cluster, arguments: &[&str], all: &[&str]
 }
 
 async fn state_version(cluster: &Cluster, id: NodeId) -> u32 {
-    cluster.view(id).await.unwrap().state_machine_version
+    let view = until("the node's view", secs(30), async || cluster.view(id).await);
+    view.await.state_machine_version
 }
 
 async fn has_creation_time(cluster: &Cluster, queue: &str) -> bool {

@@ -73,7 +73,7 @@ fn first_line(from: Option<&mut impl Read>) -> String {
 }
 
 /// Polls until `look` returns a value.
-fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
+pub(crate) fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + Duration::from_secs(40);
     loop {
         if let Some(found) = look() {

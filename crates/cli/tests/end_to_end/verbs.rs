@@ -154,8 +154,12 @@ fn mistakes_are_explained(dev: &Dev) {
 }
 
 fn a_killed_leader_is_told_and_comes_back(dev: &mut Dev) {
-    let leader = dev.json(&["cluster", "status"])[0]["leader_node_id"].clone();
-    assert_eq!(dev.ok(&["health"]).matches(" is ready\n").count(), 3);
+    let health = dev.ok(&["health", "--wait"]);
+    assert_eq!(health.matches(" is ready\n").count(), 3);
+    let leader = crate::scripts::until("a leader", || {
+        let leader = dev.json(&["cluster", "status"])[0]["leader_node_id"].as_u64();
+        leader.filter(|id| *id != 0)
+    });
     dev.press(&format!("k {leader}"));
     dev.line(&format!("node {leader} was killed by signal 9"));
     // Nothing is refused meanwhile: the client waits for the next leader.
