@@ -287,7 +287,7 @@ impl Load {
             ),
             Self::Sync64 => format!(
                 "{} publishers send bodies of {BODY_BYTES} B. Each waits for the confirm before it sends again. They share \
-                 {CLIENTS} connections; with Redis, each has its own.",
+                 {CLIENTS} connections; with Ticketrail they share one client, and with Redis each has its own connection.",
                 sync::MANY
             ),
             Self::Sync1000 => "The same with 1,000 publishers, each with its own client and connection.".to_owned(),
