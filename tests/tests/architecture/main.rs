@@ -23,6 +23,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("broker", &["core", "proto", "raft", "hints"]),
     ("gateway", &["core", "proto", "raft", "broker", "tls"]),
     ("grpc", &["core", "proto", "broker", "gateway"]),
+    ("amqp", &[]),
     (
         "server",
         &[
