@@ -108,6 +108,7 @@ fn acks(applied: &EntryEffects) -> Command {
     });
     Command::Settle(Settle {
         session: None,
+        owner: None,
         ranges: ranges.collect(),
         reasons: Vec::new(),
     })

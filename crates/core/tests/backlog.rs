@@ -161,6 +161,7 @@ impl Bench {
             let session = None;
             self.apply(vec![Command::Settle(Settle {
                 session,
+                owner: None,
                 ranges,
                 reasons: Vec::new(),
             })]);
@@ -531,6 +532,7 @@ fn failed(n: u64) {
             };
             bench.apply(vec![Command::Settle(Settle {
                 session: None,
+                owner: None,
                 ranges: (0..grant.count).map(range).collect(),
                 reasons: (0..grant.count).map(reason).collect(),
             })]);

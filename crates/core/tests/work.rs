@@ -174,6 +174,7 @@ fn ack(grants: &[Grant]) -> Command {
     });
     Command::Settle(Settle {
         session: None,
+        owner: None,
         ranges: ranges.collect(),
         reasons: Vec::new(), // newer
     })

@@ -129,7 +129,7 @@ impl Model {
     }
 
     /// The session, if this very connection serves it.
-    fn owned(&self, session: SessionId, owner: Owner) -> Result<Session, Rejection> {
+    pub(super) fn owned(&self, session: SessionId, owner: Owner) -> Result<Session, Rejection> {
         let found = self.sessions.get(&session).copied();
         let found = found.filter(|s| s.owner == owner);
         found.ok_or(Rejection::SessionNotFound)

@@ -247,6 +247,7 @@ mod tests {
         let key_prefetch = 2;
         let first_back = Command::Settle(Settle {
             session: None,
+            owner: None,
             ranges: vec![SettleRange {
                 queue: QueueId(1),
                 first_offset: Offset(0),

@@ -311,6 +311,7 @@ fn exact_ends() -> Played {
     stage.settle_all(id, SettleKind::Ack)?;
     let ack = Command::Settle(Settle {
         session: None,
+        owner: None,
         ranges: vec![SettleRange {
             queue: id,
             first_offset: Offset(0),

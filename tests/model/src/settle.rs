@@ -15,6 +15,9 @@ impl Model {
         if c.ranges.is_empty() || c.ranges.len() > limits::SETTLE_RANGES_MAX {
             return Err(invalid("ranges"));
         }
+        if let (Some(session), Some(owner), 4..) = (c.session, c.owner, self.version) {
+            self.owned(session, owner)?;
+        }
         let known = |id: &SessionId| self.sessions.contains_key(id);
         let session = c.session.filter(known);
         if session.is_some_and(|id| self.sessions[&id].lapsed.is_some()) {

@@ -84,7 +84,7 @@ impl AuthorizedBroker {
         self.require_leases(&ranges, deadline).await?;
         let deliverer = &self.broker().parts.deliverer;
         deliverer
-            .settle(None, ranges, reasons, urgency, deadline)
+            .settle(None, None, ranges, reasons, urgency, deadline)
             .await
     }
 

@@ -55,8 +55,10 @@ impl Consumer {
         if self.ending.is_some() || !self.commands.is_empty() {
             return;
         }
-        let holds_any =
-            || self.settlements.held.unsettled() > 0 && self.attachment.handle.holds_any();
+        let holds_any = || {
+            (self.settlements.held.unsettled() > 0 || self.attachment.has_leases_to_resend())
+                && self.attachment.handle.holds_any()
+        };
         if self.is_client_done() {
             // End the session now if it holds no leases. A session with leases stays for its grace period.
             match self.phase == (Phase::Drained { released: true }) || holds_any() {

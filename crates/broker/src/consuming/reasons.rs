@@ -48,6 +48,7 @@ impl FailureReasons {
         }
         Settle {
             session,
+            owner: None,
             ranges,
             reasons: named.texts.iter().map(ToString::to_string).collect(),
         }

@@ -6,8 +6,8 @@ use futures::future::join_all;
 use ticketrail_core::command::{Settle, SettleRange};
 use ticketrail_core::limits::{PREFETCH_MAX, SETTLE_RANGES_MAX, SETTLED_PER_COMMAND_MAX};
 use ticketrail_core::outcome::SettleException;
-use ticketrail_core::version::CAREFUL_DELIVERY;
-use ticketrail_core::{Command, Outcome, Position, SessionId, SettleFate};
+use ticketrail_core::version::{CAREFUL_DELIVERY, SETTLEMENTS_BY_OWNER};
+use ticketrail_core::{Command, Outcome, Owner, Position, SessionId, SettleFate};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
@@ -37,9 +37,11 @@ pub struct Settled {
 
 impl Deliverer {
     /// Settles ranges of leases independently. `session` tells the queue which consumer's stream the settlement came from, if any.
+    /// With `owner`, nothing is settled once another connection has taken over that session.
     pub(crate) async fn settle(
         &self,
         session: Option<SessionId>,
+        owner: Option<Owner>,
         ranges: Vec<SettleRange>,
         reasons: &FailureReasons,
         urgency: Urgency,
@@ -51,10 +53,14 @@ impl Deliverer {
                 format!("of at most {SETTLE_MESSAGES_MAX} messages together, not {messages}");
             return Err(Problem::invalid_field("ranges", must));
         }
-        // Send the session only once all nodes support it: an older node would ignore it, and its state would diverge.
-        let session = session.filter(|_| self.log.hub.state_version() >= CAREFUL_DELIVERY);
-        let settle =
-            |ranges| self.settle_at_once(reasons.command(session, ranges), urgency, deadline);
+        // Send these only once all nodes support them: an older node would ignore them, and its state would diverge.
+        let version = self.log.hub.state_version();
+        let session = session.filter(|_| version >= CAREFUL_DELIVERY);
+        let owner = owner.filter(|_| version >= SETTLEMENTS_BY_OWNER);
+        let settle = |ranges| {
+            let command = reasons.command(session, ranges);
+            self.settle_at_once(Settle { owner, ..command }, urgency, deadline)
+        };
         let fits = messages <= u64::from(SETTLED_PER_COMMAND_MAX)
             && reasons.len() <= REASONS_PER_COMMAND_MAX;
         // Submit an empty or overlong list of ranges unsplit, so that the state machine refuses it.

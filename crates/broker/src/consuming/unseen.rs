@@ -70,9 +70,10 @@ fn release(deliverer: &Arc<Deliverer>, leases: Vec<SettleRange>) -> Option<JoinH
     let task = async move {
         let deadline = Instant::now() + GIVE_BACK_MAX;
         let reasons = FailureReasons::default();
-        let released = releasing
-            .deliverer()
-            .settle(None, leases, &reasons, Urgency::Now, deadline);
+        let released =
+            releasing
+                .deliverer()
+                .settle(None, None, leases, &reasons, Urgency::Now, deadline);
         if let Err(problem) = released.await {
             tracing::debug!(%problem, "messages that no client has seen will be redelivered when their leases expire");
         }

@@ -79,8 +79,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
-        // Two fields need no check: `consuming/settle.rs` sets `session` only from version 2 on, and versions before 3 ignore `reasons`.
-        Command::Settle(Settle { session: _, ranges, reasons: _ }) => each(ranges, of_range),
+        // `consuming/settle.rs` sets `session` and `owner` only in versions that know them, and versions before 3 ignore `reasons`.
+        Command::Settle(Settle { session: _, owner: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
 
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),

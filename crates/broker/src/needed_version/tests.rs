@@ -288,6 +288,7 @@ fn keys_ids_and_transactions_are_refused_by_name() {
         request: None,
         settle: Settle {
             session: None,
+            owner: None,
             ranges: Vec::new(),
             reasons: Vec::new(),
         },

@@ -2,18 +2,20 @@
 
 use std::sync::Arc;
 
+use futures::FutureExt;
 use futures::future::{BoxFuture, pending};
 use ticketrail_broker::{
-    ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Host, MessageLimits, Problem, PublisherEvent,
-    Trace,
+    ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Host, MessageLimits, OpenedConsumer, Problem,
+    PublisherEvent, Trace,
 };
 use ticketrail_core::outcome::RefusedItem;
+use ticketrail_core::{SessionId, State};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use tokio::sync::Notify;
 use tokio::time::timeout_at;
 
-use crate::{Node, consume, soon, span};
+use crate::{Node, consume, eventually, soon, span};
 
 /// A node that begins to stop when it is notified.
 #[derive(Default)]
@@ -51,12 +53,16 @@ macro_rules! expect {
 
 /// A consumer with a credit of 10 and long leases.
 async fn open(node: &Node, stop: Arc<Stop>) -> Consumer {
+    open_session(node, None, stop).await.consumer
+}
+
+async fn open_session(node: &Node, session: Option<SessionId>, stop: Arc<Stop>) -> OpenedConsumer {
     let open = v1::ConsumeOpen {
         lease_duration: Some(span(600_000)),
-        ..consume(None, false)
+        ..consume(session, false)
     };
     let opened = node.broker.consumer(open, ClientInfo::default(), stop);
-    opened.await.unwrap().consumer
+    opened.await.unwrap()
 }
 
 fn ack_through(consumer: &mut Consumer, last_delivery_id: u64) {
@@ -83,6 +89,42 @@ async fn a_stop_releases_what_was_not_delivered_and_waits_for_the_other_acks() {
     expect!(consumer, ConsumerEvent::Settled(_));
     expect!(consumer, ConsumerEvent::Ended(ConsumerEnd::Failed(why)) if *why == stop.drained());
     assert_eq!(node.counts(), (1, 2));
+    node.broker.node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_stop_releases_nothing_of_a_session_that_has_moved_meanwhile() {
+    let (node, stop) = (Node::start().await, Arc::<Stop>::default());
+    node.publish(2).await;
+    let mut old = open_session(&node, None, stop.clone()).await;
+    stop.0.notify_one();
+    // A consumer works only while it is polled: this stops its grants, and the release has to wait.
+    assert!(old.consumer.next().now_or_never().is_none());
+    let prefetch = |state: &State| state.session(old.session).unwrap().prefetch;
+    eventually("the grants to stop", async || {
+        (node.broker.node.replica().with_state(prefetch) == 0).then_some(())
+    })
+    .await;
+
+    let mut new = open_session(&node, Some(old.session), Arc::default()).await;
+    expect!(new.consumer, ConsumerEvent::Deliveries { deliveries, .. } if deliveries.len() == 2);
+    let held = |state: &State| state.held(new.session);
+    let before = node.broker.node.replica().with_state(held);
+    expect!(old.consumer, ConsumerEvent::GoAway);
+    assert_eq!(node.broker.node.replica().with_state(held), before);
+    node.broker.node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_resumed_session_that_is_closed_at_once_keeps_its_leases() {
+    let node = Node::start().await;
+    node.publish(2).await;
+    let mut old = open_session(&node, None, Arc::default()).await;
+    expect!(old.consumer, ConsumerEvent::Deliveries { .. });
+    let mut new = open_session(&node, Some(old.session), Arc::default()).await;
+    new.consumer.close();
+    expect!(new.consumer, ConsumerEvent::Ended(ConsumerEnd::Closed));
+    assert_eq!(node.in_flight(), 2);
     node.broker.node.shutdown().await;
 }
 

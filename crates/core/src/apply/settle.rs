@@ -9,9 +9,9 @@ use crate::data::failure::FailureKind;
 use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, SessionId, saturating_u32};
 use crate::data::limits;
-use crate::data::outcome::{Outcome, SettleException, SettleStatus};
+use crate::data::outcome::{Outcome, Rejection, SettleException, SettleStatus};
 use crate::data::trace::{Happened, ReasonAt};
-use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
+use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES, SETTLEMENTS_BY_OWNER};
 use crate::delivery::late_settlement::Settlement;
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
@@ -27,6 +27,12 @@ impl State {
             "ranges",
             "be 1 to 10,000",
         )?;
+        if let Some((id, owner)) = command.session.zip(command.owner)
+            && self.has(SETTLEMENTS_BY_OWNER)
+            && self.context.sessions.get(&id).map(|s| s.row.owner) != Some(owner)
+        {
+            return Err(Rejection::SessionNotFound);
+        }
         let is_there = |id: &SessionId| self.context.sessions.get(id).is_some();
         let mut by = Settler {
             session: command.session.filter(is_there),

@@ -127,6 +127,9 @@ pub struct Settle {
     /// The consumer on whose stream the settlement came; an unknown one is ignored. None for a settlement
     /// by receipt, and before version 2.
     pub session: Option<SessionId>,
+    /// If set, the command fails with `SessionNotFound` unless this connection owns `session`. A node sets it to release messages that it
+    /// has not delivered, since a later owner may have delivered them. Ignored without `session`, and before version 4.
+    pub owner: Option<Owner>,
     /// The ranges of leases to settle, applied in order.
     pub ranges: Vec<SettleRange>,
     /// The consumers' failure reasons, which the ranges refer to by index. They never affect an outcome. From version 3 on, the state stores

@@ -121,3 +121,6 @@ pub const MERGED_CALLS: u32 = RELEASE_0_4_0;
 
 /// The messages that many small calls of an entry make ready are delivered together.
 pub const GATHERED_DELIVERIES: u32 = RELEASE_0_4_0;
+
+/// A settlement may require that a given connection still owns its session.
+pub const SETTLEMENTS_BY_OWNER: u32 = RELEASE_0_4_0;

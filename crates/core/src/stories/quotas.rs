@@ -55,6 +55,7 @@ fn transact(queue: u64, kind: SettleKind, count: usize) -> Command {
         request: None,
         settle: Settle {
             session: None,
+            owner: None,
             ranges: vec![range],
             reasons: Vec::new(),
         },

@@ -178,6 +178,7 @@ impl Script {
         let session = id.map(|id| SessionId(u128::from(id)));
         match self.run(Command::Settle(Settle {
             session,
+            owner: None,
             ranges,
             reasons: Vec::new(),
         })) {
@@ -409,6 +410,7 @@ pub(crate) fn settle(ranges: Vec<SettleRange>) -> Command {
     let session = None;
     Command::Settle(Settle {
         session,
+        owner: None,
         ranges,
         reasons: Vec::new(),
     })
@@ -423,6 +425,7 @@ pub(crate) fn settle_because(grants: &[Grant], kind: SettleKind, reason: &str) -
     };
     Command::Settle(Settle {
         session: None,
+        owner: None,
         ranges: grants.iter().map(whole).collect(),
         reasons: vec![reason.into()],
     })

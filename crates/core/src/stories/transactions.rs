@@ -24,6 +24,7 @@ fn transaction(settlements: &[(u64, SettleKind)], publish: Publish) -> Transact 
         request: None,
         settle: Settle {
             session: None,
+            owner: None,
             ranges: settlements.iter().map(one).collect(),
             reasons: Vec::new(),
         },

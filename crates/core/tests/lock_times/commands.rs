@@ -150,6 +150,7 @@ pub(crate) fn settles(grants: &[Grant], kind: SettleKind) -> Vec<Command> {
     let settle = |grants: &[Grant]| {
         Command::Settle(Settle {
             session: None,
+            owner: None,
             ranges: grants.iter().map(range).collect(),
             reasons: Vec::new(),
         })

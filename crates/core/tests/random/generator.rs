@@ -499,6 +499,7 @@ impl Generator {
         let reasons = (0..self.random.below(3)).map(|_| self.reason()).collect();
         Command::Settle(Settle {
             session,
+            owner: None,
             ranges,
             reasons,
         })

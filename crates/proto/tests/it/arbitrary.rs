@@ -157,8 +157,10 @@ fn settle() -> impl Strategy<Value = Settle> {
             reason,
         },
     );
-    (vec(range, 0..5), vec(name(), 0..3)).prop_map(|(ranges, reasons)| Settle {
+    let owner = proptest::option::of(owner());
+    (vec(range, 0..5), vec(name(), 0..3), owner).prop_map(|(ranges, reasons, owner)| Settle {
         session: (ranges.len() % 2 == 0).then_some(SessionId(7)),
+        owner,
         ranges,
         reasons,
     })

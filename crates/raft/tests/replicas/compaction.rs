@@ -122,6 +122,7 @@ impl Scene {
                 request: None,
                 settle: Settle {
                     session: None,
+                    owner: None,
                     ranges: Vec::new(),
                     reasons: Vec::new(),
                 },
@@ -174,6 +175,7 @@ impl Scene {
         };
         let settle = Command::Settle(Settle {
             session: None,
+            owner: None,
             ranges: vec![range],
             reasons: Vec::new(),
         });

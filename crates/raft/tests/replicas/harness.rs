@@ -481,6 +481,7 @@ pub(crate) fn ack(outcome: &Outcome) -> Command {
         .collect();
     Command::Settle(Settle {
         session: None,
+        owner: None,
         ranges,
         reasons: Vec::new(),
     })

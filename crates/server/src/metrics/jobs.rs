@@ -110,6 +110,7 @@ mod tests {
         };
         let settle = Settle {
             session: None,
+            owner: None,
             ranges: vec![reject],
             reasons: Vec::new(),
         };

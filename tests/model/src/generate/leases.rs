@@ -203,8 +203,9 @@ impl Generator {
 
     pub(super) fn settle(&mut self, model: &Model) -> Command {
         let hung = SessionId(self.habits.hung.into());
-        let session = self.dice.one_in(3).then(|| self.session());
-        let session = session.filter(|session| *session > hung);
+        let served = self.dice.one_in(3).then(|| self.served(model));
+        let (session, owner) = served.filter(|(session, _)| *session > hung).unzip();
+        let owner = owner.filter(|_| self.dice.one_in(8));
         let ranges = match self.dice.below(200) {
             0 => Vec::new(),
             _ if self.fresh > 0 && self.dice.one_in(self.habits.at_once) => self.ack_at_once(),
@@ -214,6 +215,7 @@ impl Generator {
         };
         Command::Settle(Settle {
             session,
+            owner,
             ranges,
             reasons: Vec::new(),
         })

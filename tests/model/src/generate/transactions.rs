@@ -36,6 +36,7 @@ impl Generator {
             request: self.dice.one_in(2).then(|| self.transaction_request(model)),
             settle: Settle {
                 session: None,
+                owner: None,
                 ranges,
                 reasons: Vec::new(),
             },

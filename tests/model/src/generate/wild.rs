@@ -242,6 +242,7 @@ pub(super) fn settle(dice: &mut Dice) -> Settle {
     let reasons = (0..dice.below(3)).map(|_| name(dice)).collect();
     Settle {
         session,
+        owner: None,
         ranges,
         reasons,
     }

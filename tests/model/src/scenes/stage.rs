@@ -175,6 +175,7 @@ impl Stage {
         let session = None;
         self.one(Command::Settle(Settle {
             session,
+            owner: None,
             ranges,
             reasons: Vec::new(),
         }))

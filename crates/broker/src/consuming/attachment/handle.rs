@@ -69,7 +69,23 @@ impl AttachmentHandle {
     ) -> Result<Settled, Problem> {
         let session = Some(self.session);
         self.deliverer
-            .settle(session, ranges, reasons, urgency, deadline)
+            .settle(session, None, ranges, reasons, urgency, deadline)
+            .await
+    }
+
+    /// Releases leases that this connection has not delivered.
+    ///
+    /// # Errors
+    /// The session has moved to another connection, which delivers them; no leader in time.
+    pub(super) async fn release_undelivered(
+        &self,
+        ranges: Vec<SettleRange>,
+        deadline: Instant,
+    ) -> Result<Settled, Problem> {
+        let (session, owner) = (Some(self.session), Some(self.owner));
+        let reasons = FailureReasons::default();
+        self.deliverer
+            .settle(session, owner, ranges, &reasons, Urgency::Now, deadline)
             .await
     }
 

@@ -32,7 +32,6 @@ use super::workers::guards::StreamGuard;
 use crate::bodies::Entry;
 use crate::consuming::unseen::release_of;
 use crate::hub::sessions::SessionEvent;
-use crate::log::route::Urgency;
 
 /// What a consumer gets.
 #[derive(Debug)]
@@ -191,6 +190,11 @@ impl Attachment {
         self.is_acknowledging() || self.wait.is_some()
     }
 
+    /// Whether leases from an earlier connection have yet to be resent. The client may be working on them.
+    pub(crate) fn has_leases_to_resend(&self) -> bool {
+        self.grants.iter().any(|(_, _, resent)| *resent)
+    }
+
     /// Takes the leases that [`Self::next`] has not delivered yet. Leases that were sent on an earlier connection stay, since the client
     /// may be working on them. Call this after setting the prefetch to 0.
     pub fn take_unstarted(&mut self) -> Vec<SettleRange> {
@@ -214,7 +218,7 @@ impl Attachment {
         let unstarted = self.take_unstarted();
         async move {
             for ranges in unstarted.chunks(SETTLE_RANGES_MAX) {
-                if let Err(problem) = handle.settle(ranges.to_vec(), Urgency::Now, deadline).await {
+                if let Err(problem) = handle.release_undelivered(ranges.to_vec(), deadline).await {
                     tracing::debug!(%problem, "unstarted deliveries are left to their session");
                 }
             }

@@ -173,6 +173,7 @@ mod tests {
         for k in 0..count {
             let settle = Settle {
                 session: None,
+                owner: None,
                 ranges: Vec::new(),
                 reasons: vec![reason(k)],
             };

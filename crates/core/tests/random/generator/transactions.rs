@@ -56,6 +56,7 @@ impl Generator {
             request: self.request(),
             settle: Settle {
                 session: None,
+                owner: None,
                 ranges,
                 reasons: vec![self.reason()],
             },

@@ -6,26 +6,28 @@ use ticketrail_core::{Fence, Offset, QueueId, SessionId};
 use crate::store;
 use crate::store::settle_range::Kind as Fate;
 use crate::stored::error::{DecodeError, required};
-use crate::stored::parts::{id128, id128_from};
+use crate::stored::parts::{id128, id128_from, owner, owner_from};
 
 pub(super) fn settle(settle: &Settle) -> store::Settle {
     store::Settle {
         ranges: settle.ranges.iter().map(settle_range).collect(),
         session: settle.session.map(|session| id128(session.0)),
+        owner: settle.owner.map(owner),
         reasons: settle.reasons.clone(),
     }
 }
 
-/// An upper bound of the stored size of a settlement's ranges and reasons.
+/// An upper bound of the stored size of a settlement's owner, ranges and reasons.
 pub(super) fn bytes_max(settle: &Settle) -> usize {
     let reasons = settle.reasons.iter().map(|reason| reason.len() + 6);
-    58 * settle.ranges.len() + reasons.sum::<usize>()
+    settle.owner.map_or(0, |_| 48) + 58 * settle.ranges.len() + reasons.sum::<usize>()
 }
 
 pub(super) fn settle_from(settle: store::Settle) -> Result<Settle, DecodeError> {
     let ranges = settle.ranges.into_iter().map(settle_range_from);
     Ok(Settle {
         session: settle.session.map(|session| SessionId(id128_from(session))),
+        owner: settle.owner.map(owner_from),
         ranges: ranges.collect::<Result<_, _>>()?,
         reasons: settle.reasons,
     })

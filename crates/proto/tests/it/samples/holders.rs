@@ -60,6 +60,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     };
     let settle = Settle {
         session: Some(SessionId(ID)),
+        owner: None,
         ranges: vec![SettleRange {
             queue: QueueId(4),
             first_offset: Offset(100),

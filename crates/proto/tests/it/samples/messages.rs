@@ -56,6 +56,7 @@ fn settle() -> Command {
     };
     Command::Settle(Settle {
         session: Some(SessionId(ID)),
+        owner: None,
         ranges: vec![
             range(100, SettleKind::Nack { delay_ms: None }, Some(0)),
             range(110, SettleKind::Reject, Some(1)),

@@ -78,6 +78,7 @@ fn settle() -> Settle {
     };
     Settle {
         session: None,
+        owner: None,
         ranges: (0..).zip(kinds).map(range).collect(),
         reasons: Vec::new(),
     }

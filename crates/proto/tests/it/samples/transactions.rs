@@ -22,6 +22,7 @@ fn transact() -> Transact {
         request: Some(PublishRequest { id: ID, digest: 7 }),
         settle: Settle {
             session: None,
+            owner: None,
             ranges: vec![
                 range(4, SettleKind::Ack, None),
                 range(5, SettleKind::Reject, Some(0)),
