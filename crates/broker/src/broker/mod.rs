@@ -21,6 +21,7 @@ mod workers;
 
 use std::sync::Arc;
 
+use ticketrail_core::version::SETTLEMENTS_BY_OWNER;
 use ticketrail_raft::{Leadership, Replica, Watcher};
 use tokio::task::JoinSet;
 
@@ -99,7 +100,9 @@ impl Broker {
     pub fn leads_quiet_cluster(&self) -> Option<bool> {
         let log = self.log();
         let is_leader = log.leadership.borrow().is_leader;
-        is_leader.then(|| log.hub.traffic.is_quiet(tokio::time::Instant::now()))
+        // In earlier versions, a consumer that moves while its node stops can lose leases.
+        let may_move = log.hub.state_version() >= SETTLEMENTS_BY_OWNER;
+        is_leader.then(|| may_move && log.hub.traffic.is_quiet(tokio::time::Instant::now()))
     }
 
     /// Marks a value as valid without checking it, so that tests can reach the state machine's own checks.

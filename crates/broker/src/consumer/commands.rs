@@ -23,6 +23,8 @@ pub(super) enum Done {
         settled: Option<Settled>,
     },
     Credit,
+    /// All commands before a [`Commands::push_barrier`] have finished.
+    Barrier,
     /// Grants have stopped at the client's request. `released` counts the released leases, if the client asked to release them.
     Stopped {
         released: Option<u32>,
@@ -39,7 +41,7 @@ pub(super) enum Done {
 #[derive(Default)]
 pub(super) struct Commands {
     running: FuturesOrdered<Command>,
-    /// Whether a credit change is in flight. Settlements must wait for it, or they would trigger deliveries under the old credit.
+    /// Whether a credit change or a barrier is in flight. Settlements must wait for it, or they would trigger deliveries under the old credit.
     changes_credit: bool,
     /// Commands that wait for the credit change in flight, as (command, whether it also changes the credit).
     deferred: VecDeque<(Command, bool)>,
@@ -76,6 +78,11 @@ impl Commands {
         self.start_or_defer(command, true);
     }
 
+    /// Holds back later commands until all earlier ones have finished.
+    pub(super) fn push_barrier(&mut self) {
+        self.start_or_defer(Box::pin(async { Ok(Done::Barrier) }), true);
+    }
+
     fn start_or_defer(&mut self, command: Command, changes_credit: bool) {
         if self.changes_credit {
             return self.deferred.push_back((command, changes_credit));
@@ -99,7 +106,10 @@ impl Commands {
     /// The result of the oldest command; `None` if there is none. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Result<Done, Problem>> {
         let done = self.running.next().await?;
-        if matches!(done, Ok(Done::Credit | Done::Stopped { .. })) {
+        if matches!(
+            done,
+            Ok(Done::Credit | Done::Barrier | Done::Stopped { .. })
+        ) {
             self.changes_credit = false;
             for (command, changes_credit) in std::mem::take(&mut self.deferred) {
                 self.start_or_defer(command, changes_credit);
@@ -108,10 +118,35 @@ impl Commands {
         Some(done)
     }
 
-    /// Runs all remaining commands after the client has gone. They no longer wait for credit changes: time is short, and deliveries are over.
+    /// Runs all remaining commands after the client has gone. They no longer wait for each other: time is short, and deliveries are over.
     pub(super) async fn finish(&mut self) {
         let deferred = self.deferred.drain(..).map(|(command, _)| command);
         self.running.extend(deferred);
         while self.running.next().await.is_some() {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_command_behind_a_barrier_starts_when_the_earlier_ones_have_finished() {
+        let (finish, finished) = oneshot::channel();
+        let (start, mut started) = oneshot::channel();
+        let mut commands = Commands::default();
+        commands.push(finished.map(|_| Ok(Done::Left)).boxed());
+        commands.push_barrier();
+        commands.push_credit(Box::pin(async move {
+            start.send(()).unwrap();
+            Ok(Done::Credit)
+        }));
+        assert!(commands.next().now_or_never().is_none());
+        assert!(started.try_recv().is_err());
+        finish.send(()).unwrap();
+        while commands.next().await.is_some() {}
+        assert!(started.try_recv().is_ok());
     }
 }

@@ -187,6 +187,10 @@ impl Consumer {
         let unsettled = u32::try_from(self.settlements.held.unsettled()).unwrap_or(u32::MAX);
         let handle = self.attachment.handle.clone();
         let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
+        if release_unsettled {
+            // The release must not overtake an ack that is proposed again after a change of leader.
+            self.commands.push_barrier();
+        }
         self.commands.push_credit(Box::pin(async move {
             match release_unsettled {
                 true => handle.close(deadline).await?,

@@ -196,6 +196,7 @@ impl Consumer {
                 let answer = self.settlements.answer(&batch, settled.as_ref());
                 return Some(ConsumerEvent::Settled(answer));
             }
+            Done::Barrier => {}
             Done::Credit => return Some(ConsumerEvent::CreditChanged),
             Done::Stopped { released: None } => self.phase = Phase::Draining { stopped: true },
             Done::Stopped { released } => return Some(self.drained(released)),
