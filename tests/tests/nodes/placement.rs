@@ -2,9 +2,7 @@
 
 use std::ops::Range;
 
-use ticketrail_client::{
-    Client, ClientOptions, Consumer, ConsumerBuilder, Leased, Publication, SettleOutcome,
-};
+use ticketrail_client::{Client, ClientOptions, Consumer, Leased, Publication, SettleOutcome};
 use ticketrail_proto::v1;
 use ticketrail_tests::cluster::{secs, until};
 use tokio::time::timeout;
@@ -18,22 +16,12 @@ const ROUND: u64 = 50;
 async fn an_active_consumer_moves_to_the_leader_and_gets_each_message_once() {
     let cluster = Cluster::start(3).await;
     cluster.queue("orders").await;
-    moves_unnoticed(&cluster, |client| client.consumer("orders")).await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_exclusive_consumer_keeps_its_queue_when_it_moves() {
-    let cluster = Cluster::start(3).await;
-    moves_unnoticed(&cluster, Client::exclusive_consumer).await;
-}
-
-async fn moves_unnoticed(cluster: &Cluster, builder: fn(&Client) -> ConsumerBuilder) {
     // The consumer has its own client, so that it must find the leader itself.
-    let (own, client) = (connect(cluster).await, connect(cluster).await);
+    let (own, client) = (connect(&cluster).await, connect(&cluster).await);
     let leader = async || cluster.nodes[cluster.leader().await].id;
     let (mut consumer, before) = until("a consumer on a follower", PATIENCE, async || {
         // With a fixed prefetch and a long lease, a slow machine causes no redelivery.
-        let options = builder(&own).prefetch(200).lease(secs(600));
+        let options = own.consumer("orders").prefetch(200).lease(secs(600));
         let consumer = options.start().await.unwrap();
         let before = listed(&client, &consumer.queue().name()).await;
         if before.node_id == leader().await {
@@ -72,7 +60,6 @@ async fn moves_unnoticed(cluster: &Cluster, builder: fn(&Client) -> ConsumerBuil
     // Whatever the move has doubled would arrive before these.
     let sent = round().await;
     assert_eq!(after.session_id, before.session_id);
-    assert_eq!(consumer.queue().name(), queue);
 
     assert!(!held.lease_lost().is_cancelled());
     acks.push(held.ack());

@@ -402,6 +402,10 @@ impl Driver {
         self.shared.lock().ledger.release_buffer();
         let draining = async {
             self.send_settlements(session).await?;
+            // The node must not release a message whose ack is on its way by receipt.
+            while self.by_receipt.join_next().await.is_some() {
+                self.send_settlements(session).await?;
+            }
             session.stop(Stopped::GivesBack).await?;
             while !session.drained || self.shared.lock().ledger.is_waiting() {
                 let response = session.inbound.message().await;

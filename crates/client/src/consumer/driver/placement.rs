@@ -96,8 +96,9 @@ async fn is_leader_quiet(client: Client) -> Option<bool> {
 
 impl Driver {
     /// Whether a move would go unnoticed. A transaction settles outside the stream, so its message could be resent after its ack.
+    /// A move that times out can end a session that holds nothing, which would delete an exclusive queue.
     pub(super) fn may_move(&self) -> bool {
-        !self.options.transacts && self.lease >= LEASE_MIN
+        !self.options.transacts && !self.options.exclusive && self.lease >= LEASE_MIN
     }
 
     /// Resumes the session at the chosen node. The old stream stays open until then, since closing it could end the session.

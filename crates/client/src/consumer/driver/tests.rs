@@ -77,3 +77,16 @@ async fn a_cluster_that_is_away_is_waited_for_unless_told_otherwise() {
     builder.wait_for_ready(false).start().await.unwrap_err();
     assert!(begun.elapsed() < minute);
 }
+
+#[tokio::test]
+async fn a_consumer_with_an_exclusive_queue_stays_on_its_node() {
+    let client = Client::connect_lazy("127.0.0.1:1").unwrap();
+    let may_move = |options| {
+        let (opened, queue) = (oneshot::channel().0, watch::channel(String::new()).0);
+        let mut driver = Driver::new(options, Arc::default(), opened, queue);
+        driver.lease = Duration::from_secs(30);
+        driver.may_move()
+    };
+    assert!(may_move(client.consumer("orders")));
+    assert!(!may_move(client.exclusive_consumer()));
+}
