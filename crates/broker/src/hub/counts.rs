@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 /// Histogram buckets for the number of commands per entry. The last bound is the proposer's limit.
 const ENTRY_COMMANDS_BOUNDS: &[u64] = &[0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
-/// Histogram buckets for the size of an entry. An entry above 1 MiB contains a single command.
+/// Histogram buckets for the size of an entry. An entry above 512 KiB contains a single command.
 const ENTRY_BYTES_BOUNDS: &[u64] = &[
     1 << 10,
     4 << 10,

@@ -34,8 +34,8 @@ use crate::runtime::sleep_until_some;
 
 /// The maximum number of commands in one entry.
 const ENTRY_COMMANDS_MAX: usize = 512;
-/// The maximum size of an entry in bytes, unless it holds a single larger command.
-const ENTRY_BYTES_MAX: usize = 1024 * 1024;
+/// The maximum size of an entry in bytes, unless it holds a single larger command. With larger entries, consumers fall behind under overload.
+const ENTRY_BYTES_MAX: usize = 512 * 1024;
 /// The maximum number of entries that are proposed but not yet committed.
 const IN_FLIGHT_MAX: usize = 4;
 /// How long commands accumulate for the next entry while another entry is in flight. The runtime's timers may add 1 ms.
