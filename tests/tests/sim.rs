@@ -48,11 +48,11 @@ const RUN_MAX: Duration = Duration::from_secs(120);
 /// Runs a simulation, and fails where it does not end.
 fn run_in_time(options: Options) -> Report {
     let (seed, planted) = (options.seed, options.planted);
+    // Simulating a second of faults can take several real seconds.
+    let limit = RUN_MAX + options.trouble * 10;
     let (done, ended) = mpsc::channel();
     let began = Instant::now();
     let running = thread::spawn(move || drop(done.send(run(options))));
-    // As long as the trouble takes, too, where somebody asked for much of it.
-    let limit = RUN_MAX + Duration::from_secs(number("TICKETRAIL_SIM_SECONDS", 0)) * 10;
     match ended.recv_timeout(limit) {
         Ok(report) => report,
         Err(mpsc::RecvTimeoutError::Timeout) => panic!(
