@@ -36,6 +36,8 @@ const OVERLOOKED: &[&str] = &[
     // Before version 3 there is no audit log, and no producer has an owner.
     "Command.act",
     "OpenProducer.may_take_over",
+    // Versions before 4 do not look at this, and the broker does not set it there.
+    "Settle.owner",
     // The defaults of version 1 are written beside these.
     "QueueChanges.max_deliveries_open",
     "QueueSettings.max_deliveries_open",
