@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -31,6 +32,10 @@ type ExchangeSettings struct {
 	Type ExchangeType
 	// Alternate is the exchange for messages that match no binding.
 	Alternate string
+	// AutoDelete deletes the exchange with its last binding.
+	AutoDelete bool
+	// RabbitMQRules makes the exchange behave like one that an AMQP client declares.
+	RabbitMQRules bool
 }
 
 // Binding routes messages from Exchange to Queue, or to ToExchange.
@@ -50,6 +55,9 @@ type Binding struct {
 // difference is logged once.
 func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSettings) error {
 	wanted, err := settings.proto()
+	if err == nil && (settings.AutoDelete || settings.MaxPriority != 0 || settings.RabbitMQRules) {
+		err = c.checkUpgraded(ctx)
+	}
 	if err == nil {
 		_, err = c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: wanted})
 	}
@@ -75,9 +83,25 @@ func (c *Cluster) Stats(ctx context.Context, queue string) (*pb.QueueStats, erro
 // CreateExchange succeeds if the exchange exists with these settings. It fails with [ErrAlreadyExists] if they differ.
 func (c *Cluster) CreateExchange(ctx context.Context, name string, settings ExchangeSettings) error {
 	kind, err := enumValue("Type", string(settings.Type), "EXCHANGE_TYPE_", pb.ExchangeType_value)
+	if err == nil && (settings.AutoDelete || settings.RabbitMQRules) {
+		err = c.checkUpgraded(ctx)
+	}
 	if err == nil {
-		wanted := &pb.ExchangeSettings{Type: pb.ExchangeType(kind), AlternateExchange: settings.Alternate}
+		wanted := &pb.ExchangeSettings{
+			Type: pb.ExchangeType(kind), AlternateExchange: settings.Alternate, AutoDelete: settings.AutoDelete, RabbitmqRules: settings.RabbitMQRules,
+		}
 		_, err = c.topology.CreateExchange(ctx, &pb.CreateExchangeRequest{Name: name, Settings: wanted})
+	}
+	return err
+}
+
+// checkUpgraded fails on a cluster of release 0.3.0, whose nodes would ignore the newer settings.
+func (c *Cluster) checkUpgraded(ctx context.Context) error {
+	const stateVersionOfRelease030 = 3
+	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
+	if answer.GetStateMachineVersion() == stateVersionOfRelease030 {
+		text := "AutoDelete, MaxPriority and RabbitMQRules must wait until the cluster is upgraded to release 0.4.0"
+		return &Error{Code: codes.Unimplemented, Reason: "NOT_YET", Message: text}
 	}
 	return err
 }

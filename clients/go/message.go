@@ -40,6 +40,11 @@ type Message struct {
 	ContentType   string
 	CorrelationID string
 	ReplyTo       string
+	// Extra has the further properties that AMQP clients use, such as a content encoding. Nodes know it since release 0.4.0.
+	Extra *pb.ExtraProperties
+
+	// typeLabels keeps the exact types of the headers of a [StoredMessage.Copy].
+	typeLabels map[string]string
 }
 
 // Headers have strings, integers, floats, booleans, []byte and time.Time as values. Integers arrive as int64, and floats as float64.
@@ -73,7 +78,7 @@ func (m Message) proto() (*pb.Message, error) {
 		m.ContentType = firstSet(m.ContentType, "application/json")
 	}
 	message := &pb.Message{Body: m.Body, Properties: &pb.Properties{
-		Priority: priority, Delay: duration(m.Delay), Ttl: duration(m.TTL),
+		Priority: priority, Delay: duration(m.Delay), Ttl: duration(m.TTL), Extra: m.Extra,
 		ContentType: m.ContentType, CorrelationId: m.CorrelationID, ReplyTo: m.ReplyTo, GroupKey: m.GroupKey, DeduplicationId: m.DeduplicationID,
 	}}
 	if !m.At.IsZero() {
@@ -84,7 +89,7 @@ func (m Message) proto() (*pb.Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		message.Headers = append(message.Headers, &pb.Header{Key: key, Value: value})
+		message.Headers = append(message.Headers, &pb.Header{Key: key, Value: value, TypeLabel: m.typeLabels[key]})
 	}
 	return message, nil
 }

@@ -50,6 +50,12 @@ type QueueSettings struct {
 	DeduplicationWindow time.Duration
 	// DeduplicateUntilDone remembers it instead while its message waits or is worked on.
 	DeduplicateUntilDone bool
+	// AutoDelete deletes the queue, with its messages, when its last consumer leaves.
+	AutoDelete bool
+	// MaxPriority is the highest priority, 4 to 31. A higher one counts as this one, and one below 4 counts as 4.
+	MaxPriority uint8
+	// RabbitMQRules makes the queue behave like one that an AMQP client declares.
+	RabbitMQRules bool
 }
 
 // Overflow is what a full queue does.
@@ -99,7 +105,8 @@ func (s QueueSettings) proto() (*pb.QueueSettings, error) {
 		LeaseDuration: duration(s.Lease), MessageTtl: duration(s.MessageTTL), IdleExpiry: duration(s.IdleExpiry),
 		MaxMessages: optional(s.MaxMessages), MaxBytes: optional(s.MaxBytes), Overflow: pb.OverflowPolicy(overflow),
 		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
-		DeduplicationWindow: duration(s.DeduplicationWindow),
+		DeduplicationWindow: duration(s.DeduplicationWindow), AutoDelete: s.AutoDelete, MaxPriority: optional(uint64(s.MaxPriority)),
+		RabbitmqRules: s.RabbitMQRules,
 	}
 	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
 		return nil, err

@@ -94,6 +94,30 @@ func (m *StoredMessage) DeduplicationID() string {
 	return m.proto.Message.GetProperties().GetDeduplicationId()
 }
 
+// Extra is that of the [Message]. It may be nil, which its Get methods allow.
+func (m *StoredMessage) Extra() *pb.ExtraProperties {
+	return m.proto.Message.GetProperties().GetExtra()
+}
+
+// Copy is the message for publishing again, with its properties and the exact types of its headers, but without its delay.
+// It shares Body and Extra with m.
+func (m *StoredMessage) Copy() Message {
+	properties := m.proto.Message.GetProperties()
+	message := Message{
+		Body: m.Body(), Headers: m.Headers(), TTL: properties.GetTtl().AsDuration(), GroupKey: m.GroupKey(), DeduplicationID: m.DeduplicationID(),
+		ContentType: m.ContentType(), CorrelationID: m.CorrelationID(), ReplyTo: m.ReplyTo(), Extra: m.Extra(), typeLabels: map[string]string{},
+	}
+	if properties != nil && properties.Priority != nil {
+		if message.Priority = int(*properties.Priority); message.Priority == 0 {
+			message.Priority = LowestPriority
+		}
+	}
+	for _, header := range m.proto.Message.GetHeaders() {
+		message.typeLabels[header.Key] = header.TypeLabel
+	}
+	return message
+}
+
 // Proto has everything that the cluster sent, such as the history of a dead letter. Do not change it.
 func (m *StoredMessage) Proto() *pb.Delivery { return m.proto }
 

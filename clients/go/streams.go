@@ -110,5 +110,6 @@ func asDelivery(kept *pb.PeekedMessage) *pb.Delivery {
 	return &pb.Delivery{
 		MessageId: kept.MessageId, Offset: kept.Offset, PublishedAt: kept.PublishedAt, Position: kept.Position, Exchange: kept.Exchange,
 		RoutingKey: kept.RoutingKey, Message: kept.Message, Deaths: kept.Deaths, CorrectedFrom: kept.CorrectedFrom, Failures: kept.Failures,
+		ArrivedBy: kept.ArrivedBy,
 	}
 }

@@ -39,6 +39,7 @@ fn main() -> Result<()> {
         .btree_map(".")
         // Keeps commands small: few have an act, and all of them are moved around.
         .boxed(".ticketrail.store.v1.Command.act")
+        .boxed(".ticketrail.store.v1.AttachConsumer.declaration")
         .compile_fds(compiler(root, PRIVATE)?.file_descriptor_set())?;
     Ok(())
 }

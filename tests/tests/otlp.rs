@@ -98,6 +98,7 @@ fn traced(trace: &str, flags: &str) -> v1::PublishItem {
     item.message.as_mut().unwrap().headers.push(v1::Header {
         key: "traceparent".to_owned(),
         value: Some(v1::HeaderValue { value }),
+        ..Default::default()
     });
     item
 }

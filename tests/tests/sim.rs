@@ -331,6 +331,8 @@ fn not_void(done: &Counts, seeds: u64) {
         ("transactions", done.transactions, 3),
         ("messages that waited for their key", done.waited_for_key, 3),
         ("orders that came again", done.deduplicated, 1),
+        ("frames without a producer", done.chained, 5),
+        ("redeliveries to bound sessions", done.delivered_before, 1),
         ("leaders", done.leaders, 2),
         ("crashes", done.crashes, 1),
     ];
@@ -392,6 +394,10 @@ fn not_void(done: &Counts, seeds: u64) {
         ("transactions that were refused", done.transactions_refused),
         ("leases recalled with an earlier one", done.recalled),
         ("keys that were held", done.held_keys),
+        ("fetches", done.fetches),
+        ("cancelled consumers", done.consumers_cancelled),
+        ("exclusive queues", done.exclusive_queues),
+        ("auto-delete queues", done.auto_delete_queues),
     ];
     for (what, times) in reached_by_some {
         assert!(

@@ -37,6 +37,10 @@ from ticketrail.settings import FIELDS, QueueOptions, Retention
             {"messages_per_second": 2.5, "single_active_consumer": True, "idle_expiry": 3_600},
             "--rate 2.5 --single-active-consumer --idle-expiry 1h",
         ),
+        (
+            {"auto_delete": True, "max_priority": 9, "rabbitmq_rules": True},
+            "--auto-delete --max-priority 9 --rabbitmq-rules",
+        ),
     ],
 )
 def test_settings_mean_what_they_mean_on_the_command_line(
@@ -45,6 +49,11 @@ def test_settings_mean_what_they_mean_on_the_command_line(
     theirs = new_name()
     subprocess.run([program, "queue", "create", theirs, *flags.split()], check=True, capture_output=True)
     assert cluster.create_queue(new_name(), **settings).settings == cluster.get_queue(theirs).settings
+
+
+def test_an_exchange_may_follow_rabbitmq(cluster: Cluster, new_name: Callable[[], str]) -> None:
+    made = cluster.create_exchange(new_name(), "topic", alternate="later", auto_delete=True, rabbitmq_rules=True)
+    assert (made.settings.auto_delete, made.settings.rabbitmq_rules) == (True, True)
 
 
 def test_each_keyword_has_its_field() -> None:

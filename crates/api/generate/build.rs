@@ -23,6 +23,9 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".")
         // Ordered maps: the same message always has the same bytes.
         .btree_map(".")
+        // Keeps messages and deliveries small: few have these, and all of them are moved around.
+        .boxed(".ticketrail.v1.Properties.extra")
+        .boxed(".ticketrail.v1.Delivery.arrived_by")
         // `src/message.rs` of the crate shows these without their payload.
         .skip_debug([".ticketrail.v1.Message", ".ticketrail.v1.BackupBody"])
         // `src/user.rs` shows these without their secret.

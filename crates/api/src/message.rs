@@ -41,6 +41,7 @@ mod tests {
         let token = v1::Header {
             key: "token".to_owned(),
             value: Some(v1::header_value::Value::Text("secret".to_owned()).into()),
+            ..Default::default()
         };
         let message = v1::Message {
             body: "secret".into(),

@@ -74,6 +74,8 @@ reasons! {
     NamespaceNotEmpty = "NAMESPACE_NOT_EMPTY" => FailedPrecondition,
     /// The call asked to delete the queue only if it is empty, but it still has messages.
     QueueNotEmpty = "QUEUE_NOT_EMPTY" => FailedPrecondition,
+    /// The queue has a consumer that admits no others, or the request needs a queue without consumers.
+    QueueInUse = "QUEUE_IN_USE" => FailedPrecondition,
     /// The queue is a stream, and the call names none of its consumer groups.
     GroupRequired = "GROUP_REQUIRED" => FailedPrecondition,
     /// The call is for a stream or one of its groups, and the queue is a work queue.

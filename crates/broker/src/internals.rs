@@ -15,7 +15,7 @@ pub use crate::consuming::attachment::{
 pub use crate::consuming::deliver::{Deliveries, Delivery};
 pub use crate::consuming::reasons::FailureReasons;
 pub use crate::consuming::receipts::Receipts;
-use crate::consuming::requests::{ClientInfo, ConsumeRequest, ReceiveRequest};
+use crate::consuming::requests::{ClientInfo, ConsumeRequest, ConsumerOptions, ReceiveRequest};
 pub use crate::consuming::settle::Settled;
 use crate::log::route::Urgency;
 pub use crate::publishing::pipeline::Pipeline;
@@ -26,7 +26,7 @@ pub async fn attach(
     open: v1::ConsumeOpen,
     deadline: Instant,
 ) -> Result<Attachment, Problem> {
-    let request = ConsumeRequest::new(&open, ClientInfo::default())?;
+    let request = ConsumeRequest::new(&open, ConsumerOptions::default(), ClientInfo::default())?;
     broker.attach(request, deadline).await
 }
 

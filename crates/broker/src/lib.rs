@@ -76,9 +76,9 @@ pub use broker::{AuthorizedBroker, Broker};
 pub use cluster::health::{Health, Unhealthy, has_quorum};
 pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, NodeIdStatus};
 pub use cluster::view::{ClusterView, NodeView};
-pub use consumer::{Consumer, ConsumerEnd, ConsumerEvent, OpenedConsumer};
+pub use consumer::{Consumer, ConsumerEnd, ConsumerEvent, ConsumerLoad, OpenedConsumer};
 pub use consuming::delivery_ids;
-pub use consuming::requests::{ClientInfo, ReceiveRequest};
+pub use consuming::requests::{ClientInfo, ConsumerOptions, ReceiveRequest};
 pub use consuming::workers::{
     QueueWorkers, ServedQueue, Worker, WorkerCounts, WorkerQuery, WorkerReport, WorkerScope,
 };
@@ -119,6 +119,7 @@ pub use streams::read::{ReadStream, StreamPage};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
 pub use topology::explain_route::ExplainedRoute;
+pub use topology::protocols::*;
 pub use topology::{ApplyOptions, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo};
 pub use users::audit::{AuditPage, AuditQuery};
 pub use users::changes::{ChangedUser, NewUser};

@@ -8,7 +8,7 @@ import { get, poll, post } from "./server.js";
 /**
  * @typedef {object} Consumer
  * @property {string | null} name @property {"stream" | "receive"} kind @property {string | null} program @property {string | null} user_agent
- * @property {string | null} client @property {number} node_id @property {string | null} session_id
+ * @property {string | null} protocol @property {string | null} client @property {number} node_id @property {string | null} session_id
  * @property {string | null} since @property {string | null} until
  * @property {number} delivered @property {number} delivered_per_second @property {number} in_flight @property {number | null} prefetch
  */
@@ -142,6 +142,7 @@ function workersTable(consumers) {
     ["Rate", "number", (one) => rate(one.delivered_per_second)],
     ["In flight", "number", (one) => (one.prefetch ? `${count(one.in_flight)} of ${count(one.prefetch)}` : count(one.in_flight))],
     ["Client", null, (one) => h("span", { title: one.user_agent }, one.program ?? "–")],
+    ["Protocol", "whole", (one) => one.protocol ?? "–"],
     ["Address", "whole", (one) => one.client ?? "–"],
     ["Mode", "whole", (one) => `${one.kind === "stream" ? "subscription" : "Receive"}, node ${one.node_id}`],
     ["Since", "whole", (one) => clock(one.since)],

@@ -19,6 +19,7 @@ export { bindingsEditor };
  * @typedef {object} Exchange
  * @property {string} name @property {string} type @property {string | null} alternate_exchange @property {number} bindings
  * @property {number} unroutable @property {string | null} created_at @property {Record<string, string>} labels
+ * @property {boolean} auto_delete @property {boolean} rabbitmq_rules
  */
 /** @typedef {{bound_from: string[], alternate_of: string[], may_lose_at: string[]}} Neighbours */
 
@@ -95,6 +96,7 @@ export function exchangePage(namespace, name, params) {
 function description(namespace, exchange, neighbours) {
   const links = (/** @type {string[]} */ names) => listed(names, (name) => exchangeLink(namespace, name));
   return h("p", {}, `A ${exchange.type} exchange: ${TYPES[exchange.type]}. `,
+    exchange.rabbitmq_rules && "It follows RabbitMQ's rules. ", exchange.auto_delete && "It is deleted with its last binding. ",
     neighbours.bound_from.length > 0 && ["Bindings of ", links(neighbours.bound_from), " lead here. "],
     neighbours.alternate_of.length > 0 && ["It is the alternate exchange of ", links(neighbours.alternate_of), "."]);
 }

@@ -89,7 +89,8 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
   const events = eventsOfCopy(past.events, of.queue, message).filter((event) => !of.group || !event.group || event.group === of.group);
   const [others, unlisted] = [past.events.length - events.length, (failures?.count ?? 0) - events.filter((event) => event.kind === "failed").length];
   const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
-    ["ordering key", message.group_key], ["deduplication id", message.deduplication_id]];
+    ["ordering key", message.group_key], ["deduplication id", message.deduplication_id],
+    ...Object.entries(message.extra ?? {}).map(([key, value]) => [key.replace("_", " "), value])];
   const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
   return [
     failures && h("p", { class: "verdict failed" }, "It ", failureWords(failures)),

@@ -22,7 +22,7 @@ export function queueWays(of) {
       const more = all.length > links.length && ` and ${count(all.length - links.length)} more`;
       refill(sources, "It receives messages published to its name", all.length > 0 && [", the dead letters of ", links, more, ","], " and messages that match its bindings.");
       const target = settings.dead_letter;
-      const isMissing = target && !target.exchange && !live.cluster.more_queues && here && !queueOf(of.namespace, target.routing_key);
+      const isMissing = target?.routing_key && !target.exchange && !live.cluster.more_queues && here && !queueOf(of.namespace, target.routing_key);
       refill(fate, givenUp(of.namespace, settings),
         isMissing && h("b", { class: "bad" }, " That queue does not exist: until it does, dead letters stay here, parked."));
     },

@@ -32,7 +32,8 @@ const BACKOFF = { base_seconds: 1, factor: 2, max_seconds: 60, jitter_percent: 2
 export function givenUp(namespace, settings, owner = "queue") {
   const target = settings.dead_letter;
   const deliveries = settings.max_deliveries ?? defaultDeliveries(settings);
-  const moves = () => ["moves to ", target.exchange ? ["the exchange ", exchangeLink(namespace, target.exchange)] : queueLink(namespace, target.routing_key)];
+  const moves = () => ["moves to ", target.exchange ? ["the exchange ", exchangeLink(namespace, target.exchange)]
+    : target.routing_key ? queueLink(namespace, target.routing_key) : "the queue that its routing key names"];
   const times = deliveries === 1 ? "once" : `${count(deliveries)} times`;
   const isLimited = (settings.max_messages ?? settings.max_bytes ?? null) !== null;
   const fails = deliveries === 0 ? "A message that fails is retried forever. " : [`A message that fails ${times} `, target ? moves() : WORDS.park, ". "];
@@ -57,7 +58,7 @@ export function retention({ max_age_seconds: age, max_messages: messages, max_by
 
 /** @param {Settings} settings */
 function defaultDeliveries(settings) {
-  return settings.dead_letter ? DELIVERIES_WITH_TARGET : 0;
+  return settings.dead_letter && !settings.rabbitmq_rules ? DELIVERIES_WITH_TARGET : 0;
 }
 
 /** A setting in a plan of the cluster, in the words of the form. @param {{name: string, before: string, after: string}} change */
@@ -227,17 +228,20 @@ function targetControl(namespace, label) {
   const name = nameInput(namespace, () => kind.value);
   const key = h("input", { placeholder: "their original routing key", spellcheck: "false" });
   const [nameField, keyField] = [field("", name.element), field("Dead-letter routing key", key)];
+  // Under RabbitMQ's rules a target may be the default exchange without a key. The form shows that as an exchange without a name.
+  let isDefaultExchange = false;
   follow();
   return {
     fields: [field(label, kind), nameField, keyField],
     read() {
       if (kind.value === "") return null;
-      if (name.input.value === "") throw new Error(`name the dead-letter ${kind.value}`);
+      if (name.input.value === "" && !(isDefaultExchange && kind.value === "exchange")) throw new Error(`name the dead-letter ${kind.value}`);
       return kind.value === "queue" ? { exchange: "", routing_key: name.input.value } : { exchange: name.input.value, routing_key: key.value || null };
     },
     write(target) {
-      kind.value = !target ? "" : target.exchange ? "exchange" : "queue";
-      name.input.value = target ? target.exchange || target.routing_key : "";
+      isDefaultExchange = target?.exchange === "" && !target.routing_key;
+      kind.value = !target ? "" : target.exchange || isDefaultExchange ? "exchange" : "queue";
+      name.input.value = target?.exchange || target?.routing_key || "";
       key.value = target?.exchange ? target.routing_key ?? "" : "";
       follow();
     },

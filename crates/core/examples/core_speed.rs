@@ -62,6 +62,9 @@ impl Bench {
             consumer_name: String::new(),
             key_prefetch: 1,
             user: UserId::ANONYMOUS,
+            mode: Default::default(),
+            declaration: None,
+            queue_owner: None,
         })])
     }
 }

@@ -76,6 +76,8 @@ fn bound(kind: ExchangeType, bindings: usize) -> State {
         settings: ExchangeSettings {
             kind,
             alternate_exchange: None,
+            auto_delete: false,
+            rabbitmq_rules: false,
         },
     };
     let bootstrap = Bootstrap {

@@ -24,7 +24,7 @@
 //! | `state` | [`State`]: all queues, namespaces, producers, labels, users and the audit log |
 //! | `dead_letters` | how a queue gives a message up, and where it goes |
 //! | `delivery` | handing out after commands, retries, the end of a session |
-//! | `deletion` | removing a queue, a binding or a producer |
+//! | `deletion` | removing a queue, an exchange, a binding or a producer |
 //! | `timers` | what happens at a time: the end of a lease, of a delay, of an idle queue |
 //! | `queries` | reading the state without changing it |
 //! | `apply` | the frame of an entry, and one file for each command |
@@ -70,7 +70,7 @@ pub use data::failure::{FailureKind, Failures};
 pub use data::fate::{Fate, FateKind, SettleFate};
 pub use data::grant::Grant;
 pub use data::group_name::{join_group, split_group};
-pub use data::history::{Death, DeathReason, History};
+pub use data::history::{Death, DeathReason, History, Route};
 pub use data::id::*;
 pub use data::job::{JobPlace, JobRow, JobState, JobTask};
 pub use data::labels::{Labelled, Labels};
@@ -78,6 +78,7 @@ pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 pub use data::permission::{Permission, Right, pattern_matches};
 pub use data::quota::{Quota, QuotaUse};
 pub use data::row::{Counters, Row, RowKey};
+pub use data::session_mode::SessionMode;
 pub use data::settings::{
     DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
     QueueSettings, Rate, RetryBackoff,

@@ -147,6 +147,9 @@ fn attach(session: u128) -> Command {
         consumer_name: String::new(), // newer
         key_prefetch: 1,              // newer
         user: UserId::ANONYMOUS,      // newer
+        mode: Default::default(),     // newer
+        declaration: None,            // newer
+        queue_owner: None,            // newer
     })
 }
 

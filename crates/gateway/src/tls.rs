@@ -81,21 +81,22 @@ impl Party {
             Self::Node => policy == TlsPolicy::Require,
         }
     }
+}
 
-    /// The error for a client or node that calls without TLS when TLS is required.
-    pub fn tls_required(self) -> Problem {
-        let message = match self {
-            Self::Client => {
-                "this cluster requires TLS, and this connection is plaintext: connect with `https://`, and give the client the \
-                 certificate of the cluster's CA, which its operator has"
-            }
-            Self::Node => {
-                "this cluster requires TLS between nodes, and this connection is plaintext: a node needs a certificate of the cluster's \
-                 CA in `[tls]`; clients connect to the node's other port"
-            }
-        };
-        Problem::new(Reason::TlsRequired, message)
-    }
+/// The error for a client that calls without TLS when TLS is required. `scheme` begins the URL that it should use.
+pub(crate) fn required_of_client(scheme: &str) -> Problem {
+    let message = format!(
+        "this cluster requires TLS, and this connection is plaintext: connect with `{scheme}://`, and give the client the \
+         certificate of the cluster's CA, which its operator has"
+    );
+    Problem::new(Reason::TlsRequired, message)
+}
+
+/// The error for a node that calls without TLS when TLS is required.
+pub fn required_of_node() -> Problem {
+    let message = "this cluster requires TLS between nodes, and this connection is plaintext: a node needs a certificate of the cluster's \
+                   CA in `[tls]`; clients connect to the node's other port";
+    Problem::new(Reason::TlsRequired, message)
 }
 
 impl Encryption {

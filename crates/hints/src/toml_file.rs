@@ -54,7 +54,7 @@ pub fn toml_syntax_mistake(text: &str, error: &Error) -> Option<String> {
             "PEM has several lines, so it needs three quotes (''') before and after it"
         }
         None if line.starts_with('{') || (line.contains(':') && is_bare(line)) => {
-            "this file is TOML, not YAML or JSON: write `name = value`"
+            "this file must be TOML, not YAML or JSON: write `name = value`"
         }
         Some(value) if is_bare(value) && value.contains(" = ") => {
             "each setting needs a line of its own"

@@ -320,8 +320,8 @@ pub fn binding(binding: &core::Binding) -> v1::Binding {
         value: header.value.as_deref().and_then(header_value_of),
     };
     let matched = match (rule.headers.is_empty(), rule.any) {
-        (true, _) => v1::HeadersMatch::Unspecified,
-        (false, true) => v1::HeadersMatch::Any,
+        (true, false) => v1::HeadersMatch::Unspecified,
+        (_, true) => v1::HeadersMatch::Any,
         (false, false) => v1::HeadersMatch::All,
     };
     v1::Binding {
@@ -339,12 +339,11 @@ pub fn binding(binding: &core::Binding) -> v1::Binding {
 
 /// The settings of an exchange.
 #[must_use]
-pub fn exchange_settings(
-    kind: core::ExchangeType,
-    alternate_exchange: Option<&str>,
-) -> v1::ExchangeSettings {
+pub fn exchange_settings(settings: &core::ExchangeSettings) -> v1::ExchangeSettings {
     v1::ExchangeSettings {
-        r#type: exchange_type(kind).into(),
-        alternate_exchange: alternate_exchange.unwrap_or_default().to_owned(),
+        r#type: exchange_type(settings.kind).into(),
+        alternate_exchange: settings.alternate_exchange.clone().unwrap_or_default(),
+        auto_delete: settings.auto_delete,
+        rabbitmq_rules: settings.rabbitmq_rules,
     }
 }

@@ -156,4 +156,7 @@ conversions! {
     on_key_failure = v1::KeyFailurePolicy::Hold.into();
     deduplication = v1::DeduplicationMode::UntilDone.into();
     deduplication_window = seconds(600) => DeduplicationWindow(deduplication_window_ms);
+    auto_delete = true => AutoDelete(auto_delete);
+    max_priority = Some(9) => MaxPriority(max_priority);
+    rabbitmq_rules = true => RabbitmqRules(rabbitmq_rules);
 }

@@ -1,6 +1,6 @@
 //! The process of a node: configuration, the connections between nodes, the metrics endpoint, start and stop.
 //!
-//! The program calls [`run`] with a validated [`ServerConfig`] and the protocol for clients. This crate knows no such protocol:
+//! The program calls [`run_on`] with a validated [`ServerConfig`] and a protocol for each port for clients. This crate knows no such protocol:
 //! `ticketrail-gateway` serves their ports. It decides nothing about messages and keeps nothing of them.
 //!
 //! A folder uses only folders that stand before it in this table.
@@ -31,10 +31,10 @@ mod run;
 mod tls;
 
 pub use config::{
-    Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig, OverloadLimits,
-    RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawSnapshots, RawStop, RawTls,
-    RawTracing, RawUsers, ServerConfig, Snapshots, TlsConfig, UsersConfig, new_token,
-    setting_called,
+    AmqpConfig, Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig,
+    OverloadLimits, RawAmqp, RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawSnapshots,
+    RawStop, RawTls, RawTracing, RawUsers, ServerConfig, Snapshots, TlsConfig, UsersConfig,
+    new_token, setting_called,
 };
 pub use host::panics::end_at_a_panic;
 pub use host::standard_error;

@@ -1,6 +1,7 @@
 //! Applies a user's corrections to a dead letter before it is sent again.
 
 use std::collections::BTreeSet;
+use std::mem::{Discriminant, discriminant};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -42,11 +43,17 @@ pub fn changed(
     for header in proto::Message::from(new).headers {
         let mut known = message.headers.iter_mut();
         match known.find(|known| known.key == header.key) {
+            Some(known) if kind_of(known) == kind_of(&header) => known.value = header.value,
+            // A type label does not apply to another kind of value.
             Some(known) => *known = header,
             None => message.headers.push(header),
         }
     }
     Ok(message)
+}
+
+fn kind_of(header: &proto::Header) -> Option<Discriminant<proto::header_value::Value>> {
+    header.value.as_ref()?.value.as_ref().map(discriminant)
 }
 
 /// Parses a text as a value of the same type as `old`; `None` if it is not such a value.

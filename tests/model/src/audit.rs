@@ -1,8 +1,8 @@
 //! The audit log: a list that only grows. No episode is long enough to lose a row.
 
-use ticketrail_core::command::{Command, Creation, Entry};
+use ticketrail_core::command::{Command, CreateLabelled, Declare, Entry};
 use ticketrail_core::outcome::Outcome;
-use ticketrail_core::{Act, AuditRow, Destination, Position, QueueSettings, limits};
+use ticketrail_core::{Act, AuditRow, Binding, Destination, Position, QueueSettings, limits};
 
 use super::Answer;
 use super::state::Model;
@@ -15,14 +15,15 @@ impl Model {
         command: &Command,
         routine: &mut Vec<u32>,
     ) -> Answer {
-        let (before, is_for_replies) = (self.updated_by(command), self.is_for_replies(command));
+        let before = self.updated_by(command);
+        let [if_empty, always] = [false, true].map(|loses| self.is_for_replies(command, loses));
         let outcome = self.command(position, command)?;
         let loses_messages = matches!(
             outcome,
             Outcome::Deleted { messages: 1.., .. } | Outcome::PartlyDeleted { .. }
         );
         let is_same = before.is_some() && before == self.updated_by(command);
-        if self.version >= 4 && (is_same || is_for_replies && !loses_messages) {
+        if self.version >= 4 && (is_same || always || if_empty && !loses_messages) {
             routine.push(position.place);
         }
         Ok(outcome)
@@ -50,29 +51,34 @@ impl Model {
         })
     }
 
-    fn is_for_replies(&self, command: &Command) -> bool {
+    fn is_for_replies(&self, command: &Command, loses_messages: bool) -> bool {
         let is_brief = |s: &QueueSettings| {
-            matches!(
-                (s.idle_expiry_ms, &s.dead_letter),
-                (Some(..=3_600_000), None)
-            )
+            let expires_soon = matches!(s.idle_expiry_ms, Some(..=3_600_000));
+            (s.auto_delete || expires_soon && s.dead_letter.is_none()) && !loses_messages
         };
-        let is_exclusive = |namespace: &str, to: &Destination| match to {
-            Destination::Queue(name) => self
-                .need_queue(namespace, name)
-                .is_ok_and(|q| q.exclusive.is_some()),
-            Destination::Exchange(_) => false,
+        let queue = |namespace: &str, name: &str| {
+            let found = self.queue(namespace, name);
+            found.is_some_and(|q| q.exclusive.is_some() || is_brief(&q.settings))
+        };
+        let exchange = |namespace: &str, name: &str| {
+            let found = self.exchange(namespace, name);
+            found.is_some_and(|e| e.settings.auto_delete)
+        };
+        let binding = |namespace: &str, binding: &Binding| match &binding.to {
+            Destination::Queue(name) => queue(namespace, name),
+            Destination::Exchange(name) => exchange(namespace, name),
         };
         match command {
-            Command::CreateQueue(c) => is_brief(&c.settings),
-            Command::CreateLabelled(c) => {
-                matches!(&c.creation, Creation::Queue(c) if is_brief(&c.settings))
+            Command::CreateLabelled(CreateLabelled { creation, .. })
+            | Command::Declare(Declare { creation, .. }) => {
+                self.is_for_replies(&creation.clone().into(), loses_messages)
             }
-            Command::DeleteQueue(c) => self
-                .need_queue(&c.namespace, &c.queue)
-                .is_ok_and(|q| is_brief(&q.settings)),
-            Command::CreateBinding(c) => is_exclusive(&c.namespace, &c.binding.to),
-            Command::DeleteBinding(c) => is_exclusive(&c.namespace, &c.binding.to),
+            Command::CreateQueue(c) => is_brief(&c.settings),
+            Command::DeleteQueue(c) => queue(&c.namespace, &c.queue),
+            Command::CreateExchange(c) => c.settings.auto_delete,
+            Command::DeleteExchange(c) => exchange(&c.namespace, &c.exchange),
+            Command::CreateBinding(c) => binding(&c.namespace, &c.binding),
+            Command::DeleteBinding(c) => binding(&c.namespace, &c.binding),
             _ => false,
         }
     }
@@ -122,6 +128,7 @@ fn did_nothing(command: &Command, outcome: &Outcome) -> bool {
                 | Command::CreateGroup(_)
                 | Command::CreateExchange(_)
                 | Command::CreateBinding(_)
+                | Command::Declare(_)
         ),
         _ => false,
     }

@@ -10,11 +10,16 @@ use super::state::Model;
 use super::{Answer, normal::invalid};
 
 impl Model {
-    pub(super) fn create_binding(&mut self, c: &CreateBinding) -> Answer {
+    pub(super) fn create_binding(&mut self, c: &CreateBinding, is_declared: bool) -> Answer {
         let binding = sorted(&c.binding);
         let exchange = self.need_exchange(&c.namespace, &binding.exchange)?;
         self.need_destination(&c.namespace, &binding.to)?;
-        check_rule(exchange.settings.kind, &binding.rule)?;
+        let kind = exchange.settings.kind;
+        check_rule(
+            kind,
+            &binding.rule,
+            is_declared || exchange.settings.rabbitmq_rules,
+        )?;
         if exchange.bindings.contains(&binding) {
             return Ok(Outcome::Declared { created: false });
         }
@@ -27,8 +32,12 @@ impl Model {
             return Err(Rejection::TooMany { what, limit });
         }
         self.check_one_more_route(&c.namespace)?;
+        if check_rule(kind, &binding.rule, false).is_err() {
+            self.reached("lenient binding");
+        }
         let exchange = self.exchange_mut(&c.namespace, &binding.exchange);
         exchange.bindings.push(binding);
+        exchange.was_bound = true;
         Ok(Outcome::Declared { created: true })
     }
 
@@ -58,11 +67,23 @@ impl Model {
     /// The queue is gone, and with it all bindings to it; how many.
     pub(super) fn unbind_queue(&mut self, namespace: &str, name: &str) -> u64 {
         let to = Destination::Queue(name.to_owned());
-        let mut gone = 0;
+        self.unbind(namespace, usize::MAX, |binding| binding.to == to)
+    }
+
+    /// Removes the first of the bindings that are meant, so many at most; how many.
+    pub(super) fn unbind(
+        &mut self,
+        namespace: &str,
+        most: usize,
+        is_meant: impl Fn(&Binding) -> bool,
+    ) -> u64 {
+        let (mut gone, mut part) = (0, 0..most);
         for exchange in &mut self.exchanges {
             if exchange.namespace == namespace {
                 let before = exchange.bindings.len();
-                exchange.bindings.retain(|binding| binding.to != to);
+                exchange
+                    .bindings
+                    .retain(|b| !is_meant(b) || part.next().is_none());
                 gone += before - exchange.bindings.len();
             }
         }
@@ -77,19 +98,22 @@ pub(super) fn sorted(binding: &Binding) -> Binding {
     binding
 }
 
-fn check_rule(kind: ExchangeType, rule: &BindingRule) -> Result<(), Rejection> {
+fn check_rule(kind: ExchangeType, rule: &BindingRule, is_lenient: bool) -> Result<(), Rejection> {
     if rule.key.len() > limits::ROUTING_KEY_BYTES_MAX {
         return Err(invalid("binding.routing_key"));
     }
     let is_good_key = match kind {
         ExchangeType::Direct | ExchangeType::Fanout | ExchangeType::Headers => true,
-        ExchangeType::Topic => rule.key.split('.').all(is_word),
+        ExchangeType::Topic => is_lenient || rule.key.split('.').all(is_word),
     };
     if !is_good_key {
         return Err(invalid("binding.routing_key"));
     }
     let names: BTreeSet<&str> = rule.headers.iter().map(|h| h.name.as_str()).collect();
     let fits = match kind {
+        ExchangeType::Headers if is_lenient => {
+            rule.headers.len() <= limits::LENIENT_BINDING_HEADERS_MAX
+        }
         ExchangeType::Headers => (1..=limits::BINDING_HEADERS_MAX).contains(&rule.headers.len()),
         _ => rule.headers.is_empty(),
     };

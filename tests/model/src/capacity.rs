@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{DeathReason, Offset, Overflow, QueueId};
+use ticketrail_core::{DeathReason, Offset, Overflow, QueueId, limits};
 
 use super::state::{Message, Model, Queue};
 
@@ -42,10 +42,16 @@ impl Queue {
         loads.fold(Load::default(), Load::and)
     }
 
-    /// What its limit is about. A queue that gives messages up to keep it holds as many parked ones besides.
+    /// Whether its limits count a message. A queue that gives messages up to keep them holds as many parked ones besides.
+    fn counts(&self, message: &Message) -> bool {
+        match self.settings.rabbitmq_rules {
+            true => message.is_ready(),
+            false => self.settings.overflow == Overflow::RejectPublish || !message.is_parked(),
+        }
+    }
+
     fn held(&self) -> Load {
-        let rejects = self.settings.overflow == Overflow::RejectPublish;
-        self.load(|m| rejects || !m.is_parked())
+        self.load(|m| self.counts(m))
     }
 
     /// Whether this is more than it may hold. A stream cuts instead.
@@ -59,6 +65,9 @@ impl Queue {
 
     /// Whether a message fits behind others that come with it.
     fn has_capacity(&self, others: Load, message: Load) -> bool {
+        if self.settings.rabbitmq_rules && message.ready == 0 {
+            return true;
+        }
         let held = self.held();
         let coming = others.and(message);
         // What waits for its time pushes others out, but never all of them.
@@ -69,24 +78,27 @@ impl Queue {
     /// Whether something that is ready goes for what comes.
     fn pushes_out(&self) -> bool {
         let parked = self.load(|m| m.is_parked());
+        let are_few = self.settings.rabbitmq_rules
+            && parked.messages < limits::PARKED_WHILE_EVICTING_MAX.into()
+            && parked.bytes < limits::PARKED_BYTES_WHILE_EVICTING_MAX.into();
         match self.settings.overflow {
             Overflow::RejectPublish => false,
             Overflow::DropHead => true,
-            Overflow::DeadLetterHead => !self.is_too_much(parked.and(Load::one(0, true))),
+            Overflow::DeadLetterHead => {
+                are_few || !self.is_too_much(parked.and(Load::one(0, true)))
+            }
         }
     }
 
     /// Whether it takes a message that a queue gave up, or that somebody sends: any one, while it is not full. Parked ones take none here.
     pub(super) fn takes_letter(&self) -> bool {
-        let there = self.load(|m| !m.is_parked());
+        let there = self.load(|m| self.counts(m) && !m.is_parked());
         !self.is_too_much(there.and(Load::one(1, true))) || self.pushes_out()
     }
 
     /// Whether a parked message can be ready again without being the first one to be given up for it.
     pub(super) fn takes_back(&self, parked: &Message) -> bool {
-        let there = self.load(|m| !m.is_parked());
-        self.settings.overflow == Overflow::RejectPublish
-            || !self.is_too_much(there.and(Load::one(parked.bytes, true)))
+        self.counts(parked) || self.keeps_limits_with(parked)
     }
 
     /// Whether it takes a message that an operator moves, without giving anything up.
@@ -96,8 +108,7 @@ impl Queue {
 
     /// Whether what comes for a message that was taken out keeps each limit, or needs no more of it than that one did.
     pub(super) fn is_no_fuller(&self, old: &Message, coming: Load) -> bool {
-        let counted = self.settings.overflow == Overflow::RejectPublish || !old.is_parked();
-        let old = match counted {
+        let old = match self.counts(old) {
             true => Load::one(old.bytes, true),
             false => Load::default(),
         };
@@ -129,7 +140,8 @@ impl Queue {
         })
     }
 
-    /// What is given up next, if it holds too much: what is least urgent and waits longest. The last one that is ready stays.
+    /// What is given up next, if it holds too much: what is least urgent and waits longest. The last one that is ready stays,
+    /// except under `rabbitmq_rules`.
     fn next_to_shed(&self) -> Option<Offset> {
         if self.settings.overflow == Overflow::RejectPublish || !self.is_too_much(self.held()) {
             return None;
@@ -138,7 +150,7 @@ impl Queue {
         let mut ready: Vec<&Message> = ready.collect();
         ready.sort_by_key(|m| Reverse((m.priority, m.offset)));
         let first = ready.pop()?;
-        (!ready.is_empty()).then_some(first.offset)
+        (self.settings.rabbitmq_rules || !ready.is_empty()).then_some(first.offset)
     }
 
     /// A limit that it gets must not be below what it contains.
@@ -193,6 +205,9 @@ impl Model {
                 self.shed += 1;
                 self.reached("given up by a full queue");
                 self.give_up(id, offset, DeathReason::MaxLength, None);
+                if !self.queues[&id].messages.iter().any(Message::is_ready) {
+                    self.reached("last ready message evicted");
+                }
             }
         }
         self.shed > before

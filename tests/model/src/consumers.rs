@@ -19,7 +19,8 @@ fn check_bytes(bytes: Option<u64>) -> Result<(), Rejection> {
 
 impl Model {
     pub(super) fn attach(&mut self, c: &AttachConsumer) -> Answer {
-        if !(1..=limits::PREFETCH_MAX).contains(&c.prefetch) {
+        let least = u32::from(!c.mode.bound && !c.mode.passive);
+        if !(least..=limits::PREFETCH_MAX).contains(&c.prefetch) {
             return Err(invalid("prefetch"));
         }
         check_bytes(c.prefetch_bytes)?;
@@ -46,7 +47,7 @@ impl Model {
         if !exclusive {
             let queue = self.need_queue(&c.namespace, &c.queue)?;
             queue.refuse_stream()?;
-            queue.refuse_others(Some(c.session))?;
+            self.admit(queue.id, c)?;
         }
         if !resumed && self.sessions.len() >= limits::SESSIONS_MAX {
             let (what, limit) = ("sessions", limits::SESSIONS_MAX as u64);
@@ -59,8 +60,12 @@ impl Model {
         if resumed {
             self.move_session(queue, c)?;
         }
-        self.use_queue(queue);
         let before = self.sessions.get(&c.session).copied();
+        let mode = before.map_or(c.mode, |before| before.mode);
+        match resumed || mode.passive {
+            true => self.use_queue(queue),
+            false => self.keep_queue(queue),
+        }
         if before.is_some_and(|before| before.priority != priority) {
             self.leave_line(c.session);
         }
@@ -69,7 +74,7 @@ impl Model {
             owner: c.owner,
             grace: None,
             in_order: false,
-            prefetch: c.prefetch,
+            prefetch: if mode.passive { 0 } else { c.prefetch },
             prefetch_bytes,
             key_prefetch: before.map_or(key_prefetch, |s| s.key_prefetch),
             is_full: false,
@@ -79,6 +84,7 @@ impl Model {
             lapsed: before.and_then(|s| s.lapsed),
             client: c.client.filter(|_| self.is_careful()),
             user: c.user,
+            mode,
         };
         self.sessions.insert(c.session, session);
         self.line_up(Some(c.session));
@@ -116,6 +122,10 @@ impl Model {
             self.reached("late attach of an older connection");
             return Err(Rejection::SessionNotFound);
         }
+        if before.mode.bound && self.connected(c.session, c.owner).is_err() {
+            self.reached("bound session not resumed");
+            return Err(Rejection::SessionNotFound);
+        }
         if before.owner != c.owner {
             self.events.push(Event::SessionMoved {
                 session: c.session,
@@ -135,20 +145,30 @@ impl Model {
         found.ok_or(Rejection::SessionNotFound)
     }
 
+    /// The same, if that connection is not lost.
+    pub(super) fn connected(&self, session: SessionId, owner: Owner) -> Result<Session, Rejection> {
+        let found = Some(self.owned(session, owner)?).filter(|s| s.grace.is_none());
+        found.ok_or(Rejection::SessionNotFound)
+    }
+
     pub(super) fn set_prefetch(&mut self, c: &SetPrefetch) -> Answer {
         if c.prefetch > limits::PREFETCH_MAX {
             return Err(invalid("prefetch"));
         }
         check_bytes(c.prefetch_bytes)?;
-        let mut session = self.owned(c.session, c.owner)?;
-        if session.grace.is_some() {
-            return Err(Rejection::SessionNotFound);
-        }
-        session.prefetch = c.prefetch;
+        let mut session = self.connected(c.session, c.owner)?;
+        let turns_passive = c.passive && !session.mode.passive;
+        session.mode.passive |= c.passive;
+        session.prefetch = if session.mode.passive { 0 } else { c.prefetch };
         session.prefetch_bytes = c.prefetch_bytes.filter(|_| self.has_priorities());
         session.is_full = false;
         self.sessions.insert(c.session, session);
         self.line_up(Some(c.session));
+        if turns_passive {
+            self.reached("consumer turned passive");
+            self.end_active(c.session);
+            self.lose_consumer(session.queue);
+        }
         Ok(Outcome::Done)
     }
 
@@ -220,7 +240,11 @@ impl Model {
 
     /// The connection is gone; a grace that runs already keeps its end.
     fn start_grace(&mut self, session: SessionId, in_order: bool) {
-        let end = self.lease_now.plus_ms(limits::SESSION_GRACE_MS);
+        let mut end = self.lease_now;
+        match self.sessions[&session].mode.bound {
+            true => self.reached("bound session lost its connection"),
+            false => end = end.plus_ms(limits::SESSION_GRACE_MS),
+        }
         let lost = self.sessions.get_mut(&session).expect("just seen");
         if lost.grace.is_none() {
             (lost.grace, lost.in_order) = (Some(end), in_order);
@@ -332,8 +356,13 @@ impl Model {
     pub(super) fn forget_session(&mut self, session: SessionId, why: SessionEnd) {
         self.leave_line(session);
         self.end_active(session);
-        self.leave_queue(session);
         let gone = self.sessions.remove(&session).expect("just seen");
+        if !gone.mode.passive {
+            self.lose_consumer(gone.queue);
+        }
+        if self.queues[&gone.queue].exclusive == Some(session) {
+            self.lose_owner(gone.queue);
+        }
         self.events.push(Event::SessionEnded {
             session,
             owner: gone.owner,

@@ -65,7 +65,7 @@ impl Model {
         (message.id, message.body) = (id, BodyRef { position, item: 0 });
         message.corrected = Some((kept.body, c.runs[0].bytes));
         message.history = kept.history;
-        (message.deliveries, message.fence) = (0, None);
+        message.forget_deliveries();
         (message.failures, message.set_aside) = (None, None);
         self.make_ready(group, old.offset);
         let accepted = vec![AcceptedRange {

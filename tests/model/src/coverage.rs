@@ -24,6 +24,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("place", STREAM_PLACES),
     ("place", KEY_PLACES),
     ("place", USER_PLACES),
+    ("place", RABBITMQ_PLACES),
     (
         "check",
         &[
@@ -61,7 +62,7 @@ names! {
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
     RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
-    DeleteUser, SetQuota, Note, NoteDeclaration
+    DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch
 }
 
 names! {
@@ -78,7 +79,7 @@ names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
     Producer, Published, Received, Attached, Settled, Removed, PositionMoved, Transacted, TransactionRefused, TlsPolicySet,
-    UserChanged
+    UserChanged, Fetched
 }
 
 names! {
@@ -90,7 +91,7 @@ names! {
     ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
     SessionNotFound, NodeIdUsed, MessageNotFound, GroupNotFound, GroupRequired, NotAStream, PositionOutOfRange,
     TooManyKeys, TooManyDeduplicationIds, UserNotFound, UserExists, SecretNotFound, LastAdmin, ProducerOfOtherUser,
-    QuotaExceeded, QuotaFull
+    QuotaExceeded, QuotaFull, QueueInUse
 }
 
 names! {
@@ -260,6 +261,38 @@ const USER_PLACES: &[&str] = &[
     "producer taken over by another user",
     "secret that came again",
     "session of another user",
+];
+
+/// The same for what clients of RabbitMQ need.
+const RABBITMQ_PLACES: &[&str] = &[
+    "abandoned queue kept",
+    "abandoned queue loses its leases in parts",
+    "abandoned queue waited in vain",
+    "abandoned queue waits anew",
+    "abandoned queue waits for its letters",
+    "admitted to an exclusive queue",
+    "binding gone with an unbound exchange",
+    "bound session lost its connection",
+    "bound session not resumed",
+    "consumer turned passive",
+    "dead letter routed by the key that it came by",
+    "dead letter through the default exchange",
+    "declared what exists",
+    "delivered before, but not counted",
+    "exchange deleted with its sources",
+    "exchange gone with its last binding",
+    "fetched",
+    "fetched what is granted alone",
+    "granted alone in a plain turn",
+    "last ready message evicted",
+    "lease of a bound session renewed",
+    "leases gone with an abandoned queue",
+    "lenient binding",
+    "more exchanges to delete than one entry may",
+    "no second consumer beside a sole one",
+    "priority clamped",
+    "queue gone with its last consumer",
+    "unused exclusive queue deleted",
 ];
 
 /// Counts of what a run reached.

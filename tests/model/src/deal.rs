@@ -113,7 +113,27 @@ impl Model {
         if alone && !self.queues[&id].held_by(session).is_empty() {
             self.reached("granted alone beside what its consumer holds");
         }
+        let rest = |model: &Self, got: &[Grant]| model.turn_of(id, session, kind, most - got.len());
+        self.deliver(session, (alone, most), rest);
+        if alone && self.sessions[&session].mode.plain_turns {
+            self.reached("granted alone in a plain turn");
+            self.queue_mut(id).message_mut(offsets[0]).alone = false;
+        } else if alone {
+            self.reached("granted alone");
+        }
+        self.line_up(Some(session));
+        true
+    }
+
+    /// Leases messages to a session as [`Self::lease_all`] does, and tells its owner.
+    pub(super) fn deliver(
+        &mut self,
+        session: SessionId,
+        (alone, most): (bool, usize),
+        rest: impl Fn(&Self, &[Grant]) -> Vec<Offset>,
+    ) {
         let Session {
+            queue: id,
             owner,
             lease_ms,
             client,
@@ -122,7 +142,6 @@ impl Model {
         let lease_ms = lease_ms.unwrap_or(self.queues[&id].settings.lease_ms);
         self.end_longer_renewal(session, lease_ms);
         let to = Recipient::Session { session, client };
-        let rest = |model: &Self, got: &[Grant]| model.turn_of(id, session, kind, most - got.len());
         let grants = self.lease_all(id, (alone, most), lease_ms, to, rest);
         *self.handed_out.entry(id).or_default() += grants.len();
         for grant in grants {
@@ -132,11 +151,6 @@ impl Model {
                 grant,
             });
         }
-        if alone {
-            self.reached("granted alone");
-        }
-        self.line_up(Some(session));
-        true
     }
 
     /// How many messages a consumer may get in its turn.
@@ -155,14 +169,16 @@ impl Model {
             .filter(|r| r.lapsed.is_none() && r.priority >= consumer.priority)
             .count();
         let is_only_one = queue.settings.single_active_consumer || rivals == 0;
+        let ready = queue.ready(false).len() + queue.ready(true).len();
+        let ready = ready.min(queue.deliveries_allowed());
+        let are_few = ready <= limits::ROUND_ROBIN_QUANTUM as usize;
         let most = match (alone, is_only_one) {
             (true, _) => 1,
             (false, true) => u32::MAX,
             (false, false) if self.version < 4 => limits::ROUND_ROBIN_QUANTUM,
             (false, false) if queue.group.is_some() && queue.ready(false)[0].key.is_some() => 1,
+            (false, false) if consumer.mode.plain_turns && are_few => 1,
             (false, false) => {
-                let ready = queue.ready(false).len() + queue.ready(true).len();
-                let ready = ready.min(queue.deliveries_allowed());
                 if *turns_left == 0 {
                     *turns_left = (rivals + 1).min(ready).min(self.left_to_hand_out(id));
                 }
@@ -275,6 +291,8 @@ impl Model {
         if grant.delivery_count > 1 {
             queue.tally.redelivered += 1;
             self.reached("redelivery");
+        } else if grant.delivered_before {
+            self.reached("delivered before, but not counted");
         }
         self.hold_on(id, offset);
         let delivery_count = grant.delivery_count;
@@ -419,6 +437,7 @@ fn show(message: &Message, queue: QueueId, now: LeaseTime) -> Grant {
         first_message_id: message.id,
         body: message.body,
         delivery_count: message.deliveries + 1,
+        delivered_before: message.deliveries > 0 || message.has_uncounted_delivery,
         deadline: now,
         published_at: message.published_at,
         deaths: message.history.deaths.clone(),

@@ -1,10 +1,12 @@
-//! Queues that end by themselves: with the consumer that they were made for, or because nobody uses them.
+//! Queues that end by themselves: because they are abandoned, or because nobody uses them.
 
-use ticketrail_core::command::AttachConsumer;
+use ticketrail_core::command::{AttachConsumer, QueueDeclaration};
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{Event, LeaseTime, QueueId, QueueSettings, SessionId, limits};
+use ticketrail_core::{Event, Labelled, LeaseTime, QueueId, QueueKind, SessionId, limits};
 
+use super::normal::invalid;
 use super::queues::{check_length, check_name};
+use super::settings::check_queue_settings;
 use super::state::{Model, Phase, Queue};
 
 impl Model {
@@ -13,13 +15,21 @@ impl Model {
         let own = c.queue.strip_prefix(limits::EXCLUSIVE_PREFIX);
         check_name("queue", own.unwrap_or(&c.queue))?;
         check_length("queue", &c.queue)?;
+        let QueueDeclaration { settings, labels } = *c.declaration.clone().unwrap_or_default();
+        if settings.kind != QueueKind::Work {
+            return Err(invalid("settings.kind"));
+        }
+        check_queue_settings(&settings, self.version)?;
+        let labels = self.first_labels(&labels)?;
         self.need_namespace(&c.namespace)?;
         if self.queue(&c.namespace, &c.queue).is_some() {
             let differs = vec!["exclusive"];
             return Err(Rejection::QueueExists { differs });
         }
         self.check_one_more_queue(&c.namespace)?;
-        let id = self.add_queue(&c.namespace, &c.queue, QueueSettings::default());
+        let id = self.add_queue(&c.namespace, &c.queue, settings);
+        let name = (c.namespace.clone(), Labelled::Queue(c.queue.clone()));
+        self.labels.insert(name, labels);
         self.queue_mut(id).exclusive = Some(c.session);
         self.reached("queue made for one consumer");
         Ok(())
@@ -52,46 +62,70 @@ impl Model {
         self.version >= 3 && (queue.settings.paused || queue.messages.iter().any(comes))
     }
 
-    /// A session ends, and with it the queue that was made for it.
-    pub(super) fn leave_queue(&mut self, session: SessionId) {
-        let now = self.lease_now;
-        let id = self.sessions[&session].queue;
-        self.use_queue(id);
-        let queue = self.queue_mut(id);
-        if queue.exclusive == Some(session) {
-            queue.ended_at.get_or_insert(now);
+    /// When a queue is deleted, unless somebody uses it.
+    pub(super) fn unused_at(&self, queue: &Queue) -> Option<LeaseTime> {
+        match (queue.abandoned, queue.exclusive) {
+            (Some(abandoned), _) => Some(abandoned.due),
+            (None, Some(owner)) if !self.sessions[&owner].mode.passive => None,
+            _ => Some(queue.used_at.plus_ms(queue.settings.idle_expiry_ms?)),
         }
     }
 
-    /// Nobody used a queue for too long: it is deleted, or as much of it as one entry removes. How many messages that were.
-    pub(super) fn end_unused(&mut self, id: QueueId) -> usize {
+    /// The time of a queue is over. True if it gets more.
+    fn spare_queue(&mut self, id: QueueId) -> bool {
         let queue = &self.queues[&id];
-        let is_leased = |s: &Phase| matches!(s, Phase::Leased { .. });
-        let in_use = !self.sessions_on(id).is_empty() || queue.count(is_leased) > 0;
-        if queue.exclusive.is_none() && in_use {
+        if queue.abandoned.is_some() {
+            return self.wait_for_letters(id);
+        }
+        if !self.consumers(id).is_empty() || queue.messages.iter().any(super::Message::is_leased) {
             self.reached("unused queue that somebody has messages of");
-            self.use_queue(id);
-            return 0;
-        }
-        if queue.exclusive.is_none() && self.is_still_to_come(queue) {
+        } else if self.is_still_to_come(queue) {
             self.reached("unused queue in which something is still to come");
-            self.use_queue(id);
+        } else {
+            return false;
+        }
+        // However short its idle time is, it gets the usual minimum.
+        let now = self.lease_now;
+        let queue = self.queue_mut(id);
+        let idle_ms = queue.settings.idle_expiry_ms.expect("its time ran out");
+        queue.used_at = now.plus_ms(limits::IDLE_EXPIRY_MS_MIN.saturating_sub(idle_ms));
+        true
+    }
+
+    /// A queue is abandoned or was unused for too long: it is deleted, or as much of it as one entry removes. How much that counts.
+    pub(super) fn end_unused(&mut self, id: QueueId) -> usize {
+        if self.spare_queue(id) {
             return 0;
         }
+        if self.delete_some_holders(id).is_some() {
+            self.reached("abandoned queue loses its leases in parts");
+            return limits::EXPIRIES_PER_ENTRY_MAX;
+        }
+        let (queue, sessions) = (&self.queues[&id], self.sessions_on(id).len());
         if queue.group.is_some() {
             self.reached("unused group deleted");
             self.remove_queue(id);
-            return 0;
+            return sessions;
         }
+        let leases = queue.messages.iter().filter(|m| m.is_leased()).count();
         let first = queue.first_to_purge(&queue.to_purge(true, true));
-        if self.version >= 3 && queue.exclusive.is_none() && !first.is_empty() {
+        let mut count = first.len();
+        if queue.abandoned.is_some() {
+            let has_target = self.version >= 4 && queue.settings.dead_letter.is_some();
+            let letters = queue
+                .messages
+                .iter()
+                .filter(|m| has_target && m.waits_for_target());
+            count = letters.filter(|m| first.contains(&m.offset)).count();
+        }
+        if self.version >= 3 && count > 0 {
             self.events.push(Event::RemovedUnused {
                 namespace: queue.namespace.clone(),
                 name: queue.name.clone(),
-                count: first.len() as u64,
+                count: count as u64,
             });
         }
-        if first.len() < queue.messages.len() {
+        if first.len() + leases < queue.messages.len() {
             self.reached("unused queue that is deleted in parts");
             let queue = self.queue_mut(id);
             queue.take_all(&first);
@@ -100,16 +134,24 @@ impl Model {
         }
         if self.unbind_some_of_queue(id).is_some() {
             let queue = self.queue_mut(id);
-            queue.messages.clear();
+            queue.take_all(&first);
             queue.tally.purged += first.len() as u64;
             return first.len() + limits::DELETED_PER_COMMAND_MAX;
         }
-        self.reached(match self.queues[&id].exclusive {
-            Some(_) => "queue that ended with its consumer",
-            None => "unused queue deleted",
+        let queue = &self.queues[&id];
+        self.reached(match (queue.abandoned, queue.exclusive) {
+            _ if queue.has_lost_owner => "queue that ended with its consumer",
+            (Some(_), _) => "queue gone with its last consumer",
+            (None, Some(_)) => "unused exclusive queue deleted",
+            (None, None) => "unused queue deleted",
         });
+        if leases > 0 {
+            self.reached("leases gone with an abandoned queue");
+        }
         let bindings = self.remove_queue(id) as usize;
         first.len()
+            + leases
+            + sessions
             + if self.has_short_entries() {
                 bindings
             } else {
@@ -119,17 +161,9 @@ impl Model {
 }
 
 impl Queue {
-    /// When it is deleted, unless somebody uses it.
-    pub(super) fn unused_at(&self) -> Option<LeaseTime> {
-        match self.exclusive {
-            Some(_) => self.ended_at,
-            None => Some(self.used_at.plus_ms(self.settings.idle_expiry_ms?)),
-        }
-    }
-
     /// Refuses whoever is not the consumer that the queue was made for, and that one, too, once its session has ended.
     pub(super) fn refuse_others(&self, session: Option<SessionId>) -> Result<(), Rejection> {
-        let is_its_own = self.exclusive == session && self.ended_at.is_none();
+        let is_its_own = self.exclusive == session && !self.has_lost_owner;
         match self.exclusive.is_some() && !is_its_own {
             true => Err(Rejection::QueueIsExclusive {
                 queue: self.name.clone(),

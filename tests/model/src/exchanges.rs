@@ -4,9 +4,9 @@ use ticketrail_core::command::{CreateExchange, DeleteExchange, UpdateExchange};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Destination, ExchangeId, ExchangeSettings, limits};
 
-use super::Answer;
 use super::queues::check_name;
 use super::state::{Exchange, Model};
+use super::{Answer, normal::invalid};
 
 impl Model {
     pub(super) fn need_exchange(
@@ -33,7 +33,7 @@ impl Model {
             return Ok(Outcome::Declared { created: false });
         }
         if let Some(alternate) = &c.settings.alternate_exchange {
-            self.need_exchange(&c.namespace, alternate)?;
+            self.check_alternate(&c.namespace, alternate, c.settings.rabbitmq_rules)?;
         }
         if self.exchanges.len() >= limits::EXCHANGES_MAX {
             let (what, limit) = ("exchanges", limits::EXCHANGES_MAX as u64);
@@ -49,15 +49,34 @@ impl Model {
             created_at: (self.version >= 2).then_some(self.wall_now),
             unroutable: 0,
             bindings: Vec::new(),
+            was_bound: false,
         });
         Ok(Outcome::Declared { created: true })
     }
 
+    fn check_alternate(
+        &self,
+        namespace: &str,
+        name: &str,
+        is_by_name: bool,
+    ) -> Result<(), Rejection> {
+        if is_by_name {
+            return check_name("alternate_exchange", name);
+        }
+        match self.need_exchange(namespace, name)?.settings.auto_delete {
+            true => Err(invalid("alternate_exchange")),
+            false => Ok(()),
+        }
+    }
+
     pub(super) fn update_exchange(&mut self, c: &UpdateExchange) -> Answer {
-        self.need_exchange(&c.namespace, &c.exchange)?;
+        let exchange = self.need_exchange(&c.namespace, &c.exchange)?;
+        let is_by_name = exchange.settings.rabbitmq_rules;
         if let Some(alternate) = &c.alternate_exchange {
-            self.need_exchange(&c.namespace, alternate)?;
-            self.refuse_cycle(&c.namespace, &c.exchange, alternate)?;
+            self.check_alternate(&c.namespace, alternate, is_by_name)?;
+            if !is_by_name {
+                self.refuse_cycle(&c.namespace, &c.exchange, alternate)?;
+            }
         }
         let exchange = self.exchange_mut(&c.namespace, &c.exchange);
         exchange.settings.alternate_exchange = c.alternate_exchange.clone();
@@ -68,7 +87,10 @@ impl Model {
         let exchange = self.need_exchange(&c.namespace, &c.exchange)?;
         let bindings = exchange.bindings.len() as u64;
         let all = self.exchanges.iter().filter(|e| e.namespace == c.namespace);
-        let leading = all.filter(|e| e.leads_to().contains(&c.exchange.as_str()));
+        let leading = all.filter(|e| match c.with_sources {
+            true => e.fixed_alternate() == Some(&c.exchange),
+            false => e.leads_to().contains(&c.exchange.as_str()),
+        });
         let leading = leading.take(limits::IN_USE_TOLD_MAX);
         let by: Vec<String> = leading.map(|e| e.name.clone()).collect();
         if !by.is_empty() || (bindings > 0 && !c.with_bindings) {
@@ -77,6 +99,15 @@ impl Model {
         if let Some(part) = self.unbind_some(&c.namespace, |b| b.exchange == c.exchange) {
             return Ok(part);
         }
+        let to = Destination::Exchange(c.exchange.clone());
+        if let Some(part) = self.unbind_some(&c.namespace, |b| b.to == to) {
+            return Ok(part);
+        }
+        let sources = self.unbind(&c.namespace, usize::MAX, |b| b.to == to);
+        if sources > 0 {
+            self.reached("exchange deleted with its sources");
+        }
+        let bindings = bindings + sources;
         let is_it = |e: &Exchange| e.namespace == c.namespace && e.name == c.exchange;
         self.exchanges.retain(|e| !is_it(e));
         Ok(Outcome::Unbound { bindings })
@@ -111,6 +142,12 @@ impl Model {
 }
 
 impl Exchange {
+    /// Its alternate exchange, unless that is only a name.
+    fn fixed_alternate(&self) -> Option<&str> {
+        let alternate = self.settings.alternate_exchange.as_deref();
+        alternate.filter(|_| !self.settings.rabbitmq_rules)
+    }
+
     /// Names of the exchanges that it sends messages on to.
     fn leads_to(&self) -> Vec<&str> {
         let bindings = self.bindings.iter();
@@ -118,9 +155,7 @@ impl Exchange {
             Destination::Exchange(name) => Some(name.as_str()),
             Destination::Queue(_) => None,
         });
-        bound
-            .chain(self.settings.alternate_exchange.as_deref())
-            .collect()
+        bound.chain(self.fixed_alternate()).collect()
     }
 }
 
@@ -131,6 +166,12 @@ fn differences(there: &ExchangeSettings, wanted: &ExchangeSettings) -> Vec<&'sta
     }
     if there.alternate_exchange != wanted.alternate_exchange {
         differs.push("alternate_exchange");
+    }
+    if wanted.auto_delete && !there.auto_delete {
+        differs.push("auto_delete");
+    }
+    if wanted.rabbitmq_rules && !there.rabbitmq_rules {
+        differs.push("rabbitmq_rules");
     }
     differs
 }

@@ -13,6 +13,7 @@ mod messages;
 mod names;
 mod producers;
 mod queues;
+mod rabbitmq;
 mod streams;
 mod tls;
 mod transactions;
@@ -21,6 +22,7 @@ pub mod wild;
 mod wild_keys;
 mod wild_labels;
 mod wild_letters;
+mod wild_rabbitmq;
 mod wild_routing;
 mod wild_streams;
 mod wild_users;
@@ -56,6 +58,9 @@ const KEYS_OF_FIVE: u64 = 2;
 
 /// One in so many episodes has users, an audit log and quotas. None of them is heavy.
 const USERS_EVERY: u64 = 8;
+
+/// Of eleven episodes, so many have what clients of RabbitMQ need.
+const RABBITMQ_OF_ELEVEN: u64 = 4;
 
 /// What an episode is like.
 #[derive(Clone, Debug)]
@@ -98,6 +103,8 @@ struct Habits {
     newest: bool,
     /// Some queues are streams, which have groups.
     streams: bool,
+    /// Sessions have modes, and most queues and exchanges follow RabbitMQ's rules.
+    rabbitmq: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
     keys: Option<KeyHabits>,
 }
@@ -176,6 +183,7 @@ impl Generator {
             fleeting: *dice.pick(&[3, 12, u64::MAX]),
             newest: !dice.one_in(4),
             streams: seed.is_multiple_of(STREAMS_EVERY),
+            rabbitmq: seed % 11 < RABBITMQ_OF_ELEVEN,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
                 .then(|| KeyHabits::new(&mut dice)),
@@ -259,7 +267,9 @@ impl Generator {
             for command in self.with_streams(model, command) {
                 let command = self.with_keys(model, command);
                 let command = self.with_newer_scalars(model, command);
-                commands.extend(self.with_labels(model, command));
+                for command in self.with_rabbitmq(model, command) {
+                    commands.extend(self.with_labels(model, command));
+                }
             }
             let operator = self.operator(model);
             commands.extend(operator.map(|command| self.with_keys(model, command)));
@@ -361,6 +371,8 @@ impl Generator {
                     namespace,
                     queue,
                     if_empty: self.dice.one_in(2),
+                    if_unused: false,
+                    ignores_leased: false,
                 })
             }
             6 => {
@@ -407,6 +419,8 @@ impl Generator {
                 namespace,
                 queue,
                 if_empty: false,
+                if_unused: false,
+                ignores_leased: false,
             });
         }
         if self.dice.one_in(2) {

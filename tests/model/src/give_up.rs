@@ -5,7 +5,7 @@ use ticketrail_core::{
     DeathReason, Fence, Happened, Offset, OnReject, Overflow, QueueId, RetryBackoff,
 };
 
-use super::settings::{backoff, deliveries_max, is_next_alone};
+use super::settings::{backoff, deliveries_max, is_next_alone, priority_in};
 use super::settle::remember;
 use super::state::{Message, Model, Phase, Queue};
 
@@ -189,6 +189,9 @@ impl Model {
         let reason = self.why_parked(id, offset);
         let mut letter = self.take_letter(id, offset);
         letter.set_aside = None;
+        if self.queues[&id].settings.rabbitmq_rules {
+            letter.leave_by("", &self.queues[&target].name);
+        }
         self.trace_move(id, &letter, target, Some(reason));
         self.arrive(target, letter);
         self.queue_mut(id).tally.dead_lettered_out += 1;
@@ -205,13 +208,19 @@ impl Model {
         let offset = Offset(queue.next_offset);
         queue.next_offset += 1;
         let phase = message.phase;
+        let priority = priority_in(&queue.settings, message.published_priority);
         queue.messages.push(Message {
             offset,
+            priority,
             deliveries: 0,
+            has_uncounted_delivery: false,
             fence: None,
             is_failing: false,
             ..message
         });
+        if priority != message.published_priority {
+            self.reached("priority clamped");
+        }
         if phase == Phase::Ready {
             self.make_ready(id, offset);
         }

@@ -315,6 +315,7 @@ impl Model {
         let mut message = self.take_letter(at.queue, at.offset);
         message.history.redriven_by = Some(id);
         message.history.round.clear();
+        message.restore_route();
         message.set_failures_aside();
         self.queue_mut(at.queue).tally.moved += 1;
         for target in targets {
@@ -345,7 +346,7 @@ impl Model {
         if is_own {
             message.expires_at = expires_at;
         }
-        (message.deliveries, message.fence) = (0, None);
+        message.forget_deliveries();
         message.set_failures_aside();
         self.trace_stay(at.queue, at.offset);
         self.make_ready(at.queue, at.offset);
@@ -418,7 +419,7 @@ impl Model {
         letter: &Letter,
     ) -> BTreeSet<QueueId> {
         if let Some(name) = to.to_queue() {
-            let queue = self.queue(namespace, name);
+            let queue = self.target(namespace, name);
             return queue.map(|queue| queue.id).into_iter().collect();
         }
         let Some(exchange) = self.exchange(namespace, &to.exchange) else {

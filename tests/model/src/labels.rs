@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::command::{CreateLabelled, UpdateLabels};
+use ticketrail_core::command::{CreateLabelled, Creation, Declare, UpdateLabels};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Labelled, Labels, Position, limits};
 
 use super::bindings::sorted;
+use super::queues::queue_answer;
 use super::state::Model;
 use super::{Answer, normal::invalid};
 
@@ -21,6 +22,35 @@ impl Model {
         let outcome = self.command(position, &c.creation.clone().into())?;
         self.labels.insert(name, labels);
         Ok(outcome)
+    }
+
+    pub(super) fn declare(&mut self, position: Position, c: &Declare) -> Answer {
+        let (namespace, subject) = c.creation.subject();
+        let name = name(namespace, &subject);
+        if let Some(found) = self.find_declared(&name) {
+            self.reached("declared what exists");
+            return Ok(found);
+        }
+        let labels = self.labels_after(&name, &c.labels, &[], "labels")?;
+        let outcome = match &c.creation {
+            Creation::Binding(c) => self.create_binding(c, true)?,
+            other => self.command(position, &other.clone().into())?,
+        };
+        self.labels.insert(name, labels);
+        Ok(match outcome {
+            Outcome::Done => Outcome::Declared { created: true },
+            other => other,
+        })
+    }
+
+    fn find_declared(&mut self, name: &Name) -> Option<Outcome> {
+        let (namespace, Labelled::Queue(queue)) = name else {
+            self.need_labelled(name).ok()?;
+            return Some(Outcome::Declared { created: false });
+        };
+        let id = self.target(namespace, queue)?.id;
+        self.keep_queue(id);
+        Some(queue_answer(&self.queues[&id], false))
     }
 
     pub(super) fn update_labels(&mut self, c: &UpdateLabels) -> Answer {
@@ -55,6 +85,12 @@ impl Model {
                 is_there.then_some(()).ok_or(Rejection::BindingNotFound)
             }
         }
+    }
+
+    /// The labels of something new.
+    pub(super) fn first_labels(&self, set: &Labels) -> Result<Texts, Rejection> {
+        let nothing = (String::new(), Labelled::Namespace);
+        self.labels_after(&nothing, set, &[], "labels")
     }
 
     fn labels_after(

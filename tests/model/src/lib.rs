@@ -9,7 +9,8 @@
 //! a run has seen enough to count.
 //!
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
-//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows. The core's own tests have lower ones, and do.
+//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows,
+//! on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -23,6 +24,7 @@ pub mod lies;
 pub mod normal;
 pub mod scenes;
 
+mod abandoned;
 mod audit;
 mod bindings;
 mod capacity;
@@ -51,6 +53,7 @@ mod removals;
 mod renewals;
 mod requests;
 mod routes;
+mod session_modes;
 mod settings;
 mod settle;
 mod short_entries;
@@ -72,6 +75,7 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Position, limits};
 
+pub use abandoned::Abandoned;
 pub use deduplication::Remembered;
 pub use groups::Group;
 pub use keys::LineRank;
@@ -114,6 +118,7 @@ impl Model {
         }
         self.note_acts(entry, &outcomes, &routine);
         self.fire_timers();
+        self.delete_unbound_exchanges();
         self.forget_attempts();
         self.forget_labels();
         self.announce_ready();
@@ -163,9 +168,10 @@ impl Model {
             Command::CreateExchange(c) => self.create_exchange(c),
             Command::UpdateExchange(c) => self.update_exchange(c),
             Command::DeleteExchange(c) => self.delete_exchange(c),
-            Command::CreateBinding(c) => self.create_binding(c),
+            Command::CreateBinding(c) => self.create_binding(c, false),
             Command::DeleteBinding(c) => self.delete_binding(c),
             Command::CreateLabelled(c) => self.create_labelled(position, c),
+            Command::Declare(c) => self.declare(position, c),
             Command::UpdateLabels(c) => self.update_labels(c),
             Command::OpenProducer(c) => self.open_producer(c),
             Command::DeleteProducer(c) => self.delete_producer(c),
@@ -174,6 +180,7 @@ impl Model {
             Command::Receive(c) => self.receive(position.place, c),
             Command::AttachConsumer(c) => self.attach(c),
             Command::SetPrefetch(c) => self.set_prefetch(c),
+            Command::Fetch(c) => self.fetch(c),
             Command::DetachConsumer(c) => self.detach(c),
             Command::Settle(c) => self.settle(position.place, c),
             Command::NodeBooted(c) => self.node_booted(c),

@@ -4,7 +4,8 @@ use ticketrail_core::command::{ForwardDeadLetters, Letter, MessageAt};
 use ticketrail_core::event::{Event, GivenUp};
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{
-    Death, DeathReason, History, JobId, Offset, QueueId, WallTime, limits, split_group,
+    DeadLetter, Death, DeathReason, History, JobId, Offset, QueueId, Route, WallTime, limits,
+    split_group,
 };
 
 use super::give_up::Exit;
@@ -26,6 +27,7 @@ impl Model {
 
     /// Lets a parked message go.
     pub(super) fn unpark(&mut self, id: QueueId, offset: Offset) {
+        self.renew_wait(id, offset);
         match self.way_out(id, offset) {
             Exit::Wait => unreachable!("only messages that can go are let go"),
             Exit::Drop => {
@@ -179,7 +181,16 @@ impl Model {
         let Some(target) = target.filter(|target| target.to_queue().is_none()) else {
             return false;
         };
-        let mut reached = self.reached_by(&queue.namespace, target, letter);
+        let came_by =
+            route_after(&message.history.deaths).filter(|_| queue.settings.rabbitmq_rules);
+        let own_key = came_by.map_or_else(|| letter.routing_key.clone(), |route| route.routing_key);
+        let has_new_key = target.routing_key.is_none() && own_key != letter.routing_key;
+        let key = target.routing_key.clone().unwrap_or(own_key);
+        let to = DeadLetter {
+            exchange: target.exchange.clone(),
+            routing_key: Some(key.clone()),
+        };
+        let mut reached = self.reached_by(&queue.namespace, &to, letter);
         reached.retain(|target| queue.group.is_none_or(|group| group.stream != *target));
         if reached.is_empty() {
             return false;
@@ -194,6 +205,7 @@ impl Model {
         let Phase::Parked { reason, .. } = message.phase else {
             unreachable!("it is parked");
         };
+        self.renew_wait(id, offset);
         if targets.len() < reached.len() {
             self.reached("not sent round through an exchange");
         }
@@ -211,9 +223,18 @@ impl Model {
             self.drop_message(id, offset);
             return true;
         }
-        self.reached("dead letter through an exchange");
+        self.reached(match to.exchange.is_empty() {
+            true => "dead letter through the default exchange",
+            false => "dead letter through an exchange",
+        });
+        if has_new_key {
+            self.reached("dead letter routed by the key that it came by");
+        }
         let mut message = self.take_letter(id, offset);
         message.set_aside = None;
+        if self.version >= 4 {
+            message.leave_by(&to.exchange, &key);
+        }
         self.queue_mut(id).tally.dead_lettered_out += 1;
         for target in targets {
             self.trace_move(id, &message, target, Some(reason));
@@ -234,9 +255,30 @@ impl Message {
         }
     }
 
+    /// A dead letter gets a new route.
+    pub(super) fn leave_by(&mut self, exchange: &str, routing_key: &str) {
+        let death = self.history.deaths.last_mut().expect("it was given up");
+        death.left_by = Some(Box::new(Route {
+            exchange: exchange.to_owned(),
+            routing_key: routing_key.to_owned(),
+        }));
+    }
+
+    /// It gets back the route that it had before its last death.
+    pub(super) fn restore_route(&mut self) {
+        if let Some(death) = self.history.deaths.last_mut() {
+            death.left_by.clone_from(&death.arrived_by);
+        }
+    }
+
     pub(super) fn is_parked(&self) -> bool {
         matches!(self.phase, Phase::Parked { .. })
     }
+}
+
+/// How a message with these deaths came to its queue; none if that was by its publish.
+fn route_after(deaths: &[Death]) -> Option<Box<Route>> {
+    deaths.last()?.left_by.clone()
 }
 
 /// One line for each queue and reason. Since version 2 the last death is in the last one.
@@ -247,10 +289,12 @@ fn add_death(
     now: WallTime,
     in_order: bool,
 ) {
+    let route = route_after(deaths);
     let same = |death: &Death| death.queue == queue && death.reason == reason;
     if let Some(place) = deaths.iter().position(same) {
         deaths[place].count += 1;
         deaths[place].last_time = now;
+        deaths[place].left_by = route;
         if in_order {
             let last = deaths.remove(place);
             deaths.push(last);
@@ -265,6 +309,8 @@ fn add_death(
         first_time: now,
         last_time: now,
         offset: None,
+        arrived_by: route.clone(),
+        left_by: route,
     });
     let too_many = deaths.len().saturating_sub(limits::DEATHS_MAX);
     deaths.drain(..too_many);

@@ -130,7 +130,7 @@ impl Model {
         if c.runs.iter().any(|run| run.priority > limits::PRIORITY_MAX) {
             return Err(invalid("runs.priority"));
         }
-        check_timings(&c.runs)?;
+        check_timings(&c.runs, self.version)?;
         if c.takes.is_some() && (!c.atomic || c.producer.is_some()) {
             return Err(invalid("takes"));
         }
@@ -428,7 +428,9 @@ impl Model {
                         bytes: stored.bytes,
                         corrected: None,
                         nacks: 0,
+                        has_uncounted_delivery: false,
                         priority: stored.priority,
+                        published_priority: stored.priority,
                         key: stored.key,
                         place: None,
                         until_done: None,
@@ -506,9 +508,12 @@ fn sizes(run: &PublishRun) -> impl Iterator<Item = u64> {
     sizes.map(|size| u64::try_from(size).expect("a part"))
 }
 
-fn check_timings(runs: &[PublishRun]) -> Result<(), Rejection> {
+fn check_timings(runs: &[PublishRun], version: u32) -> Result<(), Rejection> {
     let mut timings = runs.iter().map(|run| &run.timing);
-    let ttls = 1..=limits::TTL_MS_MAX;
+    let ttls = match version {
+        ..4 => 1..=limits::TTL_MS_MAX,
+        _ => 1..=limits::LONG_TTL_MS_MAX,
+    };
     let is_bad = |timing: &Timing| timing.ttl_ms.is_some_and(|ms| !ttls.contains(&ms));
     if timings.clone().any(is_bad) {
         return Err(invalid("runs.timing.ttl_ms"));

@@ -147,7 +147,7 @@ impl Model {
         if c.settings.kind == QueueKind::Stream && self.version < 3 {
             return Err(invalid("settings.kind"));
         }
-        check_queue_settings(&c.settings, self.has_keys())?;
+        check_queue_settings(&c.settings, self.version)?;
         self.need_namespace(&c.namespace)?;
         let settings = match self.is_careful() {
             true => c.settings.clone(),
@@ -168,7 +168,7 @@ impl Model {
         if !differs.is_empty() {
             return Err(Rejection::QueueExists { differs });
         }
-        self.use_queue(id);
+        self.keep_queue(id);
         Ok(queue_answer(&self.queues[&id], false))
     }
 
@@ -203,7 +203,8 @@ impl Model {
             revision: 1,
             created_at: (self.version >= 2).then_some(self.wall_now),
             exclusive: None,
-            ended_at: None,
+            has_lost_owner: false,
+            abandoned: None,
             used_at: self.lease_now,
             messages: Vec::new(),
             next_offset: 0,
@@ -243,7 +244,7 @@ impl Model {
         }
         match split_group(&queue.name) {
             (stream, Some(_)) => check_group_settings(stream, &settings)?,
-            (_, None) => check_queue_settings(&settings, self.has_keys())?,
+            (_, None) => check_queue_settings(&settings, self.version)?,
         }
         if queue.stream.is_none() {
             queue.check_limits(settings.max_messages, settings.max_bytes)?;
@@ -254,6 +255,12 @@ impl Model {
         }
         if self.queues[&id].settings.paused && !settings.paused {
             self.came_at_last(id);
+        }
+        if self.queues[&id].abandoned.is_some()
+            && self.queues[&id].settings.auto_delete
+            && !settings.auto_delete
+        {
+            self.keep_queue(id);
         }
         let keeps_declarations = self.version >= 4;
         let queue = self.queue_mut(id);
@@ -281,7 +288,15 @@ impl Model {
     pub(super) fn delete_queue(&mut self, c: &DeleteQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
         let (id, messages) = (queue.id, queue.size() as u64);
-        if c.if_empty && messages > 0 {
+        let leased = queue
+            .messages
+            .iter()
+            .filter(|m| matches!(m.phase, Phase::Leased { .. }));
+        let counts_as_empty = c.ignores_leased && leased.count() == queue.size();
+        if c.if_unused {
+            self.refuse_used(id)?;
+        }
+        if c.if_empty && messages > 0 && !counts_as_empty {
             return Err(Rejection::QueueNotEmpty { messages });
         }
         for group in self.groups_of(id) {

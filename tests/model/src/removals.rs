@@ -65,6 +65,7 @@ impl Model {
         if !message.history.deaths.is_empty() {
             message.history.redriven_by = Some(JobId::NONE);
             message.history.round.clear();
+            message.restore_route();
         }
         self.queue_mut(at.queue).tally.moved += 1;
         self.trace_move(at.queue, &message, target, None);

@@ -27,6 +27,8 @@ impl Model {
         let made = self.namespaces_made.get(namespace).copied();
         let is_same = |r: &&Request| r.id == request.id && made.is_none_or(|made| r.at >= made);
         let known = self.requests.iter().rev().find(is_same);
+        // Where wall time has reached its end, a request is over as soon as it is stored.
+        let known = known.filter(|request| self.wall_now < request.ends);
         let Some(known) = known.cloned() else {
             if self.requests.len() < limits::REQUESTS_MAX {
                 return None;

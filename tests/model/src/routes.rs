@@ -40,7 +40,9 @@ impl Model {
                 steps.push((binding.to.clone(), Some(binding.rule.clone())));
             }
         }
-        if let (true, Some(name)) = (steps.is_empty(), &exchange.settings.alternate_exchange) {
+        if let (true, Some(name)) = (steps.is_empty(), &exchange.settings.alternate_exchange)
+            && self.exchange(&exchange.namespace, name).is_some()
+        {
             steps.push((Destination::Exchange(name.clone()), None));
         }
         for (to, rule) in steps {

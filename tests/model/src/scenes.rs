@@ -6,6 +6,7 @@ mod fanout;
 mod letters;
 mod parts;
 mod programs;
+mod rabbitmq;
 pub(super) mod stage;
 mod streams;
 mod times;
@@ -28,7 +29,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 31] = [
+pub const SCENES: [(&str, Scene); 36] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -99,6 +100,20 @@ pub const SCENES: [(&str, Scene); 31] = [
         "more streams come of age than one entry cuts",
         streams::many_come_of_age,
     ),
+    (
+        "plain turns, also for what failed often",
+        rabbitmq::plain_turns,
+    ),
+    (
+        "a connection's queue that ends in parts",
+        rabbitmq::owned_queue,
+    ),
+    (
+        "an abandoned queue with dead letters",
+        rabbitmq::letters_left_behind,
+    ),
+    ("a dead letter that keeps its new key", rabbitmq::second_hop),
+    ("an exchange with very many sources", rabbitmq::many_sources),
 ];
 
 fn all_namespaces() -> Played {

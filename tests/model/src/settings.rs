@@ -22,8 +22,8 @@ static DEFAULT: LazyLock<String> = LazyLock::new(|| format!("{:#?}", QueueSettin
 pub(super) fn deliveries_max(settings: &QueueSettings) -> u32 {
     match (settings.max_deliveries, &settings.dead_letter) {
         (Some(max), _) => max,
-        (None, Some(_)) => 10,
-        (None, None) => 0,
+        (None, Some(_)) if !settings.rabbitmq_rules => 10,
+        (None, _) => 0,
     }
 }
 
@@ -39,6 +39,9 @@ pub(super) fn is_next_alone(settings: &QueueSettings, message: &Message) -> bool
 
 /// How long messages wait after a failure.
 pub(super) fn backoff(settings: &QueueSettings) -> RetryBackoff {
+    if settings.rabbitmq_rules {
+        return settings.retry_backoff.unwrap_or(NO_WAIT);
+    }
     settings.retry_backoff.unwrap_or(RetryBackoff {
         base_ms: 1_000,
         factor_percent: 200,
@@ -46,6 +49,17 @@ pub(super) fn backoff(settings: &QueueSettings) -> RetryBackoff {
         jitter_percent: 25,
         first_at_once: true,
     })
+}
+
+/// The priority that a message gets as it arrives.
+pub(super) fn priority_in(settings: &QueueSettings, published: u8) -> u8 {
+    match settings
+        .max_priority
+        .or(settings.rabbitmq_rules.then_some(4))
+    {
+        Some(max) => published.clamp(4, u8::try_from(max).expect("at most 31")),
+        None => published,
+    }
 }
 
 /// For how long a deduplication id is remembered; none if that is until its message is done.
@@ -94,6 +108,9 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.idle_expiry_ms, new.idle_expiry_ms);
     put(&mut old.paused, new.paused);
     put(&mut old.on_key_failure, new.on_key_failure);
+    put(&mut old.auto_delete, new.auto_delete);
+    put(&mut old.max_priority, new.max_priority);
+    put(&mut old.rabbitmq_rules, new.rabbitmq_rules);
     put(&mut old.deduplication, new.deduplication);
     put(
         &mut old.deduplication_window_ms,
@@ -104,7 +121,7 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
 /// The settings of a work queue or a stream.
 pub(super) fn check_queue_settings(
     settings: &QueueSettings,
-    has_keys: bool,
+    version: u32,
 ) -> Result<(), Rejection> {
     let not_its = match settings.kind {
         QueueKind::Work => &["settings.max_age_ms"][..],
@@ -124,8 +141,10 @@ pub(super) fn check_queue_settings(
     };
     check_unset(settings, not_its)?;
     check_bounds(settings)?;
+    let has_keys = version >= 3;
     let is_work = has_keys && settings.kind == QueueKind::Work;
-    check_last_three(settings, [is_work, is_work, has_keys])
+    check_keys_and_ids(settings, [is_work, is_work, has_keys])?;
+    check_rabbitmq_settings(settings, is_work && version >= 4)
 }
 
 pub(super) fn check_group_settings(
@@ -142,14 +161,30 @@ pub(super) fn check_group_settings(
     ];
     check_unset(settings, &not_its)?;
     check_bounds(settings)?;
-    match settings.dead_letter.as_ref().and_then(DeadLetter::to_queue) == Some(stream) {
-        true => Err(invalid("settings.dead_letter")),
-        false => check_last_three(settings, [true, false, false]),
+    if settings.dead_letter.as_ref().and_then(DeadLetter::to_queue) == Some(stream) {
+        return Err(invalid("settings.dead_letter"));
+    }
+    check_keys_and_ids(settings, [true, false, false])?;
+    check_rabbitmq_settings(settings, false)
+}
+
+fn check_rabbitmq_settings(settings: &QueueSettings, are_allowed: bool) -> Result<(), Rejection> {
+    if !are_allowed {
+        let all = [
+            "settings.auto_delete",
+            "settings.max_priority",
+            "settings.rabbitmq_rules",
+        ];
+        return check_unset(settings, &all);
+    }
+    match settings.max_priority {
+        None | Some(4..=31) => Ok(()),
+        Some(_) => Err(invalid("settings.max_priority")),
     }
 }
 
 /// The settings for keys and deduplication, of something that may have them or not.
-fn check_last_three(
+fn check_keys_and_ids(
     settings: &QueueSettings,
     [may_hold, may_be_until_done, may_have_window]: [bool; 3],
 ) -> Result<(), Rejection> {
@@ -198,21 +233,30 @@ fn check_bounds(settings: &QueueSettings) -> Result<(), Rejection> {
             return Err(invalid("settings.retry_backoff.jitter_percent"));
         }
     }
-    if let Some(target) = &settings.dead_letter {
+    let is_strict = !settings.rabbitmq_rules;
+    if let Some(target) = &settings.dead_letter
+        && (is_strict || !target.exchange.is_empty() || target.routing_key.is_some())
+    {
         let exchange = "settings.dead_letter.exchange";
         check_target(target, exchange, "settings.dead_letter.routing_key")?;
     }
-    let ttls = 1..=limits::TTL_MS_MAX;
+    let (ttls, idle) = match is_strict {
+        true => (
+            1..=limits::TTL_MS_MAX,
+            limits::IDLE_EXPIRY_MS_MIN..=limits::IDLE_EXPIRY_MS_MAX,
+        ),
+        false => (1..=limits::LONG_TTL_MS_MAX, 1..=limits::LONG_TTL_MS_MAX),
+    };
     if settings
         .message_ttl_ms
         .is_some_and(|ms| !ttls.contains(&ms))
     {
         return Err(invalid("settings.message_ttl_ms"));
     }
-    if settings.max_messages == Some(0) {
+    if is_strict && settings.max_messages == Some(0) {
         return Err(invalid("settings.max_messages"));
     }
-    if settings.max_bytes == Some(0) {
+    if is_strict && settings.max_bytes == Some(0) {
         return Err(invalid("settings.max_bytes"));
     }
     if settings.overflow == Overflow::DeadLetterHead && settings.dead_letter.is_none() {
@@ -222,7 +266,6 @@ fn check_bounds(settings: &QueueSettings) -> Result<(), Rejection> {
     if settings.rate.is_some_and(|rate| !rates.contains(&rate.0)) {
         return Err(invalid("settings.rate"));
     }
-    let idle = limits::IDLE_EXPIRY_MS_MIN..=limits::IDLE_EXPIRY_MS_MAX;
     if settings
         .idle_expiry_ms
         .is_some_and(|ms| !idle.contains(&ms))
@@ -265,7 +308,7 @@ pub(super) fn check_target(
 pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<&'static str> {
     let same_deliveries = match wanted.max_deliveries {
         Some(max) => deliveries_max(there) == max,
-        None => [None, Some(10)].contains(&there.max_deliveries),
+        None => there.rabbitmq_rules || [None, Some(10)].contains(&there.max_deliveries),
     };
     let same_backoff = match wanted.retry_backoff {
         Some(wanted) => backoff(there) == wanted,
@@ -274,10 +317,11 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
     let same_window = chosen_window_ms(there) == chosen_window_ms(wanted);
     let (there, wanted) = (format!("{there:#?}"), format!("{wanted:#?}"));
     let all = fields(&DEFAULT).zip(fields(&there).zip(fields(&wanted)));
-    let differ = all.filter(|((name, _), (there, wanted))| match *name {
+    let differ = all.filter(|((name, unset), (there, wanted))| match *name {
         "max_deliveries" => !same_deliveries,
         "retry_backoff" => !same_backoff,
         "deduplication_window_ms" => !same_window,
+        "auto_delete" | "max_priority" | "rabbitmq_rules" if wanted.1 == *unset => false,
         _ => there != wanted,
     });
     differ.map(|((name, _), _)| name).collect()

@@ -239,8 +239,10 @@ impl Model {
         }
         self.forget_lease_of_follower(id, offset);
         let due = self.lease_now.plus_ms(delay_ms);
+        let is_remembered = self.version >= 4;
         let message = self.queue_mut(id).message_mut(offset);
         message.deliveries -= 1;
+        message.has_uncounted_delivery |= is_remembered;
         if delay_ms > 0 {
             message.phase = Phase::Delayed { due };
             self.reached("given back for later");

@@ -43,6 +43,12 @@ impl Model {
     }
 
     pub(super) fn delete_part_of_queue(&mut self, id: QueueId) -> Option<Outcome> {
+        self.delete_some_holders(id)
+            .or_else(|| self.unbind_some_of_queue(id))
+    }
+
+    /// Removes a part of a queue's leases, or else of its sessions, if these are too many to go with it.
+    pub(super) fn delete_some_holders(&mut self, id: QueueId) -> Option<Outcome> {
         let held = self.queues[&id]
             .messages
             .iter()
@@ -76,7 +82,7 @@ impl Model {
             }
             return Some(deleted(0, 0));
         }
-        self.unbind_some_of_queue(id)
+        None
     }
 
     /// False where the session can give back all at once.
@@ -116,16 +122,7 @@ impl Model {
         if !self.is_too_many(meant.count()) {
             return None;
         }
-        let mut part = 0..PART;
-        for exchange in self
-            .exchanges
-            .iter_mut()
-            .filter(|e| e.namespace == namespace)
-        {
-            exchange
-                .bindings
-                .retain(|b| !is_meant(b) || part.next().is_none());
-        }
+        self.unbind(namespace, PART, is_meant);
         Some(deleted(0, PART))
     }
 

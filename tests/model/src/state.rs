@@ -11,10 +11,11 @@ use ticketrail_core::row::Counters;
 use ticketrail_core::{
     AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, ExchangeId,
     ExchangeSettings, Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime,
-    MessageId, NodeId, Offset, Owner, ProducerId, QueueId, QueueSettings, Quota, SessionId, Traced,
-    UserId, WallTime,
+    MessageId, NodeId, Offset, Owner, ProducerId, QueueId, QueueSettings, Quota, SessionId,
+    SessionMode, Traced, UserId, WallTime,
 };
 
+use super::abandoned::Abandoned;
 use super::deduplication::Remembered;
 use super::groups::Group;
 use super::keys::LineRank;
@@ -104,6 +105,8 @@ pub struct Exchange {
     pub unroutable: u64,
     /// Its bindings, in the order in which they were made. Whatever they lead to is there.
     pub bindings: Vec<Binding>,
+    /// It has had a binding.
+    pub was_bound: bool,
 }
 
 /// One incarnation of a queue.
@@ -123,11 +126,13 @@ pub struct Queue {
     pub revision: u64,
     /// When it was created, since version 2.
     pub created_at: Option<WallTime>,
-    /// The session that it was made for, and that alone gets messages.
+    /// The session that it was made for, which owns it.
     pub exclusive: Option<SessionId>,
-    /// When that session ended.
-    pub ended_at: Option<LeaseTime>,
-    /// When it was last used.
+    /// That session has ended.
+    pub has_lost_owner: bool,
+    /// It is about to be deleted, because it has lost its owner or its last consumer.
+    pub abandoned: Option<Abandoned>,
+    /// When its idle time begins.
     pub used_at: LeaseTime,
     /// What it keeps, if it is a stream.
     pub stream: Option<Stream>,
@@ -179,6 +184,8 @@ pub struct Message {
     pub corrected: Option<(BodyRef, u64)>,
     /// Who has a higher one is granted first.
     pub priority: u8,
+    /// Its priority before any queue clamped it.
+    pub published_priority: u8,
     /// Its key.
     pub key: Option<KeyHash>,
     /// Its place in the line of that key, while it is in it.
@@ -191,6 +198,8 @@ pub struct Message {
     pub deliveries: u32,
     /// How many of these ended with a nack, since version 4. It means nothing while there are none.
     pub nacks: u32,
+    /// A delivery in this queue was taken back, since version 4.
+    pub has_uncounted_delivery: bool,
     /// What it went through before it came here, or before somebody made it ready again.
     pub history: History,
     /// Its failed deliveries, since version 3.
@@ -297,6 +306,8 @@ pub struct Session {
     pub client: Option<SocketAddr>,
     /// To whom it belongs.
     pub user: UserId,
+    /// How it differs from an ordinary consumer.
+    pub mode: SessionMode,
 }
 
 /// An idempotent producer.
@@ -358,6 +369,11 @@ impl Message {
         }
     }
 
+    /// It starts again, as if its queue had never granted it.
+    pub(super) fn forget_deliveries(&mut self) {
+        (self.deliveries, self.has_uncounted_delivery, self.fence) = (0, false, None);
+    }
+
     /// The lease as it is told to its holder; `None` where there is none.
     pub fn grant(&self, queue: QueueId) -> Option<Grant> {
         let Phase::Leased { deadline, .. } = self.phase else {
@@ -371,6 +387,7 @@ impl Message {
             first_message_id: self.id,
             body: self.body,
             delivery_count: self.deliveries,
+            delivered_before: self.deliveries > 1 || self.has_uncounted_delivery,
             deadline,
             published_at: self.published_at,
             deaths: self.history.deaths.clone(),

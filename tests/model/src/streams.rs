@@ -135,8 +135,10 @@ impl Model {
         let message = Message {
             offset: self.stream(id).end,
             priority: limits::PRIORITY_DEFAULT,
+            published_priority: limits::PRIORITY_DEFAULT,
             published_at: self.wall_now,
             deliveries: 0,
+            has_uncounted_delivery: false,
             history: History {
                 deaths: message.history.deaths,
                 ..History::default()

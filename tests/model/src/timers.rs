@@ -2,7 +2,7 @@
 
 use ticketrail_core::{FailureKind, LeaseTime, Offset, QueueId, SessionId, WallTime, limits};
 
-use super::state::{Model, Phase, Queue};
+use super::state::{Model, Phase};
 
 /// One thing that happens by itself. Of several that are due at the same moment, the smaller goes
 /// first.
@@ -27,6 +27,11 @@ impl Model {
             if fired >= limits::EXPIRIES_PER_ENTRY_MAX {
                 self.reached("more was due than one entry may fire");
                 break;
+            }
+            if let Timer::Lease(queue, offset) = timer
+                && self.renew_bound(queue, offset)
+            {
+                continue;
             }
             let most = limits::EXPIRIES_PER_ENTRY_MAX - fired;
             fired += self.fire(timer, most).max(1);
@@ -71,7 +76,7 @@ impl Model {
     /// The queue whose time to end has been over for the longest.
     fn next_unused(&self) -> Option<QueueId> {
         let all = self.queues.values();
-        let all = all.filter_map(|q| Some((q.unused_at()?, q.id)));
+        let all = all.filter_map(|q| Some((self.unused_at(q)?, q.id)));
         let over = all.filter(|(end, _)| *end <= self.lease_now);
         over.min().map(|(_, id)| id)
     }
@@ -79,6 +84,7 @@ impl Model {
     /// When the next timer is due; now, if that has passed or something is left to do.
     pub fn next_deadline(&self) -> Option<LeaseTime> {
         let goes_on = self.queues.keys().any(|id| self.left_to_hand_out(*id) == 0);
+        let goes_on = goes_on || self.next_unbound().is_some();
         if self.next_parked().is_some() || self.has_to_shed() || goes_on {
             return Some(self.lease_now);
         }
@@ -87,7 +93,7 @@ impl Model {
             .next_time()
             .map(|at| self.lease_now.plus_ms(left_ms(at)));
         let timers = self.timers().map(|(due, _)| due);
-        let unused = self.queues.values().filter_map(Queue::unused_at);
+        let unused = self.queues.values().filter_map(|q| self.unused_at(q));
         let others = on_the_wall.into_iter().chain(self.next_window_end());
         let next = timers.chain(unused).chain(others).min();
         next.map(|due| due.max(self.lease_now))

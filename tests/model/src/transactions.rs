@@ -7,7 +7,7 @@ use ticketrail_core::outcome::{AcceptedRange, Outcome, Rejection, SettleExceptio
 use ticketrail_core::{DeathReason, LeaseTime, Position, WallTime, limits};
 
 use super::settle::{current_lease, is_invalid, status_of_stale};
-use super::state::{Model, Phase};
+use super::state::{Message, Model, Phase};
 use super::{Answer, normal::invalid};
 
 /// A transaction that is known again by the id of its request.
@@ -153,11 +153,11 @@ impl Model {
                 }),
             }
         }
-        // What the settlements make ready takes capacity, but cannot be pushed out.
+        // What the settlements make ready takes capacity, but cannot be pushed out. Under `rabbitmq_rules` only letters that arrive do.
         for (id, queue) in &mut copy.queues {
             for message in queue.messages.iter_mut().filter(|m| m.is_ready()) {
                 let before = self.queues[id].message(message.offset);
-                if !before.is_some_and(|before| before.is_ready()) {
+                if !before.map_or(queue.settings.rabbitmq_rules, Message::is_ready) {
                     let due = self.lease_now;
                     message.phase = Phase::Delayed { due };
                 }

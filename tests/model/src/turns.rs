@@ -79,16 +79,19 @@ impl Model {
         takers.find(|id| queue.held_by(*id).is_empty())
     }
 
-    /// All are busy: the first in line is kept free, unless that was in vain a moment ago. Then it gets the message as it is.
+    /// All are busy: the first in line is kept free, unless that was in vain a moment ago or it takes plain turns. Then it
+    /// gets the message as it is.
     fn busy_for_alone(&mut self, id: QueueId) -> Option<SessionId> {
         let now = self.lease_now;
         let first = *self.takers(&self.queues[&id]).first()?;
+        let is_plain = self.sessions[&first].mode.plain_turns;
         let queue = self.queue_mut(id);
         if queue.kept_free.is_some() {
             return None;
         }
         let in_vain = queue.kept_free_until;
-        if in_vain.is_some_and(|until| now < until.plus_ms(limits::KEPT_FREE_PAUSE_MS)) {
+        if is_plain || in_vain.is_some_and(|until| now < until.plus_ms(limits::KEPT_FREE_PAUSE_MS))
+        {
             return Some(first);
         }
         queue.kept_free = Some(first);

@@ -17,6 +17,7 @@ impl Cluster {
             settings: Some(ExchangeSettings {
                 r#type: exchange_type as i32,
                 alternate_exchange: String::new(),
+                ..Default::default()
             }),
             ..Default::default()
         };

@@ -168,6 +168,18 @@ pub struct Counts {
     pub recalled: u64,
     /// Times that a parked message held its key.
     pub held_keys: u64,
+    /// Frames confirmed to a publisher without a producer.
+    pub chained: u64,
+    /// Messages that came to a bound session with `delivered_before`.
+    pub delivered_before: u64,
+    /// Fetches that were answered.
+    pub fetches: u64,
+    /// Consumers that became passive.
+    pub consumers_cancelled: u64,
+    /// Exclusive queues of connections.
+    pub exclusive_queues: u64,
+    /// Auto-delete queues that got a consumer.
+    pub auto_delete_queues: u64,
     /// What happened to messages between the nodes.
     pub carried: Carried,
     /// Faults, by name.
@@ -207,7 +219,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 84] {
+    fn numbers(&mut self) -> [&mut u64; 90] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -288,6 +300,12 @@ impl Counts {
             &mut self.waited_for_key,
             &mut self.recalled,
             &mut self.held_keys,
+            &mut self.chained,
+            &mut self.delivered_before,
+            &mut self.fetches,
+            &mut self.consumers_cancelled,
+            &mut self.exclusive_queues,
+            &mut self.auto_delete_queues,
             &mut self.carried.sent,
             &mut self.carried.lost,
             &mut self.carried.duplicated,

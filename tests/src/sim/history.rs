@@ -8,7 +8,9 @@ use bytes::Bytes;
 use ticketrail_broker::NewMessage;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
-use ticketrail_core::version::{KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, STREAMS};
+use ticketrail_core::version::{
+    KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, SESSION_MODES, STREAMS,
+};
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
 };
@@ -20,8 +22,8 @@ use tokio::time::Instant;
 use super::clients::{DEAD_ID, WORK_ID, neighbour};
 use super::counts::Counts;
 use super::invariants::{
-    DeadLetters, Delivered, Deliveries, Gone, Memberships, Payloads, Replay, Replicas,
-    ReplicatedTime, Violation, Writes, conserved, not_dropped,
+    DeadLetters, Delivered, Deliveries, Gone, Memberships, Payloads, Redeliveries, Replay,
+    Replicas, ReplicatedTime, Violation, Writes, conserved, not_dropped,
 };
 use super::network::Reachable;
 use super::streams::StreamRecord;
@@ -57,6 +59,7 @@ struct Record {
     requested: BTreeMap<Bytes, WallTime>,
     has_forgotten_request: bool,
     deliveries: Deliveries,
+    redeliveries: Redeliveries,
     /// Consumers that want no receipts.
     at_once: BTreeSet<SessionId>,
     /// Jobs that have made steps, and the term of the last one.
@@ -85,6 +88,7 @@ impl History {
             requested: BTreeMap::new(),
             has_forgotten_request: false,
             deliveries: Deliveries::new(DEAD_LETTERS),
+            redeliveries: Redeliveries::default(),
             at_once: BTreeSet::new(),
             job_terms: BTreeMap::new(),
             last_fences: BTreeMap::new(),
@@ -175,6 +179,11 @@ impl History {
         self.lock().version >= KEYS
     }
 
+    /// The same for sessions that end with their connection.
+    pub(crate) fn has_bound_sessions(&self) -> bool {
+        self.lock().version >= SESSION_MODES
+    }
+
     /// The bytes of a message, if the log has it.
     pub(crate) fn bytes_of(&self, id: MessageId) -> Option<Bytes> {
         self.lock().writes.bytes_of(id).cloned()
@@ -213,6 +222,18 @@ impl History {
         messages
             .iter()
             .for_each(|new| record.writes.tried(new.encoded().clone()));
+    }
+
+    /// A client publishes `message` behind `previous` on one stream.
+    pub(crate) fn publish_follows(&self, message: Bytes, previous: Bytes) {
+        self.lock().writes.follows(message, previous);
+    }
+
+    /// A message came to a bound session.
+    pub(crate) fn delivered_to_connection(&self, id: MessageId, delivered_before: bool) {
+        self.count(|counts| counts.delivered_before += u64::from(delivered_before));
+        let checked = self.lock().redeliveries.delivered(id, delivered_before);
+        self.must(checked);
     }
 
     /// A message was confirmed as published.
@@ -470,7 +491,7 @@ impl Record {
         self.counts.upgraded_from_0_3_0 += left(RELEASE_0_3_0);
     }
 
-    /// Notes the last fence that each queue gave.
+    /// Notes the grants, and the last fence that each queue gave.
     fn granted(&mut self, applied: &AppliedEntry<'_>) {
         let pushed = applied.events.iter().filter_map(|event| match event {
             Event::Delivered { grant, .. } => Some(grant),
@@ -481,6 +502,7 @@ impl Record {
             _ => &[],
         });
         for grant in pushed.chain(pulled) {
+            ids(grant.first_message_id, grant.count).for_each(|id| self.redeliveries.granted(id));
             let last = Fence(grant.first_fence.0 + u64::from(grant.count) - 1);
             let known = self.last_fences.entry(grant.queue).or_default();
             *known = last.max(*known);

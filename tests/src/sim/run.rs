@@ -17,7 +17,7 @@ use ticketrail_raft::PeerAddress;
 use tokio::task::JoinHandle;
 
 use super::clients::{
-    COPIES, Client, DEAD, Told, WORK, neighbour, orders, plain_settings, streams,
+    COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, streams,
 };
 use super::counts::Counts;
 use super::dice::Dice;
@@ -42,7 +42,11 @@ const AGREEMENT: Duration = Duration::from_secs(40);
 const DRAIN: Duration = Duration::from_secs(60);
 
 /// Namespaces that have invariants of their own, and keep their messages.
-const APART: [&str; 2] = [streams::NAMESPACE, orders::NAMESPACE];
+const APART: [&str; 3] = [
+    streams::NAMESPACE,
+    orders::NAMESPACE,
+    connections::NAMESPACE,
+];
 
 /// What is simulated.
 #[derive(Clone, Debug)]
@@ -51,8 +55,8 @@ pub struct Options {
     pub seed: u64,
     /// How many replicas at first.
     pub nodes: u64,
-    /// How many clients in the default namespace. One more works in a second one, some on a stream in a third one, and some
-    /// with keys and transactions in a fourth one.
+    /// How many clients in the default namespace. One more works in a second one, some on a stream in a third one, some
+    /// with keys and transactions in a fourth one, and some with bound sessions in a fifth one.
     pub clients: u64,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
@@ -147,15 +151,24 @@ async fn simulate(options: Options) -> Arc<History> {
     let neighbour = tokio::spawn(neighbour::run(world.client(options.clients, &stop)));
     let mut ids = options.clients + 1..;
     let mut next_client = || world.client(ids.next().expect("there is no last one"), &stop);
-    // No planted bug is one of streams or keys, and the search for each takes many seeds.
-    let on_stream = options.planted.is_none();
-    let on_stream = on_stream.then(|| {
-        let (on_stream, in_shop) = (
-            streams::run(&mut next_client),
-            orders::run(&mut next_client),
-        );
-        (tokio::spawn(on_stream), tokio::spawn(in_shop))
-    });
+    // No planted bug needs these clients, and the search for each takes many seeds.
+    let apart = match options.planted {
+        Some(_) => Vec::new(),
+        None => vec![
+            (
+                tokio::spawn(streams::run(&mut next_client)),
+                "the groups of the stream do not catch up",
+            ),
+            (
+                tokio::spawn(orders::run(&mut next_client)),
+                "not all orders get their invoice",
+            ),
+            (
+                tokio::spawn(connections::run(&mut next_client)),
+                "the connections do not end",
+            ),
+        ],
+    };
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);
     if !history.is_violated() {
@@ -165,9 +178,7 @@ async fn simulate(options: Options) -> Arc<History> {
                 history.violation(format!("a client panicked: {error}"));
             }
         }
-        world
-            .check_recovery(&mut operator, neighbour, on_stream)
-            .await;
+        world.check_recovery(&mut operator, neighbour, apart).await;
     }
     let (carried, virtual_ms) = (network.carried(), history.now_ms());
     history.count(|counts| {
@@ -237,12 +248,12 @@ impl World {
         Some(())
     }
 
-    /// Liveness and agreement, once nothing is wrong any more.
+    /// Liveness and agreement, once nothing is wrong any more. Each task in `apart` comes with the violation if it does not end.
     async fn check_recovery(
         &mut self,
         operator: &mut Client,
         neighbour: JoinHandle<()>,
-        on_stream: Option<(JoinHandle<()>, JoinHandle<()>)>,
+        apart: Vec<(JoinHandle<()>, &str)>,
     ) {
         for write in 0..10 {
             let name = format!("after-{write}");
@@ -265,17 +276,11 @@ impl World {
             let told = format!("work in the second namespace does not come to its end: {ended:?}");
             self.history.violation(told);
         }
-        let has_stream = on_stream.is_some();
-        if let Some((clients, in_shop)) = on_stream {
+        let has_stream = !apart.is_empty();
+        for (clients, violation) in apart {
             let ended = tokio::time::timeout(DRAIN, clients).await;
             if !matches!(ended, Ok(Ok(()))) {
-                let told = format!("the groups of the stream do not catch up: {ended:?}");
-                self.history.violation(told);
-            }
-            let ended = tokio::time::timeout(DRAIN, in_shop).await;
-            if !matches!(ended, Ok(Ok(()))) {
-                let told = format!("not all orders get their invoice: {ended:?}");
-                self.history.violation(told);
+                self.history.violation(format!("{violation}: {ended:?}"));
             }
         }
         if self.history.is_violated() {

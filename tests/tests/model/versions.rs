@@ -44,6 +44,7 @@ const OVERLOOKED: &[&str] = &[
     "QueueSettings.retry_backoff_open",
     "RetryBackoffChange.open",
     // A change to the default changes nothing. Any other value needs what it needs in `QueueSettings`.
+    "QueueChanges.auto_delete",
     "QueueChanges.deduplicate_until_done",
     "QueueChanges.deduplication_window_ms",
     "QueueChanges.hold_keys",
@@ -51,9 +52,11 @@ const OVERLOOKED: &[&str] = &[
     "QueueChanges.max_age_ms",
     "QueueChanges.max_bytes",
     "QueueChanges.max_messages",
+    "QueueChanges.max_priority",
     "QueueChanges.message_ttl_ms",
     "QueueChanges.overflow",
     "QueueChanges.park_rejected",
+    "QueueChanges.rabbitmq_rules",
     "QueueChanges.rate",
     "QueueChanges.single_active_consumer",
 ];
@@ -201,7 +204,14 @@ fn a_stored_message_has_no_part_that_the_newest_release_lacks() {
             .any(|part| part.ends_with(".text")),
         "void"
     );
-    let new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
+    let mut new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
+    // `AuthorizedBroker::check_extras` holds these back until version 4.
+    let held_back = [
+        "StoredExtraProperties.",
+        "StoredProperties.extra",
+        "StoredHeader.type_label",
+    ];
+    new.retain(|part| !held_back.iter().any(|name| part.starts_with(name)));
     assert!(
         new.is_empty(),
         "hold back messages with {new:?} in `Broker::understood` and `AuthorizedBroker::publish`, then except it here"

@@ -169,6 +169,7 @@ async fn a_retry_may_have_another_trace_and_no_empty_properties() {
         value: Some(v1::HeaderValue {
             value: Some(v1::header_value::Value::Text(text.to_owned())),
         }),
+        ..Default::default()
     };
     let message = |span: &str, properties| v1::Message {
         body: Bytes::from_static(b"one coffee"),

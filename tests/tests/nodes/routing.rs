@@ -35,6 +35,7 @@ pub(crate) fn text(key: &str, value: &str) -> v1::Header {
     v1::Header {
         key: key.to_owned(),
         value: Some(v1::HeaderValue { value: Some(value) }),
+        ..Default::default()
     }
 }
 

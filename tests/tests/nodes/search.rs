@@ -59,6 +59,7 @@ async fn a_match_says_where_it_is_in_whatever_state() {
     tagged.message.as_mut().unwrap().headers = vec![v1::Header {
         key: "order".to_owned(),
         value: Some(v1::header_value::Value::Integer(4_711).into()),
+        ..Default::default()
     }];
     let items = vec![item("orders", "Order 4711 is late"), tagged];
     cluster.publish_items("", items).await;

@@ -152,7 +152,7 @@ impl Cluster {
             tracing,
             users: RawUsers {
                 first_admin_token_sha256,
-                admin_socket: None,
+                ..RawUsers::default()
             },
             token: token.unwrap_or_default(),
             metrics: RawMetrics::default(),

@@ -48,6 +48,7 @@ pub(crate) fn order(batch: u64, k: u64) -> PublishItem {
     item.message.as_mut().unwrap().headers.push(Header {
         key: "number".to_owned(),
         value: Some(HeaderValue { value }),
+        ..Default::default()
     });
     item
 }

@@ -144,6 +144,10 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
         ),
         ("reflection", config.reflection.to_string()),
         ("users.admin_socket", config.users.admin_socket.to_string()),
+        (
+            "users.anonymous_names",
+            format!("{:?}", config.users.anonymous_names),
+        ),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),
         (
             "limits.batch_messages_max",
@@ -292,7 +296,7 @@ fn setting_of(flag: &str) -> String {
     let words = flag.trim_start_matches("--").replace('-', "_");
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
-        Some((section @ ("console" | "log" | "metrics" | "tls"), rest)) => {
+        Some((section @ ("amqp" | "console" | "log" | "metrics" | "tls"), rest)) => {
             format!("{section}.{rest}")
         }
         _ => words,

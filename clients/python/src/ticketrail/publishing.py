@@ -76,7 +76,7 @@ def publish(
         timeout: Seconds for the whole call; by default those of the cluster. Without either, the call waits for a
             full queue or an unreachable cluster. It gives up 4 minutes after an attempt that got no answer, since
             a later one might store the message twice.
-        headers: A dict of up to 64 values: str, int, float, bool, bytes or datetime.
+        headers: A dict of up to 1,024 values: str, int, float, bool, bytes or datetime.
         delay: Seconds until the message is ready, up to a year. Until then `cancel_delayed` can remove it.
         at: The time at which it is ready, in place of `delay`: a datetime with a time zone.
         priority: From 0 to 31; by default 4. Higher ones are delivered first.

@@ -9,14 +9,17 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
+import grpc
 from google.protobuf.duration_pb2 import Duration
 from google.protobuf.field_mask_pb2 import FieldMask
 
 from ticketrail import arguments
 from ticketrail.arguments import Seconds
 from ticketrail.client import Client, Plan
+from ticketrail.errors import Error
 from ticketrail.hints import check_choice
 from ticketrail.v1 import topology_service_pb2 as protos
+from ticketrail.v1.cluster_service_pb2 import GetClusterRequest, GetClusterResponse
 from ticketrail.v1.topology_service_pb2 import Queue
 
 if TYPE_CHECKING:
@@ -25,6 +28,8 @@ if TYPE_CHECKING:
 BACKOFF_S = 1
 BACKOFF_MAX_S = 60
 RETENTION_LIMITS = ("max_age", "max_bytes", "max_messages")
+SETTINGS_OF_0_4_0 = ("auto_delete", "max_priority", "rabbitmq_rules")
+STATE_VERSION_OF_0_3_0 = 3
 
 
 class GroupOptions(TypedDict, total=False):
@@ -54,6 +59,9 @@ class QueueOptions(GroupOptions, total=False):
     overflow: Literal["reject_publish", "drop_head", "dead_letter_head"] | None
     deduplication: Literal["window", "until_done"] | None
     deduplication_window: Seconds | None
+    auto_delete: bool | None
+    max_priority: int | None
+    rabbitmq_rules: bool | None
 
 
 class Retention(TypedDict, total=False):
@@ -107,13 +115,18 @@ def create_queue(
         deduplication: How long a `deduplication_id` is remembered: for the "window" (the default), or
             "until_done", which is while its message waits or is worked on.
         deduplication_window: From 20 s to 7 days; by default 5 minutes.
+        auto_delete: The queue is deleted, with its messages, when its last consumer leaves.
+        max_priority: From 4 to 31. A higher priority counts as this one, and one below 4 counts as 4.
+        rabbitmq_rules: The queue behaves like one that an AMQP client declares.
         labels: Texts to keep with the queue. They are not settings, and are set even if it exists.
 
     Raises:
         AlreadyExists: It exists with other settings, which the text names. `update_queue` changes them.
     """
     request = protos.CreateQueueRequest(name=arguments.name("name", name), settings=declared(settings), labels=labels)
-    return (yield from self._line.call(request, protos.CreateQueueResponse, self._line.end(timeout))).queue
+    end = self._line.end(timeout)
+    yield from check_known(self, request.settings, end)
+    return (yield from self._line.call(request, protos.CreateQueueResponse, end)).queue
 
 
 def update_queue(
@@ -128,7 +141,9 @@ def update_queue(
     values, paths = changed(settings)
     name = arguments.name("name", name)
     request = protos.UpdateQueueRequest(name=name, settings=values, update_mask=FieldMask(paths=paths))
-    return (yield from self._line.call(request, protos.UpdateQueueResponse, self._line.end(timeout))).queue
+    end = self._line.end(timeout)
+    yield from check_known(self, values, end)
+    return (yield from self._line.call(request, protos.UpdateQueueResponse, end)).queue
 
 
 def create_stream(
@@ -185,6 +200,15 @@ def update_stream(
     return (yield from self._line.call(request, protos.UpdateQueueResponse, self._line.end(timeout))).queue
 
 
+def check_known(self: Client, settings: protos.QueueSettings | protos.ExchangeSettings, end: float) -> Plan[None]:
+    """Refuses a setting that a node of release 0.3.0 would ignore."""
+    if newer := [field.name for field, _ in settings.ListFields() if field.name in SETTINGS_OF_0_4_0]:
+        cluster = yield from self._line.call(GetClusterRequest(), GetClusterResponse, end)
+        if cluster.state_machine_version == STATE_VERSION_OF_0_3_0:
+            text = f"`{newer[0]}` must wait until the cluster is upgraded to release 0.4.0"
+            raise Error(text, grpc.StatusCode.UNIMPLEMENTED, [("ticketrail-reason", "NOT_YET")])
+
+
 def has_limit(settings: protos.QueueSettings) -> bool:
     return any(field.name in RETENTION_LIMITS for field, _ in settings.ListFields())
 
@@ -227,6 +251,9 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "deduplication_window": ("deduplication_window", arguments.duration),
     "max_age": ("max_age", partial(arguments.duration, years_max=100)),
     "keep_forever": ("keep_forever", arguments.flag),
+    "auto_delete": ("auto_delete", arguments.flag),
+    "max_priority": ("max_priority", partial(arguments.whole, least=4, most=31)),
+    "rabbitmq_rules": ("rabbitmq_rules", arguments.flag),
 }
 
 

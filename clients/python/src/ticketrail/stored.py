@@ -10,7 +10,7 @@ from typing import Any
 from ticketrail.bodies import from_headers
 from ticketrail.hints import NearNames
 from ticketrail.v1.consumer_service_pb2 import Delivery
-from ticketrail.v1.message_pb2 import DeathRecord
+from ticketrail.v1.message_pb2 import DeathRecord, ExtraProperties
 
 PRIORITY_USUAL = 4
 
@@ -124,6 +124,11 @@ class StoredMessage(NearNames):
     def reply_to(self) -> str:
         """The queue that its publisher wants a reply in. May be empty."""
         return self.delivery.message.properties.reply_to
+
+    @property
+    def extra(self) -> ExtraProperties:
+        """The further properties of an AMQP publisher, such as `extra.message_id` and `extra.content_encoding`."""
+        return self.delivery.message.properties.extra
 
     @property
     def group_key(self) -> str:

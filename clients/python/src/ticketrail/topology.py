@@ -10,7 +10,7 @@ from ticketrail.arguments import Seconds
 from ticketrail.bodies import HeaderPatterns, to_header_patterns
 from ticketrail.client import Client, Plan
 from ticketrail.queues import delete
-from ticketrail.settings import choice
+from ticketrail.settings import check_known, choice
 from ticketrail.v1 import topology_service_pb2 as protos
 from ticketrail.v1.topology_service_pb2 import Exchange
 
@@ -33,6 +33,8 @@ def create_exchange(
     type: Literal["direct", "fanout", "topic", "headers"],
     *,
     alternate: str = "",
+    auto_delete: bool = False,
+    rabbitmq_rules: bool = False,
     labels: Mapping[str, str] | None = None,
     timeout: Seconds | None = None,
 ) -> Plan[Exchange]:
@@ -42,15 +44,24 @@ def create_exchange(
         type: Which bindings get a message. "fanout": all. "direct": those with its key. "topic": those whose pattern
             matches its key. "headers": those whose headers it has.
         alternate: Another exchange, which gets the messages that match no binding.
+        auto_delete: The exchange is deleted with its last binding.
+        rabbitmq_rules: The exchange behaves like one that an AMQP client declares.
         labels: Texts to keep with the exchange.
 
     Raises:
         AlreadyExists: It exists with other settings.
     """
     kind = choice(protos.ExchangeType, "EXCHANGE_TYPE_", "type", type)
-    settings = protos.ExchangeSettings(type=kind, alternate_exchange=arguments.text("alternate", alternate))
+    settings = protos.ExchangeSettings(
+        type=kind,
+        alternate_exchange=arguments.text("alternate", alternate),
+        auto_delete=arguments.flag("auto_delete", auto_delete),
+        rabbitmq_rules=arguments.flag("rabbitmq_rules", rabbitmq_rules),
+    )
     request = protos.CreateExchangeRequest(name=arguments.name("name", name), settings=settings, labels=labels)
-    return (yield from self._line.call(request, protos.CreateExchangeResponse, self._line.end(timeout))).exchange
+    end = self._line.end(timeout)
+    yield from check_known(self, settings, end)
+    return (yield from self._line.call(request, protos.CreateExchangeResponse, end)).exchange
 
 
 def delete_exchange(

@@ -337,6 +337,9 @@ pub struct Client {
     /// The user of its last call. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub user: ::prost::alloc::string::String,
+    /// The protocol that it speaks: `grpc`, `amqp` or `amqp-management`. Since release 0.4.0.
+    #[prost(string, tag = "10")]
+    pub protocol: ::prost::alloc::string::String,
 }
 /// A queue or an exchange that a connection publishes to.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1819,7 +1822,7 @@ pub struct Message {
     /// The payload, which may be empty. Up to 1 MiB by default; a server can be configured for up to 16 MiB.
     #[prost(bytes = "bytes", tag = "1")]
     pub body: ::prost::bytes::Bytes,
-    /// Up to 64 headers, with 32 KiB of keys and values in total. Their order is kept. A key may appear only once.
+    /// Up to 1,024 headers. Their order is kept. A key may appear only once. Their bytes beyond 32 KiB count towards the body's limit.
     #[prost(message, repeated, tag = "2")]
     pub headers: ::prost::alloc::vec::Vec<Header>,
     /// Properties that the broker acts on or passes through. If absent, all have their defaults.
@@ -1829,14 +1832,19 @@ pub struct Message {
 /// One header. Headers are a list and not a map, so that the same message always has the same bytes.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Header {
-    /// 1..128 bytes of UTF-8. Unique within a message.
+    /// 1..255 bytes of UTF-8. Unique within a message.
     #[prost(string, tag = "1")]
     pub key: ::prost::alloc::string::String,
     /// The value. Required.
     #[prost(message, optional, tag = "2")]
     pub value: ::core::option::Option<HeaderValue>,
+    /// The value's exact type in the publisher's protocol, if its kind does not tell: up to 255 bytes, passed through. For AMQP it is
+    /// the type's letter, such as `I` for a 32-bit integer. An array (`A`), table (`F`), decimal (`D`) or null (`V`) is `bytes` in AMQP's
+    /// encoding. Bindings and filters compare only the value. Since release 0.4.0.
+    #[prost(string, tag = "3")]
+    pub type_label: ::prost::alloc::string::String,
 }
-/// The typed value of a header: up to 4 KiB.
+/// The typed value of a header.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeaderValue {
     /// Exactly one kind must be set, else INVALID_FIELD.
@@ -1877,6 +1885,7 @@ pub struct Properties {
     pub priority: ::core::option::Option<u32>,
     /// The time to live: 1 ms..1 year, counted from when the message is first ready. The queue's `message_ttl` applies instead if it
     /// is shorter. An expired message is never delivered, but a consumer that has leased it may still settle it.
+    /// A message with `extra.amqp` may have up to 100 years.
     #[prost(message, optional, tag = "2")]
     pub ttl: ::core::option::Option<::prost_types::Duration>,
     /// The message becomes ready this long after its commit, at its original place in the queue: 0..1 year. Cannot be combined with
@@ -1914,6 +1923,48 @@ pub struct Properties {
     /// The name of the queue to send replies to. Up to 255 bytes, passed through.
     #[prost(string, tag = "9")]
     pub reply_to: ::prost::alloc::string::String,
+    /// Further properties, which mostly AMQP clients set. Since release 0.4.0.
+    #[prost(message, optional, boxed, tag = "10")]
+    pub extra: ::core::option::Option<::prost::alloc::boxed::Box<ExtraProperties>>,
+}
+/// Properties that the broker passes through. Each text has up to 255 bytes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExtraProperties {
+    /// The encoding of the body, such as `gzip`.
+    #[prost(string, tag = "1")]
+    pub content_encoding: ::prost::alloc::string::String,
+    /// The publisher's id for the message. It is unrelated to the cluster's message id, and deduplicates nothing.
+    #[prost(string, tag = "2")]
+    pub message_id: ::prost::alloc::string::String,
+    /// The kind of message, such as `order.created`.
+    #[prost(string, tag = "3")]
+    pub r#type: ::prost::alloc::string::String,
+    /// The program that published it.
+    #[prost(string, tag = "4")]
+    pub app_id: ::prost::alloc::string::String,
+    /// The user who published it. Consumers rely on it, so only an administrator may name another user, else INVALID_FIELD.
+    #[prost(string, tag = "5")]
+    pub user_id: ::prost::alloc::string::String,
+    /// The publisher's time. AMQP specifies seconds since 1970, but some programs use other units.
+    #[prost(uint64, optional, tag = "6")]
+    pub timestamp: ::core::option::Option<u64>,
+    /// An AMQP publisher did not ask for persistence. The message is stored like any other.
+    #[prost(bool, tag = "7")]
+    pub transient: bool,
+    /// The AMQP properties that no other field holds exactly, such as an empty or binary `correlation_id`: opaque, up to 4 KiB.
+    /// Copy it with the message. A property that you change takes precedence over it.
+    #[prost(bytes = "bytes", tag = "8")]
+    pub amqp: ::prost::bytes::Bytes,
+}
+/// An exchange, and the routing key with which a message was sent to it.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Route {
+    /// Empty means the default exchange.
+    #[prost(string, tag = "1")]
+    pub exchange: ::prost::alloc::string::String,
+    /// The routing key.
+    #[prost(string, tag = "2")]
+    pub routing_key: ::prost::alloc::string::String,
 }
 /// The position in the replicated log at which a change was committed. Positions grow in commit order. A read that was answered at
 /// or after a position sees the change at that position. If nothing was changed, as in a read, only `index` is meaningful.
@@ -2035,6 +2086,9 @@ pub struct DeathRecord {
     /// The consumer group that dead-lettered the message, if `queue` is a stream. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub group: ::prost::alloc::string::String,
+    /// The route by which the message had come to `queue` as a dead letter. Absent if it came as it was published. Since release 0.4.0.
+    #[prost(message, optional, tag = "10")]
+    pub arrived_by: ::core::option::Option<Route>,
 }
 /// The refusal of one item of a batch or a streaming call. It has the same content as an error
 /// status.
@@ -2206,6 +2260,12 @@ pub struct Delivery {
     /// For a dead letter, the failed deliveries that made it one. Absent for other messages. Since release 0.3.0.
     #[prost(message, optional, tag = "15")]
     pub failures: ::core::option::Option<Failures>,
+    /// This queue has leased the message before, even if that lease was released. Since release 0.4.0.
+    #[prost(bool, tag = "16")]
+    pub delivered_before: bool,
+    /// The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0.
+    #[prost(message, optional, boxed, tag = "17")]
+    pub arrived_by: ::core::option::Option<::prost::alloc::boxed::Box<Route>>,
 }
 /// The effect of a NACK or a REJECT on its message. It is meant for logs: a settlement takes effect
 /// whether or not its fate is reported.
@@ -2745,6 +2805,9 @@ pub struct PeekedMessage {
     /// Its failed deliveries. Absent if there were none. Since release 0.3.0.
     #[prost(message, optional, tag = "16")]
     pub failures: ::core::option::Option<Failures>,
+    /// The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0.
+    #[prost(message, optional, tag = "17")]
+    pub arrived_by: ::core::option::Option<Route>,
 }
 /// Asks for the consumers of queues.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2849,6 +2912,9 @@ pub struct QueueConsumer {
     /// The credit of a subscription; 0 for a program that calls Receive.
     #[prost(uint32, tag = "11")]
     pub prefetch: u32,
+    /// The protocol that it speaks: `grpc` or `amqp`. Empty if its node did not report it. Since release 0.4.0.
+    #[prost(string, tag = "12")]
+    pub protocol: ::prost::alloc::string::String,
 }
 /// The ways to end or extend a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -3210,6 +3276,7 @@ pub mod consumer_service_client {
         ///  without `session_id`.
         /// * ABORTED SESSION_MOVED: another subscription took over the session.
         /// * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+        /// * FAILED_PRECONDITION QUEUE_IN_USE: an AMQP client is the queue's exclusive consumer.
         /// * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         /// * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
         /// * UNAVAILABLE.
@@ -3401,6 +3468,7 @@ pub mod consumer_service_server {
         ///  without `session_id`.
         /// * ABORTED SESSION_MOVED: another subscription took over the session.
         /// * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+        /// * FAILED_PRECONDITION QUEUE_IN_USE: an AMQP client is the queue's exclusive consumer.
         /// * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         /// * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
         /// * UNAVAILABLE.
@@ -4967,6 +5035,23 @@ pub struct QueueSettings {
     /// Default GO_ON. For work queues and consumer groups. Since release 0.3.0.
     #[prost(enumeration = "KeyFailurePolicy", tag = "18")]
     pub on_key_failure: i32,
+    /// The queue is deleted, with its messages, when its last consumer leaves. It stays until it has had a consumer. Only for work
+    /// queues. A declaration without it fits a queue that has it. Since release 0.4.0.
+    #[prost(bool, tag = "19")]
+    pub auto_delete: bool,
+    /// The highest priority: 4..31; by default no limit. A message that arrives with a higher priority counts as this one, and one
+    /// below 4 counts as 4. Only for work queues. A declaration without it fits a queue that has it. Since release 0.4.0.
+    #[prost(uint64, optional, tag = "20")]
+    pub max_priority: ::core::option::Option<u64>,
+    /// The queue follows RabbitMQ's rules, as each one does that an AMQP client declares. Only for work queues. A declaration
+    /// without it fits a queue that has it. Since release 0.4.0.
+    ///
+    /// * By default, priorities have no effect, deliveries have no limit, and a retry does not wait.
+    /// * `max_messages` and `max_bytes` count only ready messages, and may be 0.
+    /// * `message_ttl` and `idle_expiry` may be 1 ms..100 years.
+    /// * Without `dead_letter.routing_key`, a dead letter keeps the key by which it came to this queue, also on the default exchange.
+    #[prost(bool, tag = "21")]
+    pub rabbitmq_rules: bool,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.
@@ -5371,6 +5456,18 @@ pub struct ExchangeSettings {
     /// matched a binding to another exchange and found no queue there: give that exchange an alternate, too.
     #[prost(string, tag = "2")]
     pub alternate_exchange: ::prost::alloc::string::String,
+    /// The exchange is deleted when its last binding is. It stays until it has had a binding. Cannot be changed later. A declaration
+    /// without it fits an exchange that has it. Since release 0.4.0.
+    #[prost(bool, tag = "3")]
+    pub auto_delete: bool,
+    /// The exchange follows RabbitMQ's rules, as each one does that an AMQP client declares. Cannot be changed later. A declaration
+    /// without it fits an exchange that has it. Since release 0.4.0.
+    ///
+    /// * Its alternate exchange need not exist.
+    /// * Any text is a pattern. A word such as `order*` matches only itself.
+    /// * A binding of a headers exchange may have no headers, or more than 16.
+    #[prost(bool, tag = "4")]
+    pub rabbitmq_rules: bool,
 }
 /// An exchange. Producers publish to it, and its bindings route the messages to queues. It stores no messages.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5445,7 +5542,7 @@ pub mod binding {
 /// A header that a message must have.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct HeaderMatch {
-    /// Its key, 1..128 bytes.
+    /// Its key, 1..255 bytes.
     #[prost(string, tag = "1")]
     pub key: ::prost::alloc::string::String,
     /// The value, which must match in type, too: up to 4 KiB, and not NaN, which equals nothing. If absent, any value matches.

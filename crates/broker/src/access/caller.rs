@@ -168,6 +168,12 @@ impl Caller {
         }
     }
 
+    /// Whether the caller may name this user as the publisher of a message. Anonymous AMQP clients use names such as `guest`.
+    pub(crate) fn may_publish_as(&self, user: &str) -> bool {
+        let is_unknown = || self.0.access.directory.named(user).is_none();
+        user == self.name() || self.is_admin() || (self.is_anonymous() && is_unknown())
+    }
+
     /// Whether `anonymous` has a right, whoever this caller is.
     pub(crate) fn anonymous_may(&self, right: Right, resource: Resource<'_>) -> bool {
         let current = self.0.access.directory.anonymous.current.load();
@@ -391,7 +397,7 @@ impl Caller {
         let wanted = wanted(right, resource);
         access.activity.refused(self.name(), source, wanted);
         match self.0.proof {
-            Proof::Anonymous(_) => Problem::login_missing(Some(wanted), self.remark().as_deref()),
+            Proof::Anonymous(_) => self.login_missing(Some(wanted)),
             Proof::Node(node) => Problem::only_for_itself(node.0),
             _ => Problem::not_allowed(self.name(), wanted),
         }
@@ -405,13 +411,21 @@ impl Caller {
                     Some(Err(_)) => "the certificate is not trusted",
                     None => "no login",
                 },
-                Problem::login_missing(None, self.remark().as_deref()),
+                self.login_missing(None),
             ),
             false => ("the login is over", Problem::login_over(self.name())),
         };
         let Login { access, source, .. } = &*self.0;
         access.activity.login_failed(self.name(), source, cause);
         problem
+    }
+
+    fn login_missing(&self, wanted: Option<RequiredRight<'_>>) -> Problem {
+        Problem::login_missing(
+            wanted,
+            self.remark().as_deref(),
+            self.0.source.always_logs_in(),
+        )
     }
 
     /// Explains why an anonymous caller's certificate did not log it in. May also signal `certificate_refused` to the connection.

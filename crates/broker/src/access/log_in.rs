@@ -124,6 +124,11 @@ impl Access {
         };
         match presented {
             Credentials::None => self.by_certificate(source, anonymous, deadline).await,
+            Credentials::Password { user, .. }
+                if is_foreign && self.names_nobody(user, source, deadline).await =>
+            {
+                self.by_certificate(source, anonymous, deadline).await
+            }
             // A cluster without users ignores foreign credentials, as older releases did: a proxy may pass on its own token or password.
             _ if is_foreign && self.has_no_users(deadline).await => {
                 Ok((Arc::clone(&self.directory.anonymous), anonymous))
@@ -134,7 +139,7 @@ impl Access {
             )),
             _ if !source.is_private() => Err(Failure::new(
                 "a secret came without TLS",
-                Problem::login_unencrypted(),
+                Problem::login_unencrypted(source.tls_scheme()),
             )),
             Credentials::Token(token) => self.by_token(token, deadline).await,
             Credentials::Password { password, .. } if TokenHash::of(password).is_some() => {
@@ -144,6 +149,17 @@ impl Access {
                 self.by_password(user, password, source, deadline).await
             }
         }
+    }
+
+    /// Whether the name is only a placeholder, such as `guest`, from a client that cannot leave its login out.
+    async fn names_nobody(&self, name: &str, source: &Source, deadline: Instant) -> bool {
+        let is_unused = || self.directory.named(name).is_none();
+        if !source.is_anonymous_name(name) || !is_unused() {
+            return false;
+        }
+        // A user of that name may be new. If this node cannot find out, the client gets only what it could have without any login.
+        let _ = self.catch_up_within(deadline).await;
+        is_unused()
     }
 
     /// Whether the cluster has no users. Catches up first, since the first user may be new. If that fails and `anonymous` is an

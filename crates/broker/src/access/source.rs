@@ -30,6 +30,9 @@ pub struct Source {
     /// The names in the client's certificate, or the reason why the certificate is not trusted.
     pub(super) certificate: Option<Result<Vec<String>, String>>,
     pub(super) certificate_refused: Notify,
+    tls_scheme: &'static str,
+    /// `Some` if the client's protocol always sends a name and a password: the names that stand for no login.
+    anonymous_names: Option<Arc<[String]>>,
     program: OnceLock<String>,
     slots: Mutex<BTreeMap<UserId, ConnectionSlot>>,
 }
@@ -66,6 +69,8 @@ impl Source {
             is_on_this_machine: false,
             certificate: None,
             certificate_refused: Notify::new(),
+            tls_scheme: "https",
+            anonymous_names: None,
             program: OnceLock::new(),
             slots: Mutex::default(),
         }
@@ -90,6 +95,26 @@ impl Source {
         self
     }
 
+    /// Sets the URL scheme with which the client would use TLS, for the advice in errors.
+    #[must_use]
+    pub fn with_tls_scheme(mut self, scheme: &'static str) -> Self {
+        self.tls_scheme = scheme;
+        self
+    }
+
+    /// For a protocol whose clients always send a name and a password: sets the names that count as no login while no user has them.
+    #[must_use]
+    pub fn with_anonymous_names(mut self, names: Option<Arc<[String]>>) -> Self {
+        self.anonymous_names = names;
+        self
+    }
+
+    /// The URL scheme with which the client would use TLS.
+    #[must_use]
+    pub fn tls_scheme(&self) -> &'static str {
+        self.tls_scheme
+    }
+
     /// Records the program name that the client reports. The first report counts.
     pub fn introduce(&self, program: &str) {
         self.program.get_or_init(|| program.to_owned());
@@ -99,6 +124,15 @@ impl Source {
     #[must_use]
     pub fn is_admin_socket(&self) -> bool {
         self.is_admin_socket
+    }
+
+    pub(super) fn always_logs_in(&self) -> bool {
+        self.anonymous_names.is_some()
+    }
+
+    pub(super) fn is_anonymous_name(&self, name: &str) -> bool {
+        let names = self.anonymous_names.as_deref().unwrap_or_default();
+        names.iter().any(|anonymous| anonymous == name)
     }
 
     pub(super) fn is_private(&self) -> bool {

@@ -3,7 +3,7 @@
 //! An entry contains names and numbers, but never content: no filter text, and no header or label values.
 
 use ticketrail_core::command::{
-    Holder, RemoveMessages, SetQuota, StartJob, UpdateLabels, UpdateQueue,
+    CreateLabelled, Declare, Holder, RemoveMessages, SetQuota, StartJob, UpdateLabels, UpdateQueue,
 };
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{
@@ -118,7 +118,10 @@ fn description(command: &Command) -> Option<Description> {
             Description::new("DeleteBinding", &c.namespace, name_of(&c.binding.to))
                 .with([binding(&c.binding)])
         }
-        Command::CreateLabelled(c) => return description(&Command::from(c.creation.clone())),
+        Command::CreateLabelled(CreateLabelled { creation, .. })
+        | Command::Declare(Declare { creation, .. }) => {
+            return description(&creation.clone().into());
+        }
         Command::UpdateLabels(c) => labels(c),
         Command::EndLeases(c) => {
             let of = match c.holder {
@@ -228,7 +231,10 @@ fn position(position: StreamPosition) -> String {
 }
 
 fn dead_letters_to(target: &DeadLetter) -> String {
-    format!("dead letters to `{}`", target_name(target))
+    match target_name(target) {
+        "" => "dead letters to the default exchange".to_owned(),
+        name => format!("dead letters to `{name}`"),
+    }
 }
 
 fn alternate(name: &str) -> String {

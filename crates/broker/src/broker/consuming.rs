@@ -8,12 +8,14 @@ use tokio::time::Instant;
 
 use super::Broker;
 use super::authorized::AuthorizedBroker;
+use super::required_rights::RequiredRights;
 use crate::access::Resource;
 use crate::consuming::attachment::Attachment;
 use crate::consuming::deliver::Deliveries;
 use crate::consuming::requests::{ConsumeRequest, ReceiveRequest};
 use crate::consuming::right::ConsumerRight;
 use crate::input::hashes::attempt_of_user;
+use crate::input::names::{ServerName, is_server_named};
 use crate::input::namespace::namespace_or_default;
 use crate::overload::Share;
 
@@ -29,6 +31,12 @@ pub struct Received {
 }
 
 impl AuthorizedBroker {
+    /// Makes up a name for a new queue.
+    #[must_use]
+    pub fn server_name(&self, kind: ServerName) -> String {
+        kind.with(self.broker().random())
+    }
+
     /// Checks the caller's rights, and attaches a consumer to its queue.
     pub(crate) async fn attach(
         &self,
@@ -36,16 +44,27 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<Attachment, Problem> {
         let caller = self.caller();
-        let is_named_here = request.exclusive && request.queue.is_empty();
-        if is_named_here {
-            request.queue = format!("{EXCLUSIVE_PREFIX}{:032x}", self.broker().random());
+        // A protocol with bound sessions has drawn the name itself, and refuses such names from its clients.
+        let has_server_name = request.options.mode.bound && is_server_named(&request.queue);
+        let is_named_here = request.exclusive && (request.queue.is_empty() || has_server_name);
+        if is_named_here && !has_server_name {
+            request.queue = self.server_name(ServerName::Exclusive);
         }
         let (namespace, queue) = (request.namespace.clone(), request.queue.clone());
-        let right = match is_named_here || request.session.is_some() {
+        let is_own = is_named_here
+            || request.session.is_some() && queue.starts_with(EXCLUSIVE_PREFIX)
+            || has_server_name && self.owns_queue(namespace_or_default(&namespace), &queue);
+        let right = match is_own {
             true => ConsumerRight::on_own(caller, &namespace, &queue),
             false => ConsumerRight::on(caller, &namespace, &queue),
         };
         right.require().await?;
+        if let Some((settings, _)) = &request.options.declaration
+            && let Some(target) = &settings.dead_letter
+        {
+            self.require_all(&RequiredRights::to_publish(&right.namespace, target))
+                .await?;
+        }
         if request.exclusive && !is_named_here {
             let resource = Resource::name(&namespace, &queue);
             match request.session {

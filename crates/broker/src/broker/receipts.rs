@@ -3,7 +3,6 @@
 //! Anybody can forge an unsigned receipt with any queue name. So rights are always checked against the queue *id* in the receipt.
 
 use ticketrail_core::command::SettleRange;
-use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_core::{QueueId, QueueView, Right, State, UserRow, pattern_matches, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::receipt::{Receipt, ReceiptKey};
@@ -12,6 +11,7 @@ use tokio::time::Instant;
 use super::authorized::AuthorizedBroker;
 use crate::access::Resource;
 use crate::consuming::receipts::Receipts;
+use crate::input::names::is_server_named;
 use crate::input::namespace::namespace_or_default;
 
 /// No queue has this id.
@@ -102,7 +102,7 @@ impl AuthorizedBroker {
         // A settlement names no group, so the right for any group will do here.
         let may = || {
             let user = caller.row();
-            let may_have_answers = queue.starts_with(EXCLUSIVE_PREFIX);
+            let may_have_answers = is_server_named(queue);
             user.permissions.iter().any(|permission| {
                 let is_for_queue = match permission.right {
                     Right::Admin => true,
@@ -186,7 +186,8 @@ fn verdict(state: &State, user: &UserRow, queue: QueueId) -> Verdict {
     let (name, group) = split_group(view.name);
     let somewhere = |right| user.may_somewhere(right, view.namespace);
     let has_answers = || {
-        name.starts_with(EXCLUSIVE_PREFIX)
+        view.exclusive
+            && is_server_named(name)
             && (somewhere(Right::Publish) || somewhere(Right::Consume))
             && (state.sessions_of(queue)).any(|session| session.user == user.id)
     };

@@ -1,6 +1,9 @@
 //! The rights that each administrative command needs: one table for single calls and for the parts of a topology.
 
-use ticketrail_core::command::{CreateBinding, UpdateQueue};
+use ticketrail_core::command::{
+    CreateBinding, CreateLabelled, Declare, DeleteQueue, PurgeQueue, UpdateQueue,
+};
+use ticketrail_core::view::SessionView;
 use ticketrail_core::{
     Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges, Right, State,
     join_group, split_group,
@@ -12,7 +15,7 @@ use crate::access::resource::Resource;
 use crate::log::visibility::name_of;
 
 /// The rights that a caller needs in one namespace, in the order in which missing ones are reported.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct RequiredRights {
     namespace: String,
     all: Vec<Requirement>,
@@ -26,6 +29,16 @@ enum Requirement {
     Either((Right, String), (Right, String)),
     Everywhere(Right),
     Admin,
+}
+
+impl Requirement {
+    /// The right to publish to a queue or an exchange. The default exchange, whose name is empty, reaches every queue.
+    fn publish(target: &str) -> Self {
+        match target {
+            "" => Self::Everywhere(Right::Publish),
+            name => Self::On(Right::Publish, name.to_owned()),
+        }
+    }
 }
 
 impl RequiredRights {
@@ -55,6 +68,11 @@ impl RequiredRights {
             .and(Right::Consume, &binding.exchange)
     }
 
+    /// The right to send messages to a dead-letter target.
+    pub(super) fn to_publish(namespace: &str, target: &DeadLetter) -> Self {
+        Self::of(namespace, Requirement::publish(target_name(target)))
+    }
+
     fn of(namespace: &str, requirement: Requirement) -> Self {
         Self {
             namespace: namespace.to_owned(),
@@ -64,17 +82,17 @@ impl RequiredRights {
 
     /// Adds the rights to send messages from `source` to `target`. The caller may be able to read the target, so it must also be allowed to
     /// read the source.
-    fn sending(self, source: &str, target: Option<&str>) -> Self {
+    fn sending(mut self, source: &str, target: Option<&str>) -> Self {
         let Some(target) = target else {
             return self;
         };
-        let mut rights = self.and(Right::Publish, target);
+        self.all.push(Requirement::publish(target));
         let reading = |right| (right, source.to_owned());
-        rights.all.push(Requirement::Either(
+        self.all.push(Requirement::Either(
             reading(Right::Consume),
             reading(Right::Peek),
         ));
-        rights
+        self
     }
 
     fn on_either_end(right: Right, namespace: &str, binding: &Binding) -> Self {
@@ -136,6 +154,18 @@ impl AuthorizedBroker {
                 RequiredRights::to_create_queue(&c.namespace, &name, target)
             }
             Command::UpdateQueue(c) => RequiredRights::to_update(c),
+            // Closing the connection would remove those messages, too.
+            Command::DeleteQueue(DeleteQueue {
+                namespace, queue, ..
+            })
+            | Command::PurgeQueue(PurgeQueue {
+                namespace, queue, ..
+            }) if self
+                .owner_of(namespace, queue)
+                .is_some_and(|owner| owner.mode.bound) =>
+            {
+                RequiredRights::default()
+            }
             Command::DeleteQueue(c) => RequiredRights::to_manage(&c.namespace, &c.queue),
             Command::CreateExchange(c) => {
                 let alternate = c.settings.alternate_exchange.as_deref();
@@ -157,7 +187,10 @@ impl AuthorizedBroker {
                 RequiredRights::on_either_end(Right::Configure, &c.namespace, &c.binding)
             }
             // The right to create something includes setting its first labels.
-            Command::CreateLabelled(c) => self.rights_for(&Command::from(c.creation.clone())),
+            Command::CreateLabelled(CreateLabelled { creation, .. })
+            | Command::Declare(Declare { creation, .. }) => {
+                self.rights_for(&creation.clone().into())
+            }
             Command::UpdateLabels(c) => RequiredRights::to_label(&c.namespace, &c.subject),
             Command::PurgeQueue(c) => operate(&c.namespace, &c.queue),
             Command::SeekGroup(c) => operate(&c.namespace, &c.name),
@@ -231,11 +264,14 @@ impl AuthorizedBroker {
 
     /// Whether `name` is the exclusive queue of one of the caller's consumers, as far as this node knows.
     pub(super) fn owns_queue(&self, namespace: &str, name: &str) -> bool {
-        let user = self.caller().user();
-        self.replica().with_state(|state: &State| {
-            let queue = state.queue(namespace, name).filter(|view| view.exclusive);
-            queue.is_some_and(|view| state.sessions_of(view.id).any(|one| one.user == user))
-        })
+        self.owner_of(namespace, name).is_some()
+    }
+
+    /// The session that owns an exclusive queue, if it is the caller's.
+    fn owner_of(&self, namespace: &str, name: &str) -> Option<SessionView> {
+        let find = |state: &State| state.session(state.queue(namespace, name)?.owner?);
+        let owner = self.replica().with_state(find);
+        owner.filter(|owner| owner.user == self.caller().user())
     }
 }
 

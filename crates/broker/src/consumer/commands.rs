@@ -29,6 +29,10 @@ pub(super) enum Done {
     Stopped {
         released: Option<u32>,
     },
+    /// The session is passive.
+    Cancelled,
+    /// A fetch is committed, and left this many messages ready.
+    Fetched(u64),
     /// Grants were stopped because the node is shutting down. `is_ours` says whether this connection still owns the session.
     Leaving {
         is_ours: bool,
@@ -62,6 +66,10 @@ impl Commands {
         self.running.is_empty()
     }
 
+    pub(super) fn changes_credit(&self) -> bool {
+        self.changes_credit
+    }
+
     /// Whether a further settlement would start at once. If not, input stays unread and is batched later.
     pub(super) fn has_room(&self) -> bool {
         !self.changes_credit
@@ -73,7 +81,7 @@ impl Commands {
         self.start_or_defer(command, false);
     }
 
-    /// Adds a command whose result is [`Done::Credit`] or [`Done::Stopped`].
+    /// Adds a command whose result is [`Done::Credit`], [`Done::Cancelled`] or [`Done::Stopped`].
     pub(super) fn push_credit(&mut self, command: Command) {
         self.start_or_defer(command, true);
     }
@@ -108,7 +116,7 @@ impl Commands {
         let done = self.running.next().await?;
         if matches!(
             done,
-            Ok(Done::Credit | Done::Barrier | Done::Stopped { .. })
+            Ok(Done::Credit | Done::Barrier | Done::Cancelled | Done::Stopped { .. })
         ) {
             self.changes_credit = false;
             for (command, changes_credit) in std::mem::take(&mut self.deferred) {

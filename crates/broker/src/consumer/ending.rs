@@ -94,7 +94,16 @@ impl Consumer {
         self.ending = Some(Ending::Revoked(problem, deadline));
     }
 
-    pub(super) fn cancel(&mut self, end: AttachmentEnd) {
+    /// Ends the consumer after a failed command.
+    pub(super) fn fail(&mut self, problem: Problem) {
+        // The command may have crossed the deletion of the queue, which does not end a bound session's connection.
+        match self.mode.bound && self.load().is_none() {
+            true => self.on_detached(AttachmentEnd::Session(SessionEnd::QueueDeleted)),
+            false => self.end(ConsumerEnd::Failed(problem)),
+        }
+    }
+
+    pub(super) fn on_detached(&mut self, end: AttachmentEnd) {
         let problem = match end {
             AttachmentEnd::Session(SessionEnd::QueueDeleted) => {
                 let (namespace, name) = self.attachment.names();

@@ -158,7 +158,7 @@ impl Consumer {
     /// `prefetch` or `prefetch_bytes` is out of its bounds.
     pub fn set_credit(&mut self, prefetch: u32, bytes: Option<u64>) -> Result<(), Problem> {
         self.flush();
-        let credit = Credit::new(prefetch, bytes)?;
+        let credit = Credit::new(prefetch, bytes, self.mode)?;
         if self.phase == Phase::Delivering && self.ending.is_none() {
             self.credit = credit;
             let handle = self.attachment.handle.clone();
@@ -175,8 +175,12 @@ impl Consumer {
     /// counting a delivery. Only the first call has an effect. Returns the ids of deliveries that were settled outside this connection.
     pub fn drain(&mut self, release_unsettled: bool) -> Vec<u64> {
         self.flush();
-        let is_first = matches!(self.phase, Phase::Delivering | Phase::Leaving | Phase::Left);
-        if !is_first || self.ending.is_some() {
+        let is_cancelled = self.mode.passive
+            && matches!(
+                self.phase,
+                Phase::Draining { .. } | Phase::Drained { released: false }
+            );
+        if !(self.is_undrained() || is_cancelled) || self.ending.is_some() {
             return Vec::new();
         }
         self.phase = match release_unsettled {
@@ -200,6 +204,50 @@ impl Consumer {
             Ok(Done::Stopped { released })
         }));
         settled_elsewhere
+    }
+
+    /// Makes the session passive, and releases the messages that were not delivered yet. [`super::ConsumerEvent::Drained`] answers it.
+    /// The client may go on settling, until [`Self::drain`] ends the session.
+    pub fn cancel(&mut self) {
+        self.flush();
+        if !self.is_undrained() || self.ending.is_some() {
+            return;
+        }
+        self.phase = Phase::Draining { stopped: false };
+        self.mode.passive = true;
+        self.attachment.unlist();
+        let handle = self.attachment.handle.clone();
+        let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
+        self.commands.push_credit(Box::pin(async move {
+            handle.make_passive(deadline).await?;
+            Ok(Done::Cancelled)
+        }));
+    }
+
+    /// Asks for one message beyond the credit. [`super::ConsumerEvent::Fetched`] answers it.
+    pub fn fetch(&mut self) {
+        self.flush();
+        let handle = self.attachment.handle.clone();
+        let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
+        self.commands.push(Box::pin(async move {
+            handle.fetch(deadline).await.map(Done::Fetched)
+        }));
+    }
+
+    /// Whether all input so far is committed.
+    #[must_use]
+    pub fn is_idle(&self) -> bool {
+        self.gathered.is_empty() && self.commands.is_empty()
+    }
+
+    /// Whether a change of credit is not committed yet.
+    #[must_use]
+    pub fn is_changing_credit(&self) -> bool {
+        self.commands.changes_credit()
+    }
+
+    fn is_undrained(&self) -> bool {
+        matches!(self.phase, Phase::Delivering | Phase::Leaving | Phase::Left)
     }
 
     /// Records a clean close, so that messages the client had not started do not count as failed. Events continue until all input is

@@ -17,6 +17,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use futures::FutureExt;
+use ticketrail_core::SessionMode;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
@@ -29,6 +31,7 @@ use crate::consuming::deliver::Delivery;
 use crate::consuming::delivery_ids::{Answer, Gathered, Settlements};
 use crate::consuming::receipts::Receipts;
 use crate::consuming::requests::Credit;
+use crate::input::limits;
 use crate::overload::MessageShare;
 use crate::runtime::host::{Buffered, Host, Signals, Step};
 
@@ -58,6 +61,11 @@ pub enum ConsumerEvent {
         /// How many unsettled deliveries were released.
         released: u32,
     },
+    /// The answer to [`Consumer::fetch`]. If there was a message, it has been delivered.
+    Fetched {
+        /// How many messages are still ready.
+        ready: u64,
+    },
     /// The node is shutting down. The client may still settle its deliveries, and should reconnect to another node.
     GoAway,
     /// The last event.
@@ -75,6 +83,15 @@ pub enum ConsumerEnd {
     Failed(Problem),
 }
 
+/// How much a consumer holds, and how much waits for it.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ConsumerLoad {
+    /// The messages that are leased to the consumer.
+    pub held: u64,
+    /// The ready messages that it could get with more credit.
+    pub ready: u64,
+}
+
 /// An open consumer. It has no task: it works while [`Self::next`] or [`Self::step`] is awaited. Dropping it without
 /// [`Self::close`] counts as a broken connection.
 pub struct Consumer {
@@ -85,6 +102,11 @@ pub struct Consumer {
     receipts: Receipts,
     auto_ack: bool,
     credit: Credit,
+    mode: SessionMode,
+    /// The answer to a fetch, which waits until its message is delivered.
+    fetched: Option<u64>,
+    /// How many deliveries were unsettled after the last search for those that were settled elsewhere.
+    still_unsettled: u64,
     settlements: Settlements,
     /// Settlements that are not submitted yet, and the budget shares of their frames.
     gathered: Gathered,
@@ -151,28 +173,52 @@ impl Consumer {
                 has_room && self.wants_input(),
                 is_written && self.delivers(),
             );
-            let is_stopped = self.phase == Phase::Draining { stopped: true };
+            let is_stopped =
+                self.phase == Phase::Draining { stopped: true } || self.fetched.is_some();
+            let may_leave = self.phase == Phase::Delivering && !self.mode.passive;
             let mut event = None;
             tokio::select! {
                 biased;
                 problem = &mut self.signals.interrupted => self.end(ConsumerEnd::Failed(problem)),
                 problem = &mut self.signals.revoked => self.revoke(problem),
-                () = &mut self.signals.draining, if self.phase == Phase::Delivering => self.leave_node(),
+                () = &mut self.signals.draining, if may_leave => self.leave_node(),
                 wrote = &mut write => return Step::Wrote(wrote),
                 Some(done) = self.commands.next(), if has_room => match done {
                     Ok(done) => event = self.on_done(done),
-                    Err(problem) => self.end(ConsumerEnd::Failed(problem)),
+                    Err(problem) => self.fail(problem),
                 },
                 input = &mut read, if reads => return Step::Read(input),
                 next = poll_fn(|cx| poll_attachment(&mut self.attachment, is_stopped, cx)), if delivers => match next {
                     Some(next) => event = self.on_event(next),
-                    None => event = Some(self.drained(None)),
+                    None => event = Some(match self.fetched.take() {
+                        Some(ready) => ConsumerEvent::Fetched { ready },
+                        None => self.drained(None),
+                    }),
                 },
             }
             if let Some(event) = event {
                 return Step::Event(event);
             }
         }
+    }
+
+    /// The consumer's load in this node's state; `None` if its queue is gone.
+    #[must_use]
+    pub fn load(&self) -> Option<ConsumerLoad> {
+        let handle = &self.attachment.handle;
+        self.broker.replica().with_state(|state| {
+            let queue = state.queue_by_id(handle.queue())?;
+            let is_served = !queue.settings.paused
+                && queue.active.is_none_or(|active| active == handle.session());
+            Some(ConsumerLoad {
+                held: state.session(handle.session()).map_or(0, |view| view.held),
+                ready: if is_served {
+                    queue.ready.saturating_sub(queue.waiting_for_key)
+                } else {
+                    0
+                },
+            })
+        })
     }
 
     /// Whether the client has closed and expects no more deliveries. An auto-ack client may keep reading after it closes, until drained.
@@ -197,9 +243,23 @@ impl Consumer {
                 return Some(ConsumerEvent::Settled(answer));
             }
             Done::Barrier => {}
+            Done::Fetched(ready) => self.fetched = Some(ready),
+            // The session is being closed before its cancellation was over.
+            Done::Cancelled | Done::Stopped { released: None }
+                if self.phase == Phase::Releasing => {}
+            Done::Cancelled => {
+                let released = self
+                    .attachment
+                    .release_unstarted(limits::STREAM_COMMAND_WAIT_MAX);
+                let stopped = released.map(|()| Ok(Done::Stopped { released: None }));
+                self.commands.push_credit(stopped.boxed());
+            }
             Done::Credit => return Some(ConsumerEvent::CreditChanged),
             Done::Stopped { released: None } => self.phase = Phase::Draining { stopped: true },
-            Done::Stopped { released } => return Some(self.drained(released)),
+            Done::Stopped { released } => {
+                self.attachment.mark_closed();
+                return Some(self.drained(released));
+            }
             // The client may have asked to stop meanwhile, which takes precedence.
             Done::Leaving { .. } | Done::Left if self.phase != Phase::Leaving => {}
             Done::Leaving { is_ours: true } => self.release_unstarted(),
@@ -232,7 +292,7 @@ impl Consumer {
                     });
                 }
             }
-            AttachmentEvent::Ended(end) => self.cancel(end),
+            AttachmentEvent::Ended(end) => self.on_detached(end),
         }
         None
     }
@@ -247,8 +307,14 @@ impl Consumer {
 
     fn deliver(&mut self, batch: Vec<Delivery>) -> Result<ConsumerEvent, Problem> {
         let mut settled_elsewhere = Vec::new();
-        if self.settlements.held.unsettled() > 2 * u64::from(self.credit.messages) {
+        // Fetches go beyond the credit.
+        let expected = match self.mode.passive {
+            true => self.still_unsettled,
+            false => self.credit.messages.into(),
+        };
+        if self.settlements.held.unsettled() > 2 * expected {
             settled_elsewhere = self.forget_settled_elsewhere();
+            self.still_unsettled = self.settlements.held.unsettled();
         }
         let held = &mut self.settlements.held;
         let first_id = held.next_id();

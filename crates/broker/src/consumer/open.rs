@@ -14,7 +14,7 @@ use super::commands::Commands;
 use super::{Consumer, Phase};
 use crate::broker::AuthorizedBroker;
 use crate::consuming::delivery_ids::{Gathered, Settlements};
-use crate::consuming::requests::{ClientInfo, ConsumeRequest};
+use crate::consuming::requests::{ClientInfo, ConsumeRequest, ConsumerOptions};
 use crate::consuming::right::ConsumerRight;
 use crate::input::{check, limits};
 use crate::runtime::host::{Host, Signals};
@@ -47,8 +47,19 @@ impl AuthorizedBroker {
         client: ClientInfo,
         host: Arc<dyn Host>,
     ) -> BoxFuture<'_, Result<OpenedConsumer, Problem>> {
+        self.consumer_with(open, ConsumerOptions::default(), client, host)
+    }
+
+    /// Like [`Self::consumer`], with options that gRPC does not have.
+    pub fn consumer_with(
+        &self,
+        open: v1::ConsumeOpen,
+        options: ConsumerOptions,
+        client: ClientInfo,
+        host: Arc<dyn Host>,
+    ) -> BoxFuture<'_, Result<OpenedConsumer, Problem>> {
         Box::pin(async move {
-            let request = self.consume_request(open, client).await?;
+            let request = self.consume_request(open, options, client).await?;
             self.open_consumer(request, host).await
         })
     }
@@ -56,6 +67,7 @@ impl AuthorizedBroker {
     async fn consume_request(
         &self,
         mut open: v1::ConsumeOpen,
+        options: ConsumerOptions,
         client: ClientInfo,
     ) -> Result<ConsumeRequest, Problem> {
         if open.exclusive && !open.group.is_empty() {
@@ -80,7 +92,7 @@ impl AuthorizedBroker {
                 open.queue = queue;
             }
         }
-        ConsumeRequest::new(&open, client).map_err(|problem| problem.inside("open"))
+        ConsumeRequest::new(&open, options, client).map_err(|problem| problem.inside("open"))
     }
 
     async fn open_consumer(
@@ -95,6 +107,7 @@ impl AuthorizedBroker {
         }
         let (credit, auto_ack, lease_ms) = (request.credit, request.auto_ack, request.lease_ms);
         let (resumes, settles_in_order) = (request.session.is_some(), request.key_prefetch > 1);
+        let mode = request.options.mode;
         let attachment = self.attach(request, deadline).await?;
         if resumes && !attachment.resumed {
             // The session ended after the lookup, and attaching recreated it. Close it again; no client has seen its messages.
@@ -118,6 +131,9 @@ impl AuthorizedBroker {
                 host,
                 auto_ack,
                 credit,
+                mode,
+                fetched: None,
+                still_unsettled: 0,
                 settlements: Settlements::new(id),
                 gathered: Gathered::default(),
                 shares: Vec::new(),

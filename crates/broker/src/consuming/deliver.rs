@@ -6,8 +6,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_core::limits::REASON_BYTES_MAX;
 use ticketrail_core::{
-    BodyRef, Death, Failures, Fence, Grant, LeaseTime, MessageId, Offset, Position, QueueId, State,
-    WallTime,
+    BodyRef, Death, Failures, Fence, Grant, LeaseTime, MessageId, Offset, Position, QueueId, Route,
+    State, WallTime,
 };
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::Bodies as EntryBodies;
@@ -31,6 +31,8 @@ pub struct Delivery {
     pub message_id: MessageId,
     /// How many times the message has been granted, including this time.
     pub delivery_count: u32,
+    /// Whether the queue has leased the message before, even if that lease was released.
+    pub delivered_before: bool,
     /// The remaining lease time, reduced by the time since this node applied the grant.
     pub lease_left: Duration,
     /// When the message was published.
@@ -55,6 +57,8 @@ pub struct Delivery {
 const DELIVERY_BYTES: usize = 192;
 /// The overhead, in bytes, of one record in a message's dead-letter history.
 const DEATH_BYTES: usize = 96;
+/// The overhead, in bytes, of a dead letter's route.
+const ROUTE_BYTES: usize = 10;
 /// The bytes reserved for a dead letter's failure details. Always the maximum, since they are looked up later and may change.
 const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
 
@@ -63,9 +67,14 @@ pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -
     // A death record contains either the original exchange and key, or a later routing key.
     let death =
         |death: &Death| DEATH_BYTES + death.queue.len() + death.routing_key.len().max(published);
+    let route = |route: &Route| ROUTE_BYTES + route.exchange.len() + route.routing_key.len();
+    let routes = deaths
+        .iter()
+        .filter_map(|death| death.arrived_by.as_deref());
+    let routes: usize = routes.chain(Route::after(deaths)).map(route).sum();
     let deaths: usize = deaths.iter().map(death).sum();
     let failures = if deaths > 0 { FAILURES_BYTES } else { 0 };
-    DELIVERY_BYTES + message.len() + published + deaths + failures
+    DELIVERY_BYTES + message.len() + published + deaths + routes + failures
 }
 
 impl Delivery {
@@ -261,6 +270,7 @@ fn first(
         fence: grant.first_fence,
         message_id: grant.first_message_id,
         delivery_count: grant.delivery_count,
+        delivered_before: grant.delivered_before,
         lease_left,
         published_at: grant.published_at,
         position: grant.body.position,
@@ -422,6 +432,7 @@ mod tests {
             first_fence: Fence(100),
             first_message_id: MessageId(7),
             delivery_count: 1,
+            delivered_before: false,
             deadline: LeaseTime(1),
             published_at: WallTime(1),
             body: BodyRef {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ticketrail_core::limits::DEATHS_MAX;
-use ticketrail_core::{Death, split_group};
+use ticketrail_core::{Death, Route, split_group};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::public::{self, commit_position, death_reason, duration_to_proto, timestamp};
 use ticketrail_proto::stored::correction_of;
@@ -48,7 +48,21 @@ fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Result<v1::Delivery, Prob
             .failures
             .map(|failures| public::failures(*failures)),
         redelivered_to_session: delivery.resent,
+        delivered_before: delivery.delivered_before,
+        arrived_by: arrived_by(&delivery.deaths).map(Box::new),
     })
+}
+
+/// The route by which a message with this history came to its queue; `None` if it came as it was published.
+pub(crate) fn arrived_by(deaths: &[Death]) -> Option<v1::Route> {
+    Route::after(deaths).map(route)
+}
+
+fn route(route: &Route) -> v1::Route {
+    v1::Route {
+        exchange: route.exchange.clone(),
+        routing_key: route.routing_key.clone(),
+    }
 }
 
 /// The dead letter that a stored message replaced, if any.
@@ -88,6 +102,7 @@ pub(crate) fn death_records(
             original_exchange: exchange.to_owned(),
             original_routing_key: routing_key.to_owned(),
             is_last: last.is_some_and(|last| std::ptr::eq(last, death)),
+            arrived_by: death.arrived_by.as_deref().map(route),
         }
     };
     deaths.iter().map(record).collect()
@@ -110,7 +125,13 @@ mod tests {
     fn large() -> Delivery {
         let latest = WallTime(u64::MAX);
         let name = "x".repeat(255);
+        let route = Box::new(Route {
+            exchange: name.clone(),
+            routing_key: name.clone(),
+        });
         let death = Death {
+            arrived_by: Some(route.clone()),
+            left_by: Some(route),
             offset: None,
             queue: name.clone(),
             reason: DeathReason::MaxDeliveries,
@@ -142,6 +163,7 @@ mod tests {
                 reason: "x".repeat(256),
             })),
             resent: true,
+            delivered_before: true,
             exchange: name.clone(),
             routing_key: name,
             message: encode_message(&message),

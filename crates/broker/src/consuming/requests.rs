@@ -3,12 +3,13 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ticketrail_core::{SessionId, limits as core};
+use ticketrail_core::{Labels, QueueSettings, SessionId, SessionMode, limits as core};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
 use crate::access::Resource;
 use crate::input::names::QueueRef;
+use crate::input::valid::Valid;
 use crate::input::{check, limits};
 
 /// Details about a consumer's client, supplied by the protocol and shown to operators.
@@ -18,6 +19,19 @@ pub struct ClientInfo {
     pub address: Option<SocketAddr>,
     /// The client's program; may be empty.
     pub program: String,
+    /// The protocol that the client speaks, such as `grpc`.
+    pub protocol: &'static str,
+}
+
+/// What other protocols may ask of a consumer beyond [`v1::ConsumeOpen`].
+#[derive(Clone, Debug, Default)]
+pub struct ConsumerOptions {
+    /// The kind of its session.
+    pub mode: SessionMode,
+    /// The session that owns the queue, if that is exclusive.
+    pub queue_owner: Option<SessionId>,
+    /// The settings and labels of the queue that an `exclusive` consumer creates.
+    pub declaration: Option<(Valid<QueueSettings>, Valid<Labels>)>,
 }
 
 /// A consumer's limit on unsettled deliveries.
@@ -28,8 +42,13 @@ pub(crate) struct Credit {
 }
 
 impl Credit {
-    pub(crate) fn new(messages: u32, bytes: Option<u64>) -> Result<Self, Problem> {
-        check::within(messages, 1..=core::PREFETCH_MAX, "prefetch")?;
+    pub(crate) fn new(
+        messages: u32,
+        bytes: Option<u64>,
+        mode: SessionMode,
+    ) -> Result<Self, Problem> {
+        let least = u32::from(!mode.bound);
+        check::within(messages, least..=core::PREFETCH_MAX, "prefetch")?;
         if bytes == Some(0) {
             return Err(Problem::invalid_field(
                 "prefetch_bytes",
@@ -54,12 +73,17 @@ pub(crate) struct ConsumeRequest {
     pub(crate) session: Option<SessionId>,
     pub(crate) auto_ack: bool,
     pub(crate) exclusive: bool,
+    pub(crate) options: ConsumerOptions,
     pub(crate) consumer_name: String,
     pub(crate) client: ClientInfo,
 }
 
 impl ConsumeRequest {
-    pub(crate) fn new(open: &v1::ConsumeOpen, client: ClientInfo) -> Result<Self, Problem> {
+    pub(crate) fn new(
+        open: &v1::ConsumeOpen,
+        options: ConsumerOptions,
+        client: ClientInfo,
+    ) -> Result<Self, Problem> {
         let queue = match open.exclusive && open.queue.is_empty() {
             true => check::namespace(&open.namespace).map(|()| String::new())?,
             false => QueueRef::new(&open.namespace, &open.queue, &open.group)?
@@ -76,18 +100,22 @@ impl ConsumeRequest {
             true => None,
             false => Some(check::session_id(&open.session_id, "session_id")?),
         };
-        let prefetch = open.prefetch.unwrap_or(limits::PREFETCH_DEFAULT);
+        let prefetch = match options.mode.passive {
+            true => 0,
+            false => open.prefetch.unwrap_or(limits::PREFETCH_DEFAULT),
+        };
         let priorities = -core::CONSUMER_PRIORITY_MAX..=core::CONSUMER_PRIORITY_MAX;
         Ok(Self {
             namespace: open.namespace.clone(),
             queue,
-            credit: Credit::new(prefetch, open.prefetch_bytes)?,
+            credit: Credit::new(prefetch, open.prefetch_bytes, options.mode)?,
             key_prefetch: key_prefetch(open.key_prefetch)?,
             priority: check::within(open.consumer_priority(), priorities, "consumer_priority")?,
             lease_ms,
             session,
             auto_ack: open.auto_ack,
             exclusive: open.exclusive,
+            options,
             consumer_name,
             client,
         })

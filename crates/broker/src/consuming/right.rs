@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use ticketrail_core::Right;
-use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_proto::error::Problem;
 
 use crate::access::{Caller, Resource};
+use crate::input::names::is_server_named;
 use crate::input::namespace::namespace_or_default;
 
 /// How often an anonymous consumer's activity is recorded again, so that an operator about to require logins also sees long-lived streams.
@@ -35,11 +35,10 @@ impl ConsumerRight {
         }
     }
 
-    /// The right needed for a queue that the broker has just named, or whose session the caller resumes. In both cases the state machine
-    /// keeps other users out.
+    /// The right needed for an exclusive queue that the caller creates or owns. The state machine keeps other users out.
     pub(crate) fn on_own(caller: &Caller, namespace: &str, queue: &str) -> Self {
         Self {
-            is_for_answers: queue.starts_with(EXCLUSIVE_PREFIX),
+            is_for_answers: is_server_named(queue),
             ..Self::on(caller, namespace, queue)
         }
     }

@@ -83,7 +83,8 @@ impl MessageFilter {
             ));
         }
         count(given.headers.len(), HEADERS_MAX, "headers")?;
-        check_headers(&with_values(&given.headers))?;
+        let header_bytes = check_headers(&with_values(&given.headers))?;
+        at_most(header_bytes, HEADERS_BYTES_MAX, "headers")?;
         at_most(given.body_text.len(), TEXT_BYTES_MAX, "body_text")?;
         check_failure(&given)?;
         given.failure_kinds.sort_unstable();

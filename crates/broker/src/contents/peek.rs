@@ -13,7 +13,7 @@ use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::bodies::Copied;
 use crate::broker::Broker;
 use crate::broker::authorized::AuthorizedBroker;
-use crate::consuming::public::{corrected_from, death_records};
+use crate::consuming::public::{arrived_by, corrected_from, death_records};
 use crate::contents::filter::MessageFilter;
 use crate::input::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES};
 use crate::input::message::read_message;
@@ -162,6 +162,7 @@ impl PeekedMessage {
             redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
             corrected_from,
             failures: peeked.failures.map(public::failures),
+            arrived_by: arrived_by(&peeked.deaths),
         })
     }
 

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::filter::MessageFilter;
 use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
+use crate::input::limits::HEADER_VALUE_BYTES_MAX;
 
 /// How many messages are examined per lock of the state. No entry is applied meanwhile.
 pub(crate) const LOOK_MESSAGES: usize = 256;
@@ -202,6 +203,12 @@ impl<'a> Reader<'a> {
         }
         if asked.headers {
             letter.headers = browser.headers(found.body);
+            // Letters go into the log at each try. No binding has such a long value, so only the header's presence matters.
+            for (_, value) in &mut letter.headers {
+                if value.len() > 2 * HEADER_VALUE_BYTES_MAX {
+                    *value = Vec::new();
+                }
+            }
         }
         Ok(Some(letter))
     }

@@ -85,6 +85,7 @@ impl AuthorizedBroker {
         message: NewMessage,
         deadline: Instant,
     ) -> Result<Committed<(MessageId, u32)>, Problem> {
+        self.check_extras(&message)?;
         let publishing = Publishing {
             known_by: None,
             atomic: true,
@@ -127,6 +128,13 @@ pub(crate) fn in_place_of(
         new.key = key_hash(&former.group_key);
         let properties = message.properties.get_or_insert_default();
         properties.group_key.clone_from(&former.group_key);
+    }
+    // A correction may keep the name of the old message's publisher, so that name needs no check.
+    if let Some(extras) = &mut new.extras
+        && let Some(former) = former.as_ref().and_then(|given| given.extra.as_ref())
+        && extras.user_id == former.user_id
+    {
+        extras.user_id.clear();
     }
     if keep_times {
         if former.is_some() || message.properties.is_some() {

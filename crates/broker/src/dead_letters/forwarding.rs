@@ -37,6 +37,8 @@ pub(super) struct Forwarding {
     began: Instant,
     /// The number of rounds that left letters behind, since the last time all were forwarded.
     failed_rounds: u32,
+    /// The longest retry delay, unless rounds are slow.
+    pause_max: Duration,
     /// How long the current round has taken.
     took: Duration,
     /// Whether a round has just begun and has forwarded nothing yet.
@@ -55,6 +57,7 @@ impl Forwarding {
             again_at: None,
             began: now,
             failed_rounds: 0,
+            pause_max: AGAIN_MAX,
             took: Duration::ZERO,
             is_retry: false,
             is_told: false,
@@ -96,6 +99,7 @@ impl Forwarding {
         let now = Instant::now();
         self.took += now - began;
         if is_done {
+            self.pause_max = log.replica.with_state(|state| pause_max(state, queue));
             self.end_round(now);
             if self.failed_rounds >= TOLD_AFTER && !mem::replace(&mut self.is_told, true) {
                 tell(log, queue);
@@ -119,7 +123,7 @@ impl Forwarding {
             (self.failed_rounds, self.is_told) = (0, false);
         } else if self.again_at.is_none() {
             let pause = AGAIN_MIN * 2_u32.pow(self.failed_rounds.min(5));
-            let pause = pause.min(AGAIN_MAX).max(self.took * AGAIN_TIMES);
+            let pause = pause.min(self.pause_max).max(self.took * AGAIN_TIMES);
             self.again_at = Some(now + pause);
             self.failed_rounds += 1;
         }
@@ -227,12 +231,22 @@ impl Forwarding {
     }
 }
 
+/// The longest retry delay for a queue. One that can be abandoned at any moment then waits only seconds for its letters.
+fn pause_max(state: &State, queue: QueueId) -> Duration {
+    match state.queue_by_id(queue) {
+        Some(view) if view.exclusive || view.settings.auto_delete => AGAIN_MIN,
+        _ => AGAIN_MAX,
+    }
+}
+
 /// What the target exchange needs to route a queue's dead letters; `None` if it does not exist.
 fn asked_by_target(state: &State, queue: QueueId) -> Option<RoutingParts> {
     let view = state.queue_by_id(queue)?;
     let target = view.settings.dead_letter.as_ref()?;
-    let exchange = state.find_exchange(view.namespace, &target.exchange);
-    exchange.ok()?;
+    // The default exchange always exists. Letters take it if their own keys name their queues.
+    if !target.exchange.is_empty() || target.routing_key.is_some() {
+        state.find_exchange(view.namespace, &target.exchange).ok()?;
+    }
     Some(RoutingParts::on_the_way_to(target, state, view.namespace))
 }
 

@@ -166,6 +166,8 @@ mod tests {
             ("mail", DeathReason::Expired, 9),
         ] {
             let death = Death {
+                arrived_by: None,
+                left_by: None,
                 offset: None,
                 queue: queue.to_owned(),
                 reason,

@@ -70,6 +70,7 @@ impl News {
                 | Command::CreateExchange(_)
                 | Command::UpdateExchange(_)
                 | Command::CreateLabelled(_)
+                | Command::Declare(_)
                 | Command::CreateBinding(_) => {
                     self.ways.store(true, Ordering::Release);
                     self.ring();
@@ -138,6 +139,8 @@ mod tests {
             namespace: namespace(),
             queue: queue(),
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         });
         let create = Command::CreateQueue(CreateQueue {
             namespace: namespace(),

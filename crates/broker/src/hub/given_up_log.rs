@@ -160,7 +160,8 @@ fn tell_unused(namespace: &str, name: &str, count: u64) {
     let (queue, group) = split_group(name);
     let advice = match group {
         None => {
-            "an idle queue was deleted with its messages: to keep such messages, raise its `idle_expiry` or set none"
+            "an idle queue was deleted with its messages: to keep such messages, raise its `idle_expiry` or set none; if it was \
+             exclusive or auto-delete, check that its dead-letter target takes them"
         }
         Some(_) => {
             "an idle group was deleted with its position: to keep such groups, raise their `idle_expiry` or set none"

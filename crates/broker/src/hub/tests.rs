@@ -204,6 +204,7 @@ fn is_kept_decoded(owner: Owner, published_in: u64) -> bool {
         deadline: LeaseTime(1_000),
         published_at: WallTime(0),
         deaths: Vec::new(),
+        delivered_before: false,
     };
     let (hub, session) = (Hub::new(OWNER), SessionId(1));
     apply_events(

@@ -6,7 +6,7 @@ use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
 use super::limits;
-use super::message::NewMessage;
+use super::message::{NewMessage, check_body};
 use super::trace::Trace;
 
 /// Bounds of what clients may send.
@@ -40,6 +40,14 @@ impl Default for MessageLimits {
 }
 
 impl MessageLimits {
+    /// Checks the size of a body, for a protocol that learns it before it reads the body.
+    ///
+    /// # Errors
+    /// The body is too large.
+    pub fn check_body(&self, bytes: usize) -> Result<(), Problem> {
+        check_body(bytes, self.body_bytes_max)
+    }
+
     /// Lazily checks and encodes the messages of a request.
     pub fn messages(
         &self,
@@ -169,6 +177,7 @@ mod tests {
             message: Bytes::from(vec![0; bytes]),
             given: None,
             essence: None,
+            extras: None,
         }
     }
 

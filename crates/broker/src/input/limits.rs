@@ -13,17 +13,19 @@ pub const BATCH_MESSAGES_DEFAULT: usize = 100;
 pub const BATCH_BYTES_DEFAULT: usize = 4 << 20;
 
 /// The maximum number of headers of a message.
-pub const HEADERS_MAX: usize = 64;
+pub const HEADERS_MAX: usize = 1_024;
 /// The maximum size of a header's key.
-pub const HEADER_KEY_BYTES_MAX: usize = 128;
-/// The maximum size of a header's value.
+pub const HEADER_KEY_BYTES_MAX: usize = 255;
+/// The maximum size of a header's value in a binding.
 pub const HEADER_VALUE_BYTES_MAX: usize = 4 << 10;
-/// The maximum size of all header keys and values of a message.
+/// The maximum size of the headers of a filter, or of a message with the largest body. A smaller body leaves the rest to its headers.
 pub const HEADERS_BYTES_MAX: usize = 32 << 10;
 /// The longest `tracestate` that is passed on; W3C asks for at least this.
 pub const TRACESTATE_BYTES_MAX: usize = 512;
 /// The maximum size of a text property.
 pub const PROPERTY_BYTES_MAX: usize = 255;
+/// The maximum size of `ExtraProperties.amqp`: enough for all of AMQP's properties but the headers.
+pub(crate) const AMQP_PROPERTIES_BYTES_MAX: usize = 4 << 10;
 /// The maximum size of a routing key.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 

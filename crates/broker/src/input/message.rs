@@ -3,6 +3,8 @@
 //! Every protocol passes it as a [`v1::Message`], whatever its own wire format. That type has the same encoding as the stored
 //! message (see `ticketrail/store/v1/message.proto`), so nothing is converted on the way in or out.
 
+use std::collections::BTreeSet;
+
 use bytes::Bytes;
 use ticketrail_core::command::Timing;
 use ticketrail_core::limits::{
@@ -43,6 +45,17 @@ pub struct NewMessage {
     /// The part of the message that must be identical in a retry: all but trace headers and empty properties. `None` if it has neither.
     /// It is encoded only for idempotent publishes.
     pub(crate) essence: Option<v1::Message>,
+    /// `None` if the message has neither extra properties nor type labels.
+    pub(crate) extras: Option<Box<Extras>>,
+}
+
+/// What must still be checked of a message's extra properties and type labels, against the cluster's version and the caller.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Extras {
+    /// One such field, as a refusal names it.
+    pub(crate) field: &'static str,
+    /// The user whom the message names as its publisher; empty for none.
+    pub(crate) user_id: String,
 }
 
 impl NewMessage {
@@ -73,6 +86,7 @@ impl NewMessage {
         let timing = timing.map_err(|problem| problem.inside("message"))?;
         let given = encode_message(message);
         let essence = essence(message);
+        let extras = extras(message).map(Box::new);
         let traced = trace
             .added_to(message)
             .map(|traced| encode_message(&traced));
@@ -92,6 +106,7 @@ impl NewMessage {
             message,
             given,
             essence,
+            extras,
         })
     }
 
@@ -106,6 +121,21 @@ impl NewMessage {
     pub fn encoded(&self) -> &Bytes {
         &self.message
     }
+}
+
+fn extras(message: &v1::Message) -> Option<Extras> {
+    let properties = message.properties.as_ref();
+    if let Some(extra) = properties.and_then(|given| given.extra.as_ref()) {
+        return Some(Extras {
+            field: "`message.properties.extra`",
+            user_id: extra.user_id.clone(),
+        });
+    }
+    let has_label = |header: &v1::Header| !header.type_label.is_empty();
+    message.headers.iter().any(has_label).then(|| Extras {
+        field: "`message.headers.type_label`",
+        user_id: String::new(),
+    })
 }
 
 /// The message without what may differ in a retry: its trace, and empty properties. `None` if there is nothing to leave out.
@@ -139,41 +169,53 @@ pub fn read_message(stored: Bytes) -> Result<v1::Message, Problem> {
 
 /// Validates a message. Field paths in errors are relative to the message.
 fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
-    at_most(message.body.len(), body_bytes_max, "body")?;
-    check_headers(&message.headers)?;
+    check_body(message.body.len(), body_bytes_max)?;
+    let bytes = check_headers(&message.headers)?;
+    let max = limits::HEADERS_BYTES_MAX.saturating_add(body_bytes_max - message.body.len());
+    if bytes > max {
+        let must = format!("up to {max} bytes beside this body, it has {bytes}; {RAISE_LIMIT}");
+        return Err(Problem::invalid_field("headers", must));
+    }
     message.properties.as_ref().map_or(Ok(()), properties)
 }
 
-/// Checks the headers of a message against their limits.
-pub(crate) fn check_headers(headers: &[v1::Header]) -> Result<(), Problem> {
-    count(headers.len(), limits::HEADERS_MAX, "headers")?;
-    let mut bytes = 0;
-    for (place, header) in headers.iter().enumerate() {
-        let path = |field: &str| format!("headers[{place}].{field}");
-        if header.key.is_empty() {
-            return Err(Problem::invalid_field(
-                path("key"),
-                "1..128 bytes, it is empty",
-            ));
-        }
-        at_most(header.key.len(), limits::HEADER_KEY_BYTES_MAX, &path("key"))?;
-        // With at most 64 headers, a quadratic search for duplicates is cheaper than a set.
-        if headers[..place].iter().any(|other| other.key == header.key) {
-            let must = format!("unique in the message, `{}` appears twice", header.key);
-            return Err(Problem::invalid_field(path("key"), must));
-        }
-        let value = header.value.as_ref().and_then(|value| value.value.as_ref());
-        let Some(value) = value else {
-            return Err(Problem::invalid_field(
-                path("value"),
-                "given, with one of its kinds",
-            ));
-        };
-        let size = value_bytes(value);
-        at_most(size, limits::HEADER_VALUE_BYTES_MAX, &path("value"))?;
-        bytes += header.key.len() + size;
+const RAISE_LIMIT: &str = "send less, or raise `limits.body_bytes_max` on the nodes";
+
+pub(super) fn check_body(bytes: usize, max: usize) -> Result<(), Problem> {
+    if bytes > max {
+        let must = format!("up to {max} bytes, it has {bytes}; {RAISE_LIMIT}");
+        return Err(Problem::invalid_field("body", must));
     }
-    at_most(bytes, limits::HEADERS_BYTES_MAX, "headers")
+    Ok(())
+}
+
+/// Checks the number of headers and each one. Returns their size, which the caller must bound if it stores them.
+pub(crate) fn check_headers(headers: &[v1::Header]) -> Result<usize, Problem> {
+    count(headers.len(), limits::HEADERS_MAX, "headers")?;
+    let (mut bytes, mut keys) = (0, BTreeSet::new());
+    for (place, header) in headers.iter().enumerate() {
+        let checked = check_header(header, keys.insert(header.key.as_str()));
+        bytes += checked.map_err(|problem| problem.inside(&format!("headers[{place}]")))?;
+    }
+    Ok(bytes)
+}
+
+/// Returns the header's size.
+fn check_header(header: &v1::Header, is_new_key: bool) -> Result<usize, Problem> {
+    let (key, label) = (&header.key, &header.type_label);
+    if key.is_empty() {
+        let must = format!("1..{} bytes, it is empty", limits::HEADER_KEY_BYTES_MAX);
+        return Err(Problem::invalid_field("key", must));
+    }
+    at_most(key.len(), limits::HEADER_KEY_BYTES_MAX, "key")?;
+    if !is_new_key {
+        let must = format!("unique in the message, `{key}` appears twice");
+        return Err(Problem::invalid_field("key", must));
+    }
+    at_most(label.len(), limits::PROPERTY_BYTES_MAX, "type_label")?;
+    let value = header.value.as_ref().and_then(|value| value.value.as_ref());
+    let missing = || Problem::invalid_field("value", "given, with one of its kinds");
+    Ok(key.len() + label.len() + value_bytes(value.ok_or_else(missing)?))
 }
 
 fn value_bytes(value: &v1::header_value::Value) -> usize {
@@ -214,7 +256,17 @@ fn properties(properties: &v1::Properties) -> Result<(), Problem> {
     let text = |text: &str, field| at_most(text.len(), limits::PROPERTY_BYTES_MAX, field);
     text(&properties.content_type, "properties.content_type")?;
     text(&properties.correlation_id, "properties.correlation_id")?;
-    text(&properties.reply_to, "properties.reply_to")
+    text(&properties.reply_to, "properties.reply_to")?;
+    let Some(extra) = &properties.extra else {
+        return Ok(());
+    };
+    text(&extra.content_encoding, "properties.extra.content_encoding")?;
+    text(&extra.message_id, "properties.extra.message_id")?;
+    text(&extra.r#type, "properties.extra.type")?;
+    text(&extra.app_id, "properties.extra.app_id")?;
+    text(&extra.user_id, "properties.extra.user_id")?;
+    let max = limits::AMQP_PROPERTIES_BYTES_MAX;
+    at_most(extra.amqp.len(), max, "properties.extra.amqp")
 }
 
 #[cfg(test)]
@@ -226,6 +278,7 @@ mod tests {
         v1::Header {
             key: key.to_owned(),
             value: Some(v1::HeaderValue { value: Some(value) }),
+            ..Default::default()
         }
     }
 
@@ -236,7 +289,7 @@ mod tests {
     fn good() -> v1::Message {
         v1::Message {
             body: Bytes::from_static(b"body"),
-            headers: (0..64).map(|n| text(&format!("k{n}"), "v")).collect(),
+            headers: (0..1_024).map(|n| text(&format!("k{n}"), "v")).collect(),
             properties: Some(v1::Properties {
                 priority: Some(31),
                 group_key: "g".repeat(128),
@@ -255,6 +308,33 @@ mod tests {
     }
 
     #[test]
+    fn headers_may_use_the_room_that_the_body_leaves() {
+        let message = |body: usize, headers: usize| v1::Message {
+            body: vec![0; body].into(),
+            headers: vec![text("k", &"v".repeat(headers - 1))],
+            properties: None,
+        };
+        let free = limits::HEADERS_BYTES_MAX;
+        assert_eq!(check(&message(100, free), 100), Ok(()));
+        assert_eq!(check(&message(40, free + 60), 100), Ok(()));
+        for large in [message(101, 1), message(40, free + 61)] {
+            let problem = check(&large, 100).unwrap_err();
+            assert!(problem.message().contains("body_bytes_max"), "{problem}");
+        }
+    }
+
+    #[test]
+    fn fields_that_older_nodes_do_not_know_are_noted() {
+        let field = |message: &v1::Message| extras(message).map(|extras| extras.field);
+        let mut message = good();
+        assert_eq!(field(&message), None);
+        message.headers[7].type_label = "I".to_owned();
+        assert_eq!(field(&message), Some("`message.headers.type_label`"));
+        message.properties.as_mut().unwrap().extra = Some(Box::default());
+        assert_eq!(field(&message), Some("`message.properties.extra`"));
+    }
+
+    #[test]
     fn each_bad_field_is_named() {
         type Change = fn(&mut v1::Message);
         fn p(m: &mut v1::Message) -> &mut v1::Properties {
@@ -263,10 +343,10 @@ mod tests {
         let invalid = Reason::InvalidField;
         let table: &[(Change, Reason, &str)] = &[
             (|m| m.body = Bytes::from_static(b"12345"), invalid, "body"),
-            (|m| m.headers.push(text("k64", "v")), invalid, "headers"),
+            (|m| m.headers.push(text("more", "v")), invalid, "headers"),
             (|m| m.headers[7].key.clear(), invalid, "headers[7].key"),
             (
-                |m| m.headers[7].key = "k".repeat(129),
+                |m| m.headers[7].key = "k".repeat(256),
                 invalid,
                 "headers[7].key",
             ),
@@ -282,9 +362,14 @@ mod tests {
                 "headers[7].value",
             ),
             (
-                |m| m.headers[7] = text("k7", &"v".repeat(4_097)),
+                |m| m.headers[7].type_label = "t".repeat(256),
                 invalid,
-                "headers[7].value",
+                "headers[7].type_label",
+            ),
+            (
+                |m| p(m).extra.get_or_insert_default().app_id = "x".repeat(256),
+                invalid,
+                "properties.extra.app_id",
             ),
             (
                 |m| {

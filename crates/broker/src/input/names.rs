@@ -6,12 +6,48 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_core::{QueueView, join_group, split_group};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::queue_tag;
 
 use crate::input::check;
 use crate::input::namespace::namespace_or_default;
+
+/// The kinds of queue names that a node makes up. Each has a prefix, which 128 random bits follow.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ServerName {
+    /// For the exclusive queue of a consumer.
+    Exclusive,
+    /// For a queue that an AMQP client declares without a name.
+    Unnamed,
+    /// For AMQP's direct reply-to.
+    DirectReply,
+}
+
+impl ServerName {
+    /// What the names of this kind begin with.
+    #[must_use]
+    pub const fn prefix(self) -> &'static str {
+        match self {
+            Self::Exclusive => EXCLUSIVE_PREFIX,
+            Self::Unnamed => "amq.gen-",
+            Self::DirectReply => "amq.rabbitmq.reply-to.",
+        }
+    }
+
+    pub(crate) fn with(self, random: u128) -> String {
+        format!("{}{random:032x}", self.prefix())
+    }
+}
+
+/// Whether a queue has a [`ServerName`], which nobody can guess or grant a permission on beforehand.
+pub(crate) fn is_server_named(queue: &str) -> bool {
+    // Only AMQP reserves `amq.`, so the prefix alone does not rule out a name that a user chose.
+    let is_random = |rest: &str| rest.len() == 32 && rest.bytes().all(|c| c.is_ascii_hexdigit());
+    let is = |kind: ServerName| queue.strip_prefix(kind.prefix()).is_some_and(is_random);
+    queue.starts_with(EXCLUSIVE_PREFIX) || is(ServerName::Unnamed) || is(ServerName::DirectReply)
+}
 
 /// A valid name of a namespace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -37,6 +37,8 @@ impl Valid<ExchangeSettings> {
         Ok(Self(ExchangeSettings {
             kind,
             alternate_exchange: alternate_exchange(wire.alternate_exchange)?,
+            auto_delete: wire.auto_delete,
+            rabbitmq_rules: wire.rabbitmq_rules,
         }))
     }
 }
@@ -112,10 +114,7 @@ pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
     let headers = header_matches(wire.headers)?;
     let any = match v1::HeadersMatch::try_from(wire.r#match) {
         Ok(v1::HeadersMatch::Unspecified | v1::HeadersMatch::All) => false,
-        Ok(v1::HeadersMatch::Any) if !headers.is_empty() => true,
-        Ok(v1::HeadersMatch::Any) => {
-            return Err(Problem::invalid_field("match", "unset without `headers`"));
-        }
+        Ok(v1::HeadersMatch::Any) => true,
         Err(_) => {
             let must = format!("ALL or ANY, it is {}", wire.r#match);
             return Err(Problem::invalid_field("match", must));
@@ -132,8 +131,16 @@ pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
     })
 }
 
+/// Refuses a rule that can match nothing. RabbitMQ has such bindings, so [`binding`] lets them pass.
+pub(crate) fn check_can_match(rule: &BindingRule) -> Result<(), Problem> {
+    match rule.any && rule.headers.is_empty() {
+        true => Err(Problem::invalid_field("match", "unset without `headers`")),
+        false => Ok(()),
+    }
+}
+
 fn header_matches(wire: Vec<v1::HeaderMatch>) -> Result<Vec<HeaderMatch>, Problem> {
-    count(wire.len(), core::BINDING_HEADERS_MAX, "headers")?;
+    count(wire.len(), core::LENIENT_BINDING_HEADERS_MAX, "headers")?;
     let mut matches: Vec<HeaderMatch> = Vec::with_capacity(wire.len());
     for (place, header) in wire.into_iter().enumerate() {
         let path = |field: &str| format!("headers[{place}].{field}");
@@ -230,10 +237,10 @@ mod tests {
                 "to_exchange",
             ),
             (|b| b.routing_key = "k".repeat(256), "routing_key"),
-            (|b| b.headers = vec![header("h", None); 17], "headers"),
+            (|b| b.headers = vec![header("h", None); 129], "headers"),
             (|b| b.headers[1].key.clear(), "headers[1].key"),
             (|b| b.headers[1].key = "land".to_owned(), "headers[1].key"),
-            (|b| b.headers[1].key = "k".repeat(129), "headers[1].key"),
+            (|b| b.headers[1].key = "k".repeat(256), "headers[1].key"),
             (
                 |b| b.headers[0].value = Some(v1::HeaderValue::default()),
                 "headers[0].value",
@@ -252,7 +259,9 @@ mod tests {
         for (change, field) in table {
             let mut wire = full();
             change(&mut wire);
-            let problem = binding(wire).unwrap_err();
+            let problem = binding(wire)
+                .and_then(|one| check_can_match(&one.rule))
+                .unwrap_err();
             let named = format!("`{field}` must");
             assert!(problem.message().starts_with(&named), "{field}: {problem}");
         }

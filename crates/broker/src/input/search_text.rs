@@ -62,7 +62,12 @@ impl SearchText {
         });
         let encode = |key: &str, value: &Value| {
             let (key, value) = (key.to_owned(), Some(value.clone().into()));
-            let bytes = v1::Header { key, value }.encode_to_vec();
+            let header = v1::Header {
+                key,
+                value,
+                ..Default::default()
+            };
+            let bytes = header.encode_to_vec();
             Finder::new(&bytes.to_ascii_lowercase()).into_owned()
         };
         // Protobuf omits an empty key, so encoding with one gives just the value's bytes, which match under any key.
@@ -224,6 +229,7 @@ mod tests {
         let header = |key: &str, value: Value| v1::Header {
             key: key.to_owned(),
             value: Some(value.into()),
+            ..Default::default()
         };
         let noon = "2030-01-02T12:00:00Z";
         let message = v1::Message {

@@ -2,7 +2,7 @@
 
 use ticketrail_core::WallTime;
 use ticketrail_core::command::Timing;
-use ticketrail_core::limits::{DELAY_MS_MAX, TTL_MS_MAX};
+use ticketrail_core::limits::{DELAY_MS_MAX, LONG_TTL_MS_MAX, TTL_MS_MAX};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
@@ -24,8 +24,13 @@ pub(crate) fn timing(properties: Option<&v1::Properties>) -> Result<Timing, Prob
         }
         wall_time((at.seconds, at.nanos), field)
     });
+    // Over a year is probably a wrong unit, but RabbitMQ accepts it.
+    let ttl_ms_max = match &properties.extra {
+        Some(extra) if !extra.amqp.is_empty() => LONG_TTL_MS_MAX,
+        _ => TTL_MS_MAX,
+    };
     Ok(Timing {
-        ttl_ms: millis(ttl, 1..=TTL_MS_MAX, "properties.ttl")?,
+        ttl_ms: millis(ttl, 1..=ttl_ms_max, "properties.ttl")?,
         delay_ms: millis(delay, 0..=DELAY_MS_MAX, "properties.delay")?.unwrap_or_default(),
         deliver_at: deliver_at.transpose()?,
     })

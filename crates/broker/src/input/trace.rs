@@ -78,6 +78,7 @@ fn header(key: &str, text: &str) -> v1::Header {
     v1::Header {
         key: key.to_owned(),
         value: Some(v1::HeaderValue { value: Some(value) }),
+        ..Default::default()
     }
 }
 
@@ -142,10 +143,14 @@ mod tests {
     #[test]
     fn full_messages_are_left_as_they_are() {
         let both = trace(&[(TRACEPARENT, PARENT), (TRACESTATE, "vendor=1")]);
-        let names: Vec<String> = (0..64).map(|k| format!("k{k}")).collect();
+        let names: Vec<String> = (0..1_024).map(|k| format!("k{k}")).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        assert_eq!(keys(&both, &names).len(), 64);
-        assert_eq!(keys(&both, &names[1..])[63], TRACEPARENT, "one more fits");
+        assert_eq!(keys(&both, &names).len(), 1_024);
+        assert_eq!(
+            keys(&both, &names[1..])[1_023],
+            TRACEPARENT,
+            "one more fits"
+        );
     }
 
     #[test]

@@ -7,6 +7,7 @@
 //!
 //! Start at [`Log::submit`].
 
+pub(crate) mod chain;
 pub(crate) mod clock;
 pub(crate) mod lane;
 pub(crate) mod peers;

@@ -1,6 +1,7 @@
 //! Routes commands to the leader in submission order: to the local proposer if this node leads, otherwise over the peer link.
-//! Each node runs one routing task per lane (publishes, and all other commands).
+//! Each node runs one routing task per lane (publishes, and all other commands). A chain that waits for the leader is overtaken by the others.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -10,6 +11,7 @@ use ticketrail_proto::stored::{StoredCommand, encode_commands};
 use ticketrail_raft::{Leadership, Watcher};
 use tokio::sync::mpsc;
 
+use super::chain::{BatchState, ChainPlace};
 use super::proposer::Proposal;
 use crate::hub::Hub;
 use crate::overload::Share;
@@ -75,8 +77,42 @@ pub(crate) struct Outgoing {
     pub(crate) correlation: u64,
     pub(crate) command: Box<StoredCommand>,
     pub(crate) urgency: Urgency,
+    pub(crate) place: Option<ChainPlace>,
     /// The command's permit from this node's byte budget for waiting commands.
     pub(crate) _share: Option<Arc<Share>>,
+}
+
+impl Outgoing {
+    fn must_wait(&self, term: u64) -> bool {
+        self.place
+            .as_ref()
+            .is_some_and(|place| place.must_wait(term))
+    }
+}
+
+/// Commands that have left the lane's channel and are in no batch yet. Their shares of the byte budget bound them.
+#[derive(Default)]
+struct Held {
+    /// Commands whose chains wait for the leader's answer. All are older than those in `next`.
+    waiting: VecDeque<Outgoing>,
+    next: VecDeque<Outgoing>,
+}
+
+impl Held {
+    /// Puts the waiting commands first again. This must follow each answer and each new term, or a command could overtake its own chain.
+    fn wake(&mut self) {
+        while let Some(command) = self.waiting.pop_back() {
+            self.next.push_front(command);
+        }
+    }
+}
+
+/// Commands that go to the leader together.
+struct Batch {
+    proposal: Proposal,
+    correlations: Vec<u64>,
+    /// The places of those commands that belong to a chain.
+    places: Vec<ChainPlace>,
 }
 
 pub(crate) struct Route {
@@ -90,98 +126,135 @@ impl Route {
     /// Runs until all senders are gone.
     pub(crate) async fn run(mut self, mut commands: mpsc::Receiver<Outgoing>) {
         let mut links = InFlight::new();
-        let mut held: Option<Outgoing> = None;
+        let mut held = Held::default();
+        let mut last_term = 0;
         loop {
             let Leadership { term, leader, .. } = *self.leadership.borrow_and_update();
-            let may_go = held.is_some() && links.len() < IN_FLIGHT_MAX;
+            if term != last_term {
+                last_term = term;
+                held.wake();
+            }
+            let waits = leader.is_none() || !held.waiting.is_empty();
+            let may_go = leader.is_some() && !held.next.is_empty() && links.len() < IN_FLIGHT_MAX;
             tokio::select! {
                 biased;
-                Some(()) = links.next() => continue,
-                next = commands.recv(), if held.is_none() && links.len() < IN_FLIGHT_MAX => {
+                Some(()) = links.next() => {
+                    held.wake();
+                    continue;
+                }
+                next = commands.recv(), if held.next.is_empty() && links.len() < IN_FLIGHT_MAX => {
                     match next {
-                        Some(next) => held = Some(next),
+                        Some(next) => held.next.push_back(next),
                         None => return,
                     }
                     continue;
                 }
                 // This wait needs no timeout: calls have their own deadlines, and `fill` skips the commands of calls that gave up.
-                changed = self.leadership.changed(), if leader.is_none() => {
+                changed = self.leadership.changed(), if waits => {
                     if changed.is_err() {
                         return;
                     }
                     continue;
                 }
-                () = std::future::ready(()), if may_go && leader.is_some() => {}
+                () = std::future::ready(()), if may_go => {}
             }
             let Some(leader) = leader else { continue };
-            let (correlations, proposal) = self.fill(&mut held, &mut commands, term);
-            if correlations.is_empty() {
+            let batch = self.fill(&mut held, &mut commands, term);
+            if batch.correlations.is_empty() {
                 continue;
             }
             if leader == self.hub.owner().node {
                 // This send blocks while the proposer is busy, and that backpressure bounds the queue.
-                let handed = self.proposer.send(proposal);
+                let handed = self.proposer.send(batch.proposal);
                 tokio::pin!(handed);
                 let handed = loop {
                     tokio::select! {
                         biased;
                         handed = &mut handed => break handed,
-                        Some(()) = links.next() => {}
+                        Some(()) = links.next() => held.wake(),
                     }
                 };
                 if handed.is_err() {
                     return;
                 }
             } else {
-                let forward = Forward {
-                    term,
-                    commands: encode_commands(proposal.commands, self.hub.state_version()),
-                    urgency: proposal.urgency,
-                };
-                let sent = self.link.forward(leader, forward);
-                let hub = Arc::clone(&self.hub);
-                links.push(async move {
-                    if sent.await == Err(LinkError::NotTaken) {
-                        correlations
-                            .into_iter()
-                            .for_each(|correlation| hub.refused(correlation));
-                    }
-                    // The leader has, or may have, received the commands. Their callers wait until the log shows them or a later term.
-                });
+                links.push(self.forward(leader, batch));
             }
         }
     }
 
-    fn fill(
-        &self,
-        held: &mut Option<Outgoing>,
-        commands: &mut mpsc::Receiver<Outgoing>,
-        term: u64,
-    ) -> (Vec<u64>, Proposal) {
-        let (mut correlations, mut bytes) = (Vec::new(), 0);
-        let mut batch = Proposal {
+    /// Sends a batch at once. The future handles the leader's answer.
+    fn forward(&self, leader: NodeId, batch: Batch) -> impl Future<Output = ()> + use<> {
+        let Batch {
+            proposal,
+            correlations,
+            places,
+        } = batch;
+        let forward = Forward {
+            term: proposal.term,
+            commands: encode_commands(proposal.commands, self.hub.state_version()),
+            urgency: proposal.urgency,
+        };
+        let note = move |state| places.iter().for_each(|place| place.note_batch(state));
+        note(BatchState::Unanswered);
+        let sent = self.link.forward(leader, forward);
+        let hub = Arc::clone(&self.hub);
+        async move {
+            let sent = sent.await;
+            note(sent.map_or(BatchState::Failed, |()| BatchState::Taken));
+            if sent == Err(LinkError::NotTaken) {
+                correlations
+                    .into_iter()
+                    .for_each(|correlation| hub.refused(correlation));
+            }
+            // The leader has, or may have, received the commands. Their callers wait until the log shows them or a later term.
+        }
+    }
+
+    fn fill(&self, held: &mut Held, commands: &mut mpsc::Receiver<Outgoing>, term: u64) -> Batch {
+        let (mut correlations, mut places, mut bytes) = (Vec::new(), Vec::new(), 0);
+        let mut proposal = Proposal {
             term,
             commands: Vec::with_capacity(BATCH_COMMANDS_MAX.min(1 + commands.len())),
             urgency: Urgency::WithOthers,
             _share: None,
         };
-        while let Some(next) = held.take().or_else(|| commands.try_recv().ok()) {
+        while let Some(next) = held.next.pop_front().or_else(|| commands.try_recv().ok()) {
+            if next.must_wait(term) {
+                held.waiting.push_back(next);
+                continue;
+            }
             let with_next = bytes + next.command.bytes_max();
-            if !batch.commands.is_empty() && with_next > BATCH_BYTES_MAX {
-                *held = Some(next);
+            let is_full = !proposal.commands.is_empty() && with_next > BATCH_BYTES_MAX;
+            if is_full {
+                held.next.push_front(next);
                 break;
             }
-            if self.hub.hand_over(next.correlation, term) {
+            if next
+                .place
+                .as_ref()
+                .is_some_and(|place| !place.is_next(term))
+            {
+                self.hub.refused(next.correlation);
+            } else if self.hub.hand_over(next.correlation, term) {
+                if let Some(place) = next.place {
+                    place.note_sent(term);
+                    places.push(place);
+                }
                 bytes = with_next;
                 correlations.push(next.correlation);
-                batch.commands.push(*next.command);
-                batch.urgency = batch.urgency.max(next.urgency);
+                proposal.commands.push(*next.command);
+                proposal.urgency = proposal.urgency.max(next.urgency);
             }
-            if batch.commands.len() == BATCH_COMMANDS_MAX {
+            if proposal.commands.len() == BATCH_COMMANDS_MAX {
                 break;
             }
         }
-        (correlations, batch)
+        Batch {
+            proposal,
+            correlations,
+            places,
+        }
     }
 }
 
@@ -197,6 +270,7 @@ mod tests {
 
     use super::*;
     use crate::hub::waiters::Answer;
+    use crate::log::chain::Chain;
 
     /// A link that accepts every batch and never responds.
     #[derive(Default)]
@@ -231,7 +305,7 @@ mod tests {
         hub: Arc<Hub>,
         commands: mpsc::Sender<Outgoing>,
         running: tokio::task::JoinHandle<()>,
-        _leads: Watched<Leadership>,
+        leads: Watched<Leadership>,
         _proposals: mpsc::Receiver<Proposal>,
     }
 
@@ -259,13 +333,28 @@ mod tests {
                 hub,
                 commands,
                 running: tokio::spawn(route.run(outgoing)),
-                _leads: leads,
+                leads,
                 _proposals,
             }
         }
 
         /// Sends a command of this size, and returns the receiver of its answer.
         async fn send(&self, bytes: usize) -> oneshot::Receiver<Answer> {
+            self.send_at(None, bytes).await
+        }
+
+        /// Sends a command of a chain, and lets the route work.
+        async fn send_chained(&self, place: ChainPlace) -> oneshot::Receiver<Answer> {
+            let answer = self.send_at(Some(place), 1).await;
+            self.settle().await;
+            answer
+        }
+
+        async fn send_at(
+            &self,
+            place: Option<ChainPlace>,
+            bytes: usize,
+        ) -> oneshot::Receiver<Answer> {
             let (correlation, answer) = self.hub.wait();
             let outgoing = Outgoing {
                 correlation,
@@ -276,6 +365,7 @@ mod tests {
                     .into(),
                 ),
                 urgency: Urgency::Now,
+                place,
                 _share: None,
             };
             self.commands.send(outgoing).await.unwrap();
@@ -316,5 +406,56 @@ mod tests {
             assert_eq!(answered, is_lost, "{says:?}");
             route.running.abort();
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_chain_goes_on_without_a_commit_unless_its_link_fails() {
+        for says in [Ok(()), Err(LinkError::Broken), Err(LinkError::NotTaken)] {
+            let (route, mut chain) = (Started::over(Arc::new(Says(says))), Chain::default());
+            let _first = route.send_chained(chain.append()).await;
+            let mut second = route.send_chained(chain.append()).await;
+            let is_lost = matches!(second.try_recv(), Ok(Answer::Lost));
+            assert_eq!(is_lost, says.is_err(), "{says:?}");
+            route.running.abort();
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_chain_waits_for_its_leader_and_ends_with_its_term() {
+        let link = Arc::new(Silent::default());
+        let (route, mut chain) = (Started::over(Arc::clone(&link) as _), Chain::default());
+        let _first = route.send_chained(chain.append()).await;
+        let mut second = route.send_chained(chain.append()).await;
+        assert!(second.try_recv().is_err());
+        route.leads.send_modify(|leadership| leadership.term = 2);
+        route.settle().await;
+        assert!(matches!(second.try_recv(), Ok(Answer::Lost)));
+        assert_eq!(link.0.load(Ordering::Relaxed), 1);
+        route.running.abort();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_waiting_chain_does_not_stop_other_commands() {
+        let link = Arc::new(Silent::default());
+        let (route, mut chain) = (Started::over(Arc::clone(&link) as _), Chain::default());
+        let _first = route.send_chained(chain.append()).await;
+        let mut second = route.send_chained(chain.append()).await;
+        let _other = route.send(1).await;
+        route.settle().await;
+        assert_eq!(link.0.load(Ordering::Relaxed), 2);
+        assert!(second.try_recv().is_err());
+        route.running.abort();
+    }
+
+    /// Commands can overtake each other while they wait for this node's byte budget.
+    #[tokio::test(start_paused = true)]
+    async fn a_command_that_overtakes_is_lost_with_the_rest_of_its_chain() {
+        let (route, mut chain) = (Started::over(Arc::new(Says(Ok(())))), Chain::default());
+        let [first, second, third] = std::array::from_fn(|_| chain.append());
+        for (place, is_lost) in [(second, true), (first, false), (third, true)] {
+            let mut answer = route.send_chained(place).await;
+            assert_eq!(matches!(answer.try_recv(), Ok(Answer::Lost)), is_lost);
+        }
+        route.running.abort();
     }
 }

@@ -11,6 +11,7 @@ use ticketrail_proto::stored::{Origin, StoredCommand};
 use tokio::time::Instant;
 
 use super::Log;
+use super::chain::ChainPlace;
 use super::lane::Lane;
 use super::route::{Outgoing, Urgency};
 use crate::hub::waiters::{Answer, AppliedCommand};
@@ -93,7 +94,7 @@ impl Log {
         };
         loop {
             let attempt = self
-                .attempt(kept, command, messages, urgency, deadline)
+                .attempt(kept, command, messages, urgency, None, deadline)
                 .await;
             match attempt.map_err(|problem| told(problem, is_in_doubt))? {
                 Attempt::Applied(AppliedCommand { position, outcome }) => {
@@ -147,6 +148,7 @@ impl Log {
         command: &Command,
         messages: &[Bytes],
         urgency: Urgency,
+        place: Option<ChainPlace>,
         deadline: Instant,
     ) -> Result<Attempt, Problem> {
         let (correlation, answer) = self.hub.wait();
@@ -173,6 +175,7 @@ impl Log {
                 correlation,
                 command,
                 urgency,
+                place,
                 _share: Some(Arc::clone(&share)),
             };
             let sent = self.routes.of(lane).send(outgoing).await;

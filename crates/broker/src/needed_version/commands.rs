@@ -3,15 +3,15 @@
 
 use prost::Message as _;
 use ticketrail_core::command::*;
-use ticketrail_core::limits::PRIORITY_DEFAULT;
+use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
-    CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
+    AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
     GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES,
-    SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    RABBITMQ_RULES, SESSION_MODES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
-    Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, UserId,
-    split_group,
+    Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission,
+    SessionMode, UserId, split_group,
 };
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
@@ -25,6 +25,8 @@ const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
 const KEY_PREFETCH: Needs = since(KEYS, "`key_prefetch`");
 const A_KEY: Needs = since(KEYS, "`message.properties.group_key`");
 const AN_ID: Needs = since(DEDUPLICATION, "`message.properties.deduplication_id`");
+const A_MODE: Needs = since(SESSION_MODES, "consuming over AMQP");
+const LONG_TTL: Needs = since(RABBITMQ_RULES, "`message.properties.ttl` above a year");
 const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// The state machine versions that a command needs. Formatted as a table, with one command per line.
@@ -51,9 +53,9 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::SetQuota(SetQuota { namespace: _, max_queues: _, max_bytes: _, max_routes: _ }) => since(USERS, "a quota"),
         Command::Note => since(USERS, "the audit log"),
 
-        Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _ })
+        Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _, if_unused, ignores_leased }) => of_name(queue).and(since(RABBITMQ_RULES, "deleting a queue on RabbitMQ's conditions").when(*if_unused || *ignores_leased)),
         // `include_parked` needs no check: version 1 ignores it, and leaves parked messages in place.
-        | Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, rest: _ }) => of_name(queue),
+        Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, rest: _ }) => of_name(queue),
         // Older nodes may ignore `client`, which version 1 does not store, and `consumer_name`, which no version reads.
         Command::Receive(Receive { namespace: _, queue, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _, key_prefetch }) => of_name(queue).and(KEY_PREFETCH.when(*key_prefetch != 1)),
 
@@ -63,11 +65,12 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::NoteDeclaration(CreateQueue { namespace: _, queue: _, settings }) => since(EARLIER_DECLARATIONS, "remembering a declaration").and(of_settings(settings)),
         Command::SeekGroup(SeekGroup { namespace: _, name: _, to }) => kinds::stream_position(*to),
         Command::CreateExchange(CreateExchange { namespace: _, exchange: _, settings }) => of_exchange(settings),
-        Command::UpdateExchange(UpdateExchange { namespace: _, exchange: _, alternate_exchange: _ })
-        | Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _ }) => AN_EXCHANGE,
+        Command::UpdateExchange(UpdateExchange { namespace: _, exchange: _, alternate_exchange: _ }) => AN_EXCHANGE,
+        Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _, with_sources }) => AN_EXCHANGE.and(since(RABBITMQ_RULES, "deleting the bindings to an exchange").when(*with_sources)),
         Command::CreateBinding(CreateBinding { namespace: _, binding })
         | Command::DeleteBinding(DeleteBinding { namespace: _, binding }) => of_binding(binding),
         Command::CreateLabelled(CreateLabelled { creation, labels: _ }) => WITH_LABELS.and(of_command(&creation.clone().into())),
+        Command::Declare(Declare { creation, labels: _ }) => since(RABBITMQ_RULES, "a declaration over AMQP").and(of_command(&creation.clone().into())),
         Command::UpdateLabels(UpdateLabels { namespace: _, subject, set: _, remove: _ }) => of_labelled(subject),
 
         // `may_take_over` needs no check: before version 3 all producers belong to `anonymous`, so it has no effect.
@@ -78,7 +81,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::CancelDelayed(CancelDelayed { namespace: _, queue: _, messages: _ }) => since(TIMES_AND_LIMITS, "the end of a delay"),
 
         Command::AttachConsumer(attach) => of_consumer(attach),
-        Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()),
+        Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes, passive }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()).and(A_MODE.when(*passive)),
+        Command::Fetch(Fetch { session: _, owner: _ }) => A_MODE,
         // `consuming/settle.rs` sets `session` and `owner` only in versions that know them, and versions before 3 ignore `reasons`.
         Command::Settle(Settle { session: _, owner: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
@@ -187,6 +191,7 @@ fn of_way(exchange: &str, priority: u8, timing: &Timing) -> Needs {
         .and(since(EXCHANGES, "`exchange`").when(!exchange.is_empty()))
         .and(since(PRIORITIES, "`message.properties.priority`").when(priority != PRIORITY_DEFAULT))
         .and(time("`message.properties.ttl`", ttl_ms.is_some()))
+        .and(LONG_TTL.when(*ttl_ms > Some(TTL_MS_MAX)))
         .and(time(
             "`message.properties.deliver_at`",
             deliver_at.is_some(),
@@ -210,13 +215,23 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
         consumer_name: _,
         key_prefetch,
         user,
+        mode,
+        declaration,
+        queue_owner,
     } = attach;
+    let of_declaration =
+        |QueueDeclaration {
+             settings,
+             labels: _,
+         }: &QueueDeclaration| A_MODE.and(of_settings(settings));
     of_name(queue)
         .and(since(ENDING_QUEUES, "`exclusive`").when(*exclusive))
         .and(since(PRIORITIES, "`consumer_priority`").when(*priority != 0))
         .and(PREFETCH_BYTES.when(prefetch_bytes.is_some()))
         .and(KEY_PREFETCH.when(*key_prefetch != 1))
         .and(of_user(*user))
+        .and(A_MODE.when(*mode != SessionMode::default() || queue_owner.is_some()))
+        .and(each(declaration.as_deref(), of_declaration))
 }
 
 fn of_range(range: &SettleRange) -> Needs {
@@ -236,8 +251,12 @@ fn of_exchange(settings: &ExchangeSettings) -> Needs {
     let ExchangeSettings {
         kind,
         alternate_exchange: _,
+        auto_delete,
+        rabbitmq_rules,
     } = settings;
     kinds::exchange_type(*kind)
+        .and(since(AUTO_DELETE, "`settings.auto_delete`").when(*auto_delete))
+        .and(since(RABBITMQ_RULES, "`settings.rabbitmq_rules`").when(*rabbitmq_rules))
 }
 
 fn of_binding(binding: &Binding) -> Needs {

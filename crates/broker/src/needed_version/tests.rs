@@ -235,6 +235,8 @@ fn streams_and_the_names_of_groups_wait_for_version_3() {
             namespace: "default".to_owned(),
             queue,
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         }))
     };
     assert_eq!(delete("events".to_owned()), Needs::NOTHING);

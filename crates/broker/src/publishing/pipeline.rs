@@ -1,8 +1,8 @@
 //! Publishing on a stream: frames are pipelined, each message succeeds or fails individually, and confirms come in order.
 //!
-//! Frames go to the log in the order in which they were sent. When a leader dies, some frames may be lost, while later ones are either
-//! committed or refused because of the sequence gap. The pipeline then proposes nothing new until every frame's outcome is known,
-//! and resends the missing frames in order.
+//! Frames go to the log in the order in which they were sent. When a leader dies, some frames may be lost. No later frame is stored
+//! before them: a producer's frames are refused because of the sequence gap, and frames without a producer form a [`Chain`]. The pipeline
+//! then proposes nothing new until every frame's outcome is known, and resends the missing frames in order.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use ticketrail_core::{Command, Outcome, Rejection, Right};
+use ticketrail_core::{Command, Outcome, Rejection};
 use ticketrail_proto::error::Problem;
 use tokio::task::unconstrained;
 use tokio::time::Instant;
@@ -21,6 +21,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
+use crate::log::chain::Chain;
 use crate::log::route::Urgency;
 use crate::log::submit::Attempt;
 use crate::runtime::in_flight::InFlight;
@@ -37,11 +38,14 @@ pub struct Pipeline {
     log: Arc<Log>,
     pub(super) broker: AuthorizedBroker,
     pub(super) namespace: String,
+    open_to: targets::OpenTo,
     producer: Option<Producer>,
     /// Number of the window's first frame.
     first_id: u64,
     window: VecDeque<Sent>,
     attempts: InFlight<(u64, Result<Attempt, Problem>)>,
+    /// Orders the attempts in flight if there is no producer.
+    chain: Chain,
     /// The sequence that follows the last frame that was confirmed without a gap.
     next_sequence: Option<u64>,
     /// A frame of the window was lost. No new frame is proposed until the lost ones are resent.
@@ -83,16 +87,27 @@ impl Pipeline {
         namespace: &str,
         producer: Option<Producer>,
     ) -> Result<Self, Problem> {
+        Self::open_to(targets::OpenTo::Publishers, broker, namespace, producer).await
+    }
+
+    pub(super) async fn open_to(
+        open_to: targets::OpenTo,
+        broker: &AuthorizedBroker,
+        namespace: &str,
+        producer: Option<Producer>,
+    ) -> Result<Self, Problem> {
         let (caller, namespace) = (broker.caller(), namespace_or_default(namespace));
-        caller.require_somewhere(Right::Publish, namespace).await?;
+        open_to.require(caller, namespace).await?;
         Ok(Self {
             log: Arc::clone(broker.log()),
             broker: broker.clone(),
             namespace: namespace.to_owned(),
+            open_to,
             producer,
             first_id: 0,
             window: VecDeque::new(),
             attempts: InFlight::new(),
+            chain: Chain::default(),
             next_sequence: None,
             recovering: false,
             pause: None,
@@ -105,12 +120,17 @@ impl Pipeline {
     /// `NOT_YET`: the cluster is being upgraded. Also fails if the message's `deliver_at` is too far in the future.
     pub fn understood(&self, message: NewMessage) -> Result<NewMessage, Problem> {
         self.broker.broker().check_deliver_at(&message)?;
+        self.broker.check_extras(&message)?;
         self.log.check_message(&message).map(|()| message)
     }
 
     /// Resolves when the user loses all publish rights in the namespace. [`Self::next`] still confirms the messages sent earlier.
     pub fn revoked(&self) -> impl Future<Output = Problem> + Send + use<> {
-        targets::all_lost(self.broker.caller().clone(), self.namespace.clone())
+        targets::all_lost(
+            self.broker.caller().clone(),
+            self.namespace.clone(),
+            self.open_to,
+        )
     }
 
     /// Appends a frame of messages to the pipeline. The caller must have checked the publish right and the stream's credit.
@@ -162,16 +182,22 @@ impl Pipeline {
         }
     }
 
-    fn attempt(&self, id: u64, frame: &Arc<Frame>) {
+    fn attempt(&mut self, id: u64, frame: &Arc<Frame>) {
         let (log, frame) = (Arc::clone(&self.log), Arc::clone(frame));
-        let at_most = match self.producer {
-            Some(_) => ATTEMPT_IDEMPOTENT_MAX,
-            None => ATTEMPT_MAX,
+        let (at_most, place) = match self.producer {
+            Some(_) => (ATTEMPT_IDEMPOTENT_MAX, None),
+            None => {
+                if self.attempts.is_empty() {
+                    self.chain = Chain::default();
+                }
+                (ATTEMPT_MAX, Some(self.chain.append()))
+            }
         };
         // Tokio's cooperative budget could suspend an attempt and let a later one overtake it, so the budget is turned off.
         self.attempts.push(unconstrained(async move {
             let deadline = Instant::now() + at_most;
-            let attempt = log.attempt(None, &frame.command, &frame.bodies, Urgency::Now, deadline);
+            let Frame { command, bodies } = &*frame;
+            let attempt = log.attempt(None, command, bodies, Urgency::Now, place, deadline);
             (id, attempt.await)
         }));
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_core::command::{ProducerSequence, Publish, PublishRequest, PublishRun, Taken};
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
-use ticketrail_core::version::LASTING_NAMES;
+use ticketrail_core::version::{LASTING_NAMES, RELEASE_0_4_0};
 use ticketrail_core::{Command, Outcome, Position, ProducerId, UserId, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::encode_message;
@@ -153,7 +153,7 @@ impl AuthorizedBroker {
     ) -> Result<Published, Problem> {
         let (namespace, known_by, messages) = (batch.namespace, batch.known_by, batch.messages);
         targets::require_all(self.caller(), namespace, &messages).await?;
-        self.broker().check_batch(&messages)?;
+        self.check_batch(&messages)?;
         let atomic = Publishing {
             known_by: known_by.map(|known_by| (known_by, self.caller())),
             atomic: true,
@@ -182,19 +182,36 @@ impl AuthorizedBroker {
             }
         }
     }
-}
 
-impl Broker {
-    /// Refuses a batch if admission control is blocking publishes, or if a message's `deliver_at` is too far ahead.
+    /// Refuses a batch if admission control is blocking publishes, or if one of its messages cannot be published now.
     pub(super) fn check_batch(&self, messages: &[NewMessage]) -> Result<(), Problem> {
         self.admission().check_publish()?;
         for (place, message) in messages.iter().enumerate() {
-            let checked = self.check_deliver_at(message);
+            let checked = self.broker().check_deliver_at(message);
+            let checked = checked.and_then(|()| self.check_extras(message));
             checked.map_err(|problem| problem.inside(&format!("items[{place}]")))?;
         }
         Ok(())
     }
 
+    /// Refuses a message that names another user as its publisher, or has fields that an older node would drop from its deliveries.
+    pub(crate) fn check_extras(&self, message: &NewMessage) -> Result<(), Problem> {
+        let Some(extras) = &message.extras else {
+            return Ok(());
+        };
+        if self.log().state_version() < RELEASE_0_4_0 {
+            return Err(Problem::being_upgraded(extras.field));
+        }
+        if !extras.user_id.is_empty() && !self.caller().may_publish_as(&extras.user_id) {
+            let must = format!("empty or your own name, `{}`", self.caller().name());
+            let field = "message.properties.extra.user_id";
+            return Err(Problem::invalid_field(field, must));
+        }
+        Ok(())
+    }
+}
+
+impl Broker {
     /// Refuses a message whose `deliver_at` is too far ahead of the cluster's clock.
     ///
     /// # Errors
@@ -287,6 +304,7 @@ pub(super) fn publish_of(
         message,
         given: _,
         essence: _,
+        extras: _,
     } in messages
     {
         let bytes = message.len() as u64;
@@ -456,6 +474,7 @@ mod tests {
             message: Bytes::from_static(b"body"),
             given: None,
             essence: None,
+            extras: None,
         }
     }
 

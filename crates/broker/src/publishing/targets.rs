@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use ticketrail_core::Right;
-use ticketrail_core::limits::EXCLUSIVE_PREFIX;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use crate::access::{Caller, Resource};
 use crate::input::batch::BatchPart;
 use crate::input::message::NewMessage;
+use crate::input::names::is_server_named;
 use crate::input::namespace::namespace_or_default;
 
 /// How often a stream rechecks an unchanged right. Each check keeps an anonymous client in the node's list of clients without a login.
@@ -37,10 +37,7 @@ impl<'a> Target<'a> {
         match self.name {
             _ if self.is_exchange => false,
             "" => caller.may_somewhere(Right::Publish, namespace),
-            name => {
-                name.starts_with(EXCLUSIVE_PREFIX)
-                    && caller.may_somewhere(Right::Consume, namespace)
-            }
+            name => is_server_named(name) && caller.may_somewhere(Right::Consume, namespace),
         }
     }
 
@@ -84,15 +81,43 @@ pub(super) async fn require_all(
     Ok(())
 }
 
+/// Who may hold a publishing stream open. Each message is checked besides.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum OpenTo {
+    /// Users with `publish` somewhere in the namespace.
+    Publishers,
+    /// Also users with `consume` somewhere in it, who may send replies.
+    Repliers,
+}
+
+impl OpenTo {
+    fn exempts(self, caller: &Caller, namespace: &str) -> bool {
+        self == Self::Repliers && caller.may_somewhere(Right::Consume, namespace)
+    }
+
+    pub(super) async fn require(self, caller: &Caller, namespace: &str) -> Result<(), Problem> {
+        if self.exempts(caller, namespace) {
+            return Ok(());
+        }
+        match caller.require_somewhere(Right::Publish, namespace).await {
+            // This node has caught up with the log by now, and may know of a new right.
+            Err(_) if self.exempts(caller, namespace) => Ok(()),
+            required => required,
+        }
+    }
+}
+
 /// Resolves when the caller may publish nothing in the namespace any more.
-pub(super) async fn all_lost(caller: Caller, namespace: String) -> Problem {
+pub(super) async fn all_lost(caller: Caller, namespace: String, open_to: OpenTo) -> Problem {
     let anywhere = Target {
         name: "",
         is_exchange: false,
     };
     loop {
         let revision = caller.revision();
-        if let Err(problem) = anywhere.check(&caller, &namespace) {
+        if !open_to.exempts(&caller, &namespace)
+            && let Err(problem) = anywhere.check(&caller, &namespace)
+        {
             return problem;
         }
         caller.changed(revision).await;

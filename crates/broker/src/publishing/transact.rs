@@ -157,7 +157,7 @@ impl AuthorizedBroker {
         targets::require_all(self.caller(), namespace, &transaction.messages).await?;
         // A transaction with only settlements frees space, so it is allowed even while publishes are refused.
         if !transaction.messages.is_empty() {
-            self.broker().check_batch(&transaction.messages)?;
+            self.check_batch(&transaction.messages)?;
         }
         let request = request(self.caller().key(), namespace, &transaction);
         let publishing = Publishing {

@@ -315,6 +315,8 @@ mod tests {
                 namespace: "shop".to_owned(),
                 queue: "q".to_owned(),
                 if_empty: true,
+                if_unused: false,
+                ignores_leased: false,
             });
             PlannedChange::delete(Subject::Binding(binding.clone()), command)
         };

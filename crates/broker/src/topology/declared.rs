@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::view::{BindingFilter, ExchangeView};
+use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
     Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
     StreamPosition, split_group,
@@ -112,7 +112,7 @@ impl DeclaredTopology {
                 .map(|queue| (queue.name.to_owned(), queue.settings.clone()))
                 .collect(),
             exchanges: exchanges
-                .map(|exchange| (exchange.name.to_owned(), settings_of(exchange)))
+                .map(|exchange| (exchange.name.to_owned(), exchange.settings()))
                 .collect(),
             bindings,
             labels: BTreeMap::new(),
@@ -205,13 +205,6 @@ fn has_few_parts(state: &State, visibility: &Visibility, namespace: &str) -> boo
     take(queues.take(max).count())
         && take(exchanges.take(max).count())
         && take(declared.take(max).count())
-}
-
-pub(super) fn settings_of(exchange: ExchangeView<'_>) -> ExchangeSettings {
-    ExchangeSettings {
-        kind: exchange.kind,
-        alternate_exchange: exchange.alternate_exchange.map(str::to_owned),
-    }
 }
 
 impl AuthorizedBroker {

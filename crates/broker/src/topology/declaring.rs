@@ -247,8 +247,7 @@ impl Declaration {
             }
             Creation::Exchange(c) => {
                 let existing = state.exchange(namespace, &c.exchange)?;
-                let wanted = (c.settings.kind, c.settings.alternate_exchange.as_deref());
-                let is_same = (existing.kind, existing.alternate_exchange) == wanted;
+                let is_same = existing.settings().differences(&c.settings).is_empty();
                 (is_same && visibility.sees(namespace, &c.exchange)).then_some(was_there)?
             }
             Creation::Binding(c) => {

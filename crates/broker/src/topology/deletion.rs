@@ -41,9 +41,7 @@ impl AuthorizedBroker {
                 if let Command::DeleteQueue(delete) = command
                     && !delete.if_empty
                 {
-                    gone.messages += self
-                        .empty_queue(namespace, &delete.queue, &mut act, deadline)
-                        .await?;
+                    gone.messages += self.empty_queue(delete, &mut act, deadline).await?;
                 }
                 self.submit_checked(namespace, act.take(), command, &[], deadline)
                     .await
@@ -78,7 +76,10 @@ fn in_part(problem: Problem, gone: DeletedQueue) -> Problem {
             let message = "the deletion timed out partway; repeat it to delete the rest";
             Problem::new(Reason::OutcomeUnknown, message).retry_after(RETRY_AFTER)
         }
-        reason @ (Reason::QueueNotEmpty | Reason::ExchangeInUse | Reason::NamespaceNotEmpty) => {
+        reason @ (Reason::QueueNotEmpty
+        | Reason::QueueInUse
+        | Reason::ExchangeInUse
+        | Reason::NamespaceNotEmpty) => {
             let (why, bindings) = (problem.message(), gone.bindings);
             let message = format!(
                 "it came into use after part of it had been deleted, with {bindings} bindings: {why}"

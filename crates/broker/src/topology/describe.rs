@@ -154,10 +154,7 @@ pub(super) fn exchange(
     let exchange = v1::Exchange {
         namespace: namespace.to_owned(),
         name: view.name.to_owned(),
-        settings: Some(public::exchange_settings(
-            view.kind,
-            view.alternate_exchange,
-        )),
+        settings: Some(public::exchange_settings(&view.settings())),
         bindings: view.bindings,
         unroutable: view.unroutable,
         created_at: view.created_at.map(public::timestamp),

@@ -139,8 +139,8 @@ fn what_is_there(namespace: &str, known: &Known) -> Vec<Command> {
             namespace: namespace(),
             exchange: exchange.clone(),
             settings: ExchangeSettings {
-                kind: settings.kind,
                 alternate_exchange: None,
+                ..settings.clone()
             },
         })
     }));

@@ -80,11 +80,27 @@ impl AuthorizedBroker {
         with_bindings: bool,
         deadline: Instant,
     ) -> Result<Committed<u64>, Problem> {
+        self.delete_exchange_with(exchange, with_bindings, false, deadline)
+            .await
+    }
+
+    /// Like [`Self::delete_exchange`]. `with_sources` also removes the bindings that lead to the exchange.
+    ///
+    /// # Errors
+    /// Those of [`Self::delete_exchange`].
+    pub async fn delete_exchange_with(
+        &self,
+        exchange: Name<'_>,
+        with_bindings: bool,
+        with_sources: bool,
+        deadline: Instant,
+    ) -> Result<Committed<u64>, Problem> {
         let (namespace, exchange) = exchange.parts();
         let command = Command::DeleteExchange(DeleteExchange {
             namespace: namespace.to_owned(),
             exchange: exchange.to_owned(),
             with_bindings,
+            with_sources,
         });
         let mut line = self.removal_log("deleted an exchange", namespace, exchange);
         let deleting = self.perform_whole(namespace, &command, deadline);
@@ -104,6 +120,7 @@ impl AuthorizedBroker {
         Valid(labels): Valid<Labels>,
         deadline: Instant,
     ) -> Result<Committed<(bool, Labels)>, Problem> {
+        routing::check_can_match(&binding.rule).map_err(|problem| problem.inside("binding"))?;
         let subject = Labelled::Binding(binding.clone());
         let creation = Creation::Binding(CreateBinding {
             namespace: namespace.to_owned(),

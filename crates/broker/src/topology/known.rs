@@ -10,7 +10,7 @@ use ticketrail_core::{
 use ticketrail_proto::error::Problem;
 
 use super::changes::Subject;
-use super::declared::{DeclaredTopology, settings_of};
+use super::declared::DeclaredTopology;
 use super::exchanges::{bindings_between, fits_budget};
 use crate::input::limits::BINDINGS_BUDGET;
 use crate::log::visibility::Visibility;
@@ -139,7 +139,7 @@ impl Known {
             let Some(there) = state.exchange(namespace, &name) else {
                 continue;
             };
-            let settings = settings_of(there);
+            let settings = there.settings();
             if let (Some(alternate), 1..) = (&settings.alternate_exchange, budget) {
                 budget -= 1;
                 open.push(alternate.clone());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::command::{CreateLabelled, Creation, UpdateLabels};
+use ticketrail_core::command::{CreateLabelled, Creation, Declare, UpdateLabels};
 use ticketrail_core::{Command, Labels};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::v1::SettingChange;
@@ -12,6 +12,7 @@ use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{binding_at, exchange_at, queue_at};
 use super::planned_change::PlannedChange;
+use super::protocols::is_lenient;
 use super::setting_changes;
 
 /// Gives labels to the changes that create or update something, and adds a change where only labels differ.
@@ -47,7 +48,12 @@ pub(super) fn add_labels(
             && let Some(creation) = creation(&planned.command)
         {
             let labels = wanted.clone();
-            planned.command = Command::CreateLabelled(CreateLabelled { creation, labels });
+            planned.command = match creation {
+                Creation::Binding(_) if is_lenient(wanted) => {
+                    Command::Declare(Declare { creation, labels })
+                }
+                _ => Command::CreateLabelled(CreateLabelled { creation, labels }),
+            };
             continue;
         }
         let told = differences(&there, wanted);

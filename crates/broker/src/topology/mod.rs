@@ -4,7 +4,7 @@
 //! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`),
 //! checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
 //! `reading` has the read-only calls, which use `describe` and `pages`.
-//! `explain_route` shows where a message would go.
+//! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves.
 //!
 //! Start at `queues`, or at `apply`.
 
@@ -26,6 +26,7 @@ mod nearest_binding;
 mod pages;
 mod plan;
 mod planned_change;
+pub(crate) mod protocols;
 mod public_form;
 mod queues;
 mod reading;

@@ -18,8 +18,10 @@ use super::groups::group_changes;
 use super::known::{Known, KnownQueue};
 use super::labels::add_labels;
 use super::planned_change::PlannedChange;
+use super::protocols::is_lenient;
 use super::setting_changes;
 use super::undeclared::delete_others;
+use crate::input::routing::check_can_match;
 
 /// Plans the changes that turn the existing topology into the declared one.
 ///
@@ -56,6 +58,7 @@ pub(super) fn plan(
         known,
         &mut problems,
     )?);
+    check_rules(declared, known, &mut problems);
     changes.extend(binding_changes(namespace, bindings, known));
     add_labels(namespace, declared, known, &mut changes, &mut problems);
     if deletes_others {
@@ -215,6 +218,17 @@ fn exchange_changes(
             problems.add(Problem::invalid_field(format!("{at}.settings.type"), must));
             continue;
         }
+        for flag in there.differences(settings) {
+            if flag != "alternate_exchange" {
+                let must = format!(
+                    "false, since `{name}` cannot gain it; delete the exchange and apply this again"
+                );
+                problems.add(Problem::invalid_field(
+                    format!("{at}.settings.{flag}"),
+                    must,
+                ));
+            }
+        }
         let before = there.alternate_exchange.as_deref();
         let after = settings.alternate_exchange.as_deref();
         if before != after {
@@ -234,7 +248,7 @@ fn exchange_changes(
     Ok(changes)
 }
 
-/// Returns the indexes of the exchanges, ordered so that each comes after its alternate exchange.
+/// Returns the indexes of the exchanges, ordered so that each comes after its alternate exchange, unless it needs only its name.
 pub(super) fn order_by_alternates(
     exchanges: &[(String, ExchangeSettings)],
 ) -> Result<Vec<usize>, Problem> {
@@ -245,7 +259,10 @@ pub(super) fn order_by_alternates(
     let next = |place: usize| {
         let (_, settings) = exchanges.get(place)?;
         let alternate = settings.alternate_exchange.as_deref()?;
-        places.get(alternate).copied()
+        places
+            .get(alternate)
+            .copied()
+            .filter(|_| !settings.rabbitmq_rules)
     };
     let mut order = Vec::with_capacity(exchanges.len());
     // Maps the index of each visited exchange to the index at which the walk that reached it began.
@@ -270,6 +287,27 @@ pub(super) fn order_by_alternates(
         order.extend(way.into_iter().rev());
     }
     Ok(order)
+}
+
+/// Refuses bindings that can match nothing, except those of RabbitMQ's clients.
+fn check_rules(declared: &DeclaredTopology, known: &Known, problems: &mut Problems) {
+    let exchanges = declared
+        .exchanges
+        .iter()
+        .map(|(name, settings)| (name, settings));
+    let lenient: BTreeSet<&String> = exchanges
+        .chain(&known.exchanges)
+        .filter_map(|(name, settings)| settings.rabbitmq_rules.then_some(name))
+        .collect();
+    for (place, binding) in declared.bindings.iter().enumerate() {
+        let labels = || declared.labels.get(&Subject::Binding(binding.clone()));
+        if let Err(problem) = check_can_match(&binding.rule)
+            && !lenient.contains(&binding.exchange)
+            && !labels().is_some_and(is_lenient)
+        {
+            problems.add(problem.inside(&binding_at(place)));
+        }
+    }
 }
 
 fn binding_changes(namespace: &str, declared: &[Binding], known: &Known) -> Vec<PlannedChange> {

@@ -147,13 +147,10 @@ impl DeclaredTopology {
             labels: labels(Subject::Queue(name.clone())),
         });
         let exchanges = self.exchanges.iter();
-        let exchanges = exchanges.map(|(name, settings)| {
-            let alternate = settings.alternate_exchange.as_deref();
-            v1::DeclaredExchange {
-                name: name.clone(),
-                settings: Some(public::exchange_settings(settings.kind, alternate)),
-                labels: labels(Subject::Exchange(name.clone())),
-            }
+        let exchanges = exchanges.map(|(name, settings)| v1::DeclaredExchange {
+            name: name.clone(),
+            settings: Some(public::exchange_settings(settings)),
+            labels: labels(Subject::Exchange(name.clone())),
         });
         let bindings = self.bindings.iter().map(|binding| v1::Binding {
             labels: labels(Subject::Binding(binding.clone())),

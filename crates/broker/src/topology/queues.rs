@@ -146,6 +146,26 @@ impl AuthorizedBroker {
         if_empty: bool,
         deadline: Instant,
     ) -> Result<Committed<DeletedQueue>, Problem> {
+        self.delete_queue_if(queue, if_empty, false, false, deadline)
+            .await
+    }
+
+    /// Like [`Self::delete_queue`], with the further conditions of [`DeleteQueue`].
+    ///
+    /// # Errors
+    /// Also: the queue has consumers (with `if_unused`).
+    pub async fn delete_queue_if(
+        &self,
+        queue: QueueRef<'_>,
+        if_empty: bool,
+        if_unused: bool,
+        ignores_leased: bool,
+        deadline: Instant,
+    ) -> Result<Committed<DeletedQueue>, Problem> {
+        if if_unused {
+            // A large queue is purged first, unless this node knows of a consumer.
+            self.log().read_barrier(deadline).await?;
+        }
         let did = match queue.group() {
             Some(_) => "deleted a group",
             None => "deleted a queue",
@@ -155,6 +175,8 @@ impl AuthorizedBroker {
             namespace: namespace.to_owned(),
             queue: queue.to_owned(),
             if_empty,
+            if_unused,
+            ignores_leased,
         });
         let mut line = self.removal_log(did, namespace, queue);
         let deleting = self.perform_whole(namespace, &command, deadline);
@@ -167,15 +189,16 @@ impl AuthorizedBroker {
     /// The size check uses the local state; a stale result only costs time. The first purge command takes the audit record from `act`.
     pub(super) async fn empty_queue(
         &self,
-        namespace: &str,
-        queue: &str,
+        delete: &DeleteQueue,
         act: &mut Option<Act>,
         deadline: Instant,
     ) -> Result<u64, Problem> {
+        let (namespace, queue) = (delete.namespace.as_str(), delete.queue.as_str());
         let waiting = self.replica().with_state(|state| {
             let view = state.queue(namespace, queue);
             // A group has no messages of its own, and cannot be purged.
             let view = view.filter(|view| view.group.is_none());
+            let view = view.filter(|view| !delete.if_unused || view.consumers == 0);
             view.map_or(0, |view| view.ready + view.delayed + view.parked)
         });
         if waiting <= PURGE_SPANS_MAX as u64 {

@@ -30,14 +30,18 @@ pub(super) fn queue_changes(
     there: &QueueSettings,
     wanted: &QueueSettings,
 ) -> (QueueChanges, Vec<SettingChange>) {
-    // The default of `max_deliveries` depends on whether there is a dead-letter target, so the new target is applied first.
+    // Some defaults depend on the dead-letter target and on `rabbitmq_rules`, so these two are applied first.
     let with_target = QueueSettings {
         dead_letter: wanted.dead_letter.clone(),
+        rabbitmq_rules: there.rabbitmq_rules || wanted.rabbitmq_rules,
         ..there.clone()
     };
     let mut differs: Vec<_> = with_target.differing(wanted).collect();
     if there.dead_letter != wanted.dead_letter {
         differs.push(Setting::DeadLetter);
+    }
+    if there.rabbitmq_rules != with_target.rabbitmq_rules {
+        differs.push(Setting::RabbitmqRules);
     }
     let mut changes = QueueChanges::default();
     for &setting in differs.iter().filter(|one| **one != Setting::Paused) {
@@ -127,6 +131,7 @@ fn dead_letter(target: &DeadLetter) -> String {
     match (target.to_queue(), &target.routing_key) {
         (Some(queue), _) => queue.to_owned(),
         (None, Some(key)) => format!("exchange {exchange}, key {key}"),
+        (None, None) if exchange.is_empty() => "the default exchange".to_owned(),
         (None, None) => format!("exchange {exchange}"),
     }
 }

@@ -54,6 +54,7 @@ pub(super) fn delete_others(
                 namespace: namespace.to_owned(),
                 exchange: name.clone(),
                 with_bindings: false,
+                with_sources: false,
             });
             plan.push(PlannedChange::delete(
                 Subject::Exchange(name.clone()),
@@ -69,6 +70,8 @@ pub(super) fn delete_others(
             namespace: namespace.to_owned(),
             queue: name.clone(),
             if_empty: true,
+            if_unused: false,
+            ignores_leased: false,
         });
         let mut planned = PlannedChange::delete(Subject::Queue(name.clone()), command);
         planned.change.messages = there.messages;
@@ -161,7 +164,9 @@ impl<'a> Staying<'a> {
             }
         }
         for (place, (_, settings)) in declared.exchanges.iter().enumerate() {
-            if let Some(name) = &settings.alternate_exchange {
+            if let Some(name) = &settings.alternate_exchange
+                && (!settings.rabbitmq_rules || known.exchanges.contains_key(name))
+            {
                 let field = format!("{}.settings.alternate_exchange", exchange_at(place));
                 check(&self.exchanges, name, field);
             }

@@ -39,6 +39,9 @@ async fn a_session_whose_stream_is_gone_does_not_stay_connected() {
         consumer_name: String::new(),
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        declaration: None,
+        mode: Default::default(),
+        queue_owner: None,
     });
     let term = node.broker.node.leadership().borrow().term;
     let command = encode_command(&command, None, &[]);

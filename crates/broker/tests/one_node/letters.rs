@@ -32,6 +32,7 @@ pub(crate) fn halved(exchange: &str, key: &str, number: usize) -> NewMessage {
         headers: vec![v1::Header {
             key: "half".to_owned(),
             value,
+            ..Default::default()
         }],
         properties: None,
     };
@@ -44,6 +45,7 @@ pub(crate) fn header(half: &str) -> MessageFilter {
     let header = v1::Header {
         key: "half".to_owned(),
         value,
+        ..Default::default()
     };
     let filter = v1::MessageFilter {
         headers: vec![header],
@@ -305,6 +307,8 @@ async fn letters_go_to_an_exchange_by_their_own_keys_and_one_without_a_way_holds
         let settings = ExchangeSettings {
             kind,
             alternate_exchange: None,
+            auto_delete: false,
+            rabbitmq_rules: false,
         };
         let created = node.broker.create_exchange(
             names::name("", exchange),

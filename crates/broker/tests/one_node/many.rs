@@ -76,6 +76,8 @@ impl Node {
             let settings = ExchangeSettings {
                 kind,
                 alternate_exchange: None,
+                auto_delete: false,
+                rabbitmq_rules: false,
             };
             let created = node.broker.create_exchange(
                 names::name("", exchange),
@@ -330,6 +332,7 @@ async fn jobs_with_large_filters_are_listed_as_far_as_they_fit_into_an_answer() 
     let header = |number: u32| v1::Header {
         key: format!("h{number}"),
         value: Some(Value::Text("x".repeat(4_000)).into()),
+        ..Default::default()
     };
     let large = v1::MessageFilter {
         headers: (0..8).map(header).collect(),

@@ -20,6 +20,8 @@ fn topic(alternate: Option<&str>) -> ExchangeSettings {
     ExchangeSettings {
         kind: ExchangeType::Topic,
         alternate_exchange: alternate.map(str::to_owned),
+        auto_delete: false,
+        rabbitmq_rules: false,
     }
 }
 

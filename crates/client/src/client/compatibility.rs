@@ -1,4 +1,4 @@
-//! Asks whether all nodes run release 0.3.0 or later. An older node ignores fields that it does not know, so labels and newer filters
+//! Asks whether all nodes run a release that knows a field. An older node ignores fields that it does not know, so labels and newer filters
 //! are sent only after this check. Newer calls need no check, because an older node refuses them.
 
 use std::sync::atomic::Ordering::Relaxed;
@@ -15,6 +15,8 @@ use crate::error::{Error, Result};
 
 /// The description of user management calls in the `NOT_YET` error for a cluster that is not upgraded.
 pub(crate) const USER_CALL: &str = "a call about users";
+
+const STATE_VERSION_OF_RELEASE_0_3_0: u32 = 3;
 
 impl Client {
     /// Checks that the cluster is upgraded, and otherwise fails with a `NOT_YET` error about `labels`.
@@ -101,6 +103,40 @@ impl Client {
         }
         if settings.on_key_failure() == KeyFailurePolicy::Hold {
             self.check_field("settings.on_key_failure").await?;
+        }
+        let newer = [
+            ("auto_delete", settings.auto_delete),
+            ("max_priority", settings.max_priority.is_some()),
+            ("rabbitmq_rules", settings.rabbitmq_rules),
+        ];
+        self.check_settings_of_0_4_0(&newer).await
+    }
+
+    /// As `check_settings`, for an exchange.
+    pub(crate) async fn check_exchange_settings(
+        &self,
+        settings: &v1::ExchangeSettings,
+    ) -> Result<()> {
+        let newer = [
+            ("auto_delete", settings.auto_delete),
+            ("rabbitmq_rules", settings.rabbitmq_rules),
+        ];
+        self.check_settings_of_0_4_0(&newer).await
+    }
+
+    /// Fails with `NOT_YET` if one of these settings is set and the cluster is older than release 0.4.0. Success is cached.
+    async fn check_settings_of_0_4_0(&self, settings: &[(&str, bool)]) -> Result<()> {
+        let is_known = &self.shared.knows_settings_of_0_4_0;
+        if let Some((name, _)) = settings.iter().find(|(_, is_set)| *is_set)
+            && !is_known.load(Relaxed)
+        {
+            let field = format!("settings.{name}");
+            self.check_field(&field).await?;
+            // After that check, a still lower version can only come from a node that has just started.
+            if self.cluster().await?.state_machine_version == STATE_VERSION_OF_RELEASE_0_3_0 {
+                return Err(not_yet(&format!("`{name}`")).with_field(&field));
+            }
+            is_known.store(true, Relaxed);
         }
         Ok(())
     }

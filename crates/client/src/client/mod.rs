@@ -68,6 +68,8 @@ pub(crate) struct Shared {
     pub(crate) stream_budget: RetryBudget,
     /// Whether the cluster is known to support the fields of release 0.3.0. Safe to cache, because an upgrade is never undone.
     pub(crate) knows_newer_fields: AtomicBool,
+    /// Set once the cluster is known to run release 0.4.0 or later.
+    pub(crate) knows_settings_of_0_4_0: AtomicBool,
     /// Whether the cluster is known to support users, because it has recognized the login or denied a permission.
     pub(crate) has_users: AtomicBool,
     /// Hashes of the setting overrides that were already logged, so that each is logged only once.
@@ -161,6 +163,7 @@ impl ClientOptions {
             budget: RetryBudget::new(Instant::now()),
             stream_budget: RetryBudget::new(Instant::now()),
             knows_newer_fields: AtomicBool::new(false),
+            knows_settings_of_0_4_0: AtomicBool::new(false),
             has_users: AtomicBool::new(false),
             logged_overrides: Mutex::default(),
         };

@@ -54,8 +54,8 @@ impl Message {
         })
     }
 
-    /// Adds a header: up to 64 of them, 32 KiB in all; a key of 1..128 bytes that appears once in a message, a value of
-    /// up to 4 KiB.
+    /// Adds a header: up to 1,024 of them, each with its own key of 1..255 bytes. Their bytes beyond 32 KiB count towards the body's
+    /// limit.
     #[must_use]
     pub fn header(mut self, key: impl Into<String>, value: impl Into<HeaderValue>) -> Self {
         let value = Some(v1::HeaderValue {
@@ -64,6 +64,7 @@ impl Message {
         self.0.headers.push(v1::Header {
             key: key.into(),
             value,
+            ..Default::default()
         });
         self
     }
@@ -219,6 +220,7 @@ impl Message {
     }
 
     /// The message's properties: those that the broker acts on, such as the priority, and those that it only passes through.
+    /// `extra` has the further properties of an AMQP publisher. A clone of the message keeps them, and the exact types of its headers.
     pub fn properties(&self) -> Option<&v1::Properties> {
         self.0.properties.as_ref()
     }

@@ -52,6 +52,11 @@ impl Client {
             for settings in topology.queues.iter().flat_map(|queue| &queue.settings) {
                 self.check_settings(settings).await?;
             }
+            for exchange in &topology.exchanges {
+                if let Some(settings) = &exchange.settings {
+                    self.check_exchange_settings(settings).await?;
+                }
+            }
             let mut groups = topology.queues.iter().flat_map(|queue| &queue.groups);
             if let Some(group) = groups.next() {
                 self.check_group(&group.name).await?;

@@ -61,6 +61,18 @@ impl ExchangeOptions {
         self
     }
 
+    /// Whether the exchange is deleted with its last binding; default `false`.
+    pub fn auto_delete(mut self, auto_delete: bool) -> Self {
+        self.settings.auto_delete = auto_delete;
+        self
+    }
+
+    /// Whether the exchange follows [RabbitMQ's rules](v1::ExchangeSettings::rabbitmq_rules); default `false`.
+    pub fn rabbitmq_rules(mut self, follows: bool) -> Self {
+        self.settings.rabbitmq_rules = follows;
+        self
+    }
+
     /// Adds a label, which is set even if the exchange already exists. The exchange's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());

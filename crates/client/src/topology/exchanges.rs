@@ -53,6 +53,7 @@ impl Client {
         labels: Labels,
     ) -> Result<v1::CreateExchangeResponse> {
         self.check_labels([&labels]).await?;
+        self.check_exchange_settings(&settings).await?;
         let request = v1::CreateExchangeRequest {
             namespace: self.namespace.clone(),
             name: name.into(),

@@ -207,6 +207,24 @@ impl QueueOptions {
         self
     }
 
+    /// Whether the queue is deleted, with its messages, when its last consumer leaves; default `false`.
+    pub fn auto_delete(mut self, auto_delete: bool) -> Self {
+        self.settings.auto_delete = auto_delete;
+        self
+    }
+
+    /// The highest priority: 4 to 31; by default no limit. A higher priority counts as this one, and one below 4 counts as 4.
+    pub fn max_priority(mut self, priority: u8) -> Self {
+        self.settings.max_priority = Some(priority.into());
+        self
+    }
+
+    /// Whether the queue follows [RabbitMQ's rules](v1::QueueSettings::rabbitmq_rules); default `false`.
+    pub fn rabbitmq_rules(mut self, follows: bool) -> Self {
+        self.settings.rabbitmq_rules = follows;
+        self
+    }
+
     /// Adds a label, which is set even if the queue already exists. The queue's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());

@@ -106,6 +106,7 @@ fn settings(kind: ExchangeType, alternate: Option<String>) -> ExchangeSettings {
     ExchangeSettings {
         r#type: kind.into(),
         alternate_exchange: alternate.unwrap_or_default(),
+        ..ExchangeSettings::default()
     }
 }
 
@@ -192,7 +193,10 @@ async fn topology_with_alternate(
         settings: Some(settings),
         ..DeclaredExchange::default()
     };
-    let with_alternate = settings(type_of(&losing), Some(name.to_owned()));
+    let with_alternate = ExchangeSettings {
+        alternate_exchange: name.to_owned(),
+        ..losing.settings.unwrap_or_default()
+    };
     let mut topology = Topology {
         exchanges: vec![declared(exchange, with_alternate)],
         bindings: vec![Binding::to_queue(name, name).into()],

@@ -60,7 +60,7 @@ pub(super) async fn of_plan(
     Ok(losses)
 }
 
-/// The messages that new settings would delete. Only a lower retention or a shorter idle expiry deletes any.
+/// The messages that new settings would delete. Only a lower retention, a shorter idle expiry or auto-delete deletes any.
 pub(super) async fn of_settings(
     shared: &Shared,
     of: &QueueName,
@@ -100,13 +100,15 @@ fn when_unused(
     messages: u64,
 ) -> Option<Value> {
     let expiry = |settings: &QueueSettings| duration(settings.idle_expiry.as_ref());
-    let expiry = lower(expiry(old), expiry(new))?;
-    (messages > 0).then(|| {
+    let expiry = lower(expiry(old), expiry(new));
+    let auto_delete = new.auto_delete && !old.auto_delete;
+    (messages > 0 && (auto_delete || expiry.is_some())).then(|| {
         json!({
             "queue": of.queue,
             "group": text(&of.group),
             "messages": Count::exact(messages),
-            "unused_seconds": expiry.as_secs_f64(),
+            "unused_seconds": expiry.map(|time| time.as_secs_f64()),
+            "auto_delete": auto_delete,
         })
     })
 }

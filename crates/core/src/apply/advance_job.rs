@@ -14,7 +14,7 @@ use crate::data::settings::DeadLetter;
 use crate::data::trace::{Happened, MovedTo};
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
-use crate::exchanges::{LazyHeaders, route};
+use crate::exchanges::LazyHeaders;
 use crate::state::State;
 
 /// The details of a dead-letter job that one `AdvanceJob` command needs.
@@ -41,7 +41,7 @@ enum LetterOutcome {
 }
 
 /// The result of routing a dead letter.
-pub(super) enum Route {
+pub(super) enum Routing {
     To(Vec<QueueId>),
     /// The command's routing budget is used up, so this dead letter waits for the next command.
     Later,
@@ -143,8 +143,8 @@ impl State {
             }
             (Some(to), _) => match self.letter_route(&step.namespace, to, letter, &mut step.routes)
             {
-                Route::To(queues) => queues,
-                Route::Later => return LetterOutcome::Waits(String::new()),
+                Routing::To(queues) => queues,
+                Routing::Later => return LetterOutcome::Waits(String::new()),
             },
         };
         if targets.is_empty() {
@@ -183,7 +183,7 @@ impl State {
         at: MessageAt,
         targets: &[QueueId],
         death: Option<(crate::data::history::DeathReason, WallTime)>,
-        by: Move,
+        by: Move<'_>,
     ) {
         if let Some((queue, context)) = self.change(at.queue) {
             queue.take_out(at.offset, 1, context);
@@ -205,32 +205,25 @@ impl State {
         to: &DeadLetter,
         letter: &Letter,
         hops: &mut RouteHops,
-    ) -> Route {
+    ) -> Routing {
         if let Some(name) = to.to_queue() {
             let queue = self.find_target(namespace, name).ok();
-            return Route::To(queue.into_iter().collect());
+            return Routing::To(queue.into_iter().collect());
         }
         let Ok(exchange) = self.find_exchange(namespace, &to.exchange) else {
-            return Route::To(Vec::new());
+            return Routing::To(Vec::new());
         };
         let key = to.routing_key.as_deref().unwrap_or(&letter.routing_key);
         let read = || letter.headers.clone();
         let mut headers = LazyHeaders::new(&read);
-        match route(
-            &self.exchanges,
-            exchange,
-            key,
-            &mut headers,
-            hops.0,
-            |_, _| {},
-        ) {
+        match self.route_from(exchange, key, &mut headers, hops.0, |_, _| {}) {
             Some(routed) => {
                 hops.0 = hops.0.saturating_sub(routed.hops);
-                Route::To(routed.queues)
+                Routing::To(routed.queues)
             }
             // A letter that exceeds the hop limit on its own is routed nowhere.
-            None if hops.0 >= limits::ROUTE_HOPS_MAX => Route::To(Vec::new()),
-            None => Route::Later,
+            None if hops.0 >= limits::ROUTE_HOPS_MAX => Routing::To(Vec::new()),
+            None => Routing::Later,
         }
     }
 
@@ -261,7 +254,7 @@ impl State {
     }
 
     /// Updates the failure record and the trace for a redrive or undo that leaves the message at its offset.
-    fn note_move_in_place(&mut self, at: MessageAt, by: Move) {
+    fn note_move_in_place(&mut self, at: MessageAt, by: Move<'_>) {
         let MessageAt {
             queue: id,
             offset,

@@ -4,22 +4,25 @@ use alloc::borrow::Cow;
 
 use super::set_prefetch::check_prefetch_bytes;
 use super::{Answer, check, check_cap, check_name};
-use crate::command::AttachConsumer;
+use crate::command::{AttachConsumer, QueueDeclaration};
 use crate::context::session::Session;
 use crate::context::timer::Timer;
 use crate::data::event::Event;
 use crate::data::id::{Owner, QueueId};
+use crate::data::labels::Labels;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::row::{Alone, SessionRow};
-use crate::data::settings::QueueSettings;
+use crate::data::row::{Alone, LabelsOf, SessionRow};
+use crate::data::settings::QueueKind;
 use crate::data::version::{ENDING_QUEUES, KEYS, PRIORITIES};
+use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
     pub(super) fn attach_consumer(&mut self, command: &AttachConsumer) -> Answer {
+        let prefetch_min = u32::from(!command.mode.bound && !command.mode.passive);
         check(
-            (1..=limits::PREFETCH_MAX).contains(&command.prefetch),
+            (prefetch_min..=limits::PREFETCH_MAX).contains(&command.prefetch),
             "prefetch",
             "be 1 to 65,536",
         )?;
@@ -44,9 +47,15 @@ impl State {
             return self.attach_with_queue(command);
         }
         let queue = self.find_consumed(&command.namespace, &command.queue)?;
-        if there.is_none_or(|session| session.row.queue != queue) {
-            let found = self.queues.get(&queue);
-            found.map_or(Ok(()), |queue| queue.check_shared())?;
+        if let Some(found) = self.queues.get(&queue) {
+            if there.is_none_or(|session| session.row.queue != queue)
+                && !self.names_owner(found, command)
+            {
+                found.check_shared()?;
+            }
+            if there.is_none() && !found.group.admits(command.mode) {
+                return Err(found.in_use());
+            }
         }
         let command = &match self.has(PRIORITIES) {
             true => Cow::Borrowed(command),
@@ -59,12 +68,27 @@ impl State {
         }
     }
 
+    /// Whether the command names the session that owns the queue, and comes from the same user.
+    fn names_owner(&self, queue: &Queue, command: &AttachConsumer) -> bool {
+        let named = command
+            .queue_owner
+            .filter(|id| queue.exclusive() == Some(*id));
+        let owner = named.and_then(|id| self.context.sessions.get(&id));
+        owner.is_some_and(|owner| owner.row.queue == queue.id && owner.row.user == command.user)
+    }
+
     /// Creates the exclusive queue of a new consumer.
     fn attach_with_queue(&mut self, command: &AttachConsumer) -> Answer {
         let is_short = command.queue.len() <= limits::NAME_BYTES_MAX;
         let own = command.queue.strip_prefix(limits::EXCLUSIVE_PREFIX);
         let own = own.filter(|_| is_short);
         check_name("queue", own.unwrap_or(&command.queue))?;
+        let QueueDeclaration { settings, labels } =
+            command.declaration.as_deref().cloned().unwrap_or_default();
+        let must = "be a work queue if the queue is exclusive";
+        check(settings.kind == QueueKind::Work, "settings.kind", must)?;
+        self.check_queue_settings(&settings)?;
+        self.check_labels("labels", &Labels::default(), &labels)?;
         match self.find_queue(&command.namespace, &command.queue) {
             Ok(_) => {
                 let differs = alloc::vec!["exclusive"];
@@ -75,9 +99,9 @@ impl State {
         }
         self.check_queue_count(&command.namespace)?;
         self.check_session_count()?;
-        let settings = QueueSettings::default();
         let owner = Some(command.session);
         let queue = self.add_queue(&command.namespace, &command.queue, settings, owner);
+        self.labels.set(LabelsOf::Queue(queue), labels);
         self.add_session(queue, command)
     }
 
@@ -91,7 +115,7 @@ impl State {
         let session = Session::new(SessionRow {
             queue,
             owner: command.owner,
-            prefetch: command.prefetch,
+            prefetch: command.mode.prefetch(command.prefetch),
             prefetch_bytes: command.prefetch_bytes,
             key_prefetch: match self.has(KEYS) {
                 true => command.key_prefetch,
@@ -107,13 +131,17 @@ impl State {
             client: command.client,
             left_in_order: false,
             user: command.user,
+            mode: command.mode,
         });
         if let Some((queue, context)) = self.change(queue) {
             context.sessions.insert(command.session, session);
             let group = &mut queue.group;
-            group.sessions.insert(command.session);
+            group.add_session(command.session, command.mode);
             group.join_line(command.session, context);
-            queue.note_use(context);
+            match command.mode.passive {
+                true => queue.note_use(context),
+                false => queue.note_wanted(context),
+            }
         }
         Ok(Outcome::Attached {
             queue,
@@ -133,7 +161,8 @@ impl State {
             "queue",
             "be the queue that the session consumes",
         )?;
-        if is_older(command.owner, there.owner) {
+        let is_repeated = there.owner == command.owner && there.grace_until.is_none();
+        if is_older(command.owner, there.owner) || there.mode.bound && !is_repeated {
             return Err(Rejection::SessionNotFound);
         }
         if let Some(until) = there.grace_until {
@@ -216,6 +245,9 @@ mod tests {
             exclusive: false,
             consumer_name: "".into(),
             user: UserId::ANONYMOUS,
+            mode: Default::default(),
+            declaration: None,
+            queue_owner: None,
         })
     }
 

@@ -3,8 +3,8 @@
 use alloc::format;
 use alloc::string::String;
 
-use crate::command::{Command, CreateLabelled, Creation, Entry};
-use crate::data::exchange::Destination;
+use crate::command::{Command, CreateLabelled, Declare, Entry};
+use crate::data::exchange::{Binding, Destination};
 use crate::data::job::JobState;
 use crate::data::labels::Labels;
 use crate::data::outcome::Outcome;
@@ -25,22 +25,15 @@ pub(super) enum Subject {
     Quota(Quota),
     Job(JobState),
     Permissions(usize),
+    /// A queue with `auto_delete` or a short idle expiry. Deleting it is routine only while it is empty.
     ReplyQueue,
+    /// Something else that programs create and delete as they come and go.
+    Temporary,
 }
 
 impl State {
     /// The current state of the command's target. `None` if the command's outcome alone decides whether it is audited.
     pub(super) fn subject_of(&self, command: &Command) -> Option<Subject> {
-        let reply_queue = |settings: &QueueSettings| {
-            let is_brief = settings.idle_expiry_ms? <= REPLY_QUEUE_IDLE_MS_MAX;
-            (is_brief && settings.dead_letter.is_none()).then_some(Subject::ReplyQueue)
-        };
-        let exclusive = |namespace: &str, to: &Destination| match to {
-            Destination::Queue(name) if self.queue(namespace, name)?.exclusive => {
-                Some(Subject::ReplyQueue)
-            }
-            _ => None,
-        };
         Some(match command {
             Command::UpdateQueue(c) => {
                 Subject::Revision(self.queue(&c.namespace, &c.queue)?.revision)
@@ -55,19 +48,42 @@ impl State {
             Command::SetQuota(c) => Subject::Quota(self.namespaces.get(&c.namespace)?.row.quota),
             Command::ChangeJob(c) => Subject::Job(self.job(c.job)?.state),
             Command::DeleteUser(c) => Subject::Permissions(self.user(&c.name)?.permissions.len()),
-            Command::CreateQueue(c)
-            | Command::CreateLabelled(CreateLabelled {
-                creation: Creation::Queue(c),
-                ..
-            }) => reply_queue(&c.settings)?,
-            Command::DeleteQueue(c) => reply_queue(self.queue(&c.namespace, &c.queue)?.settings)?,
-            Command::CreateBinding(c) => exclusive(&c.namespace, &c.binding.to)?,
-            Command::DeleteBinding(c) => exclusive(&c.namespace, &c.binding.to)?,
+            Command::CreateQueue(c) => temporary_by(&c.settings)?,
+            Command::DeleteQueue(c) => self.temporary_queue(&c.namespace, &c.queue)?,
+            Command::CreateExchange(c) if c.settings.auto_delete => Subject::Temporary,
+            Command::DeleteExchange(c) => self.temporary_exchange(&c.namespace, &c.exchange)?,
+            Command::CreateBinding(c) => self.temporary_binding(&c.namespace, &c.binding)?,
+            Command::DeleteBinding(c) => self.temporary_binding(&c.namespace, &c.binding)?,
+            Command::CreateLabelled(CreateLabelled { creation, .. })
+            | Command::Declare(Declare { creation, .. }) => {
+                self.subject_of(&creation.clone().into())?
+            }
             _ => return None,
         })
     }
 
-    /// Whether the command just applied changed nothing, or only concerned a reply queue. Auditing those would flood the audit log.
+    fn temporary_queue(&self, namespace: &str, name: &str) -> Option<Subject> {
+        let queue = self.queue(namespace, name)?;
+        match queue.exclusive {
+            true => Some(Subject::Temporary),
+            false => temporary_by(queue.settings),
+        }
+    }
+
+    fn temporary_exchange(&self, namespace: &str, name: &str) -> Option<Subject> {
+        self.exchange(namespace, name)?
+            .auto_delete
+            .then_some(Subject::Temporary)
+    }
+
+    fn temporary_binding(&self, namespace: &str, binding: &Binding) -> Option<Subject> {
+        match &binding.to {
+            Destination::Queue(name) => self.temporary_queue(namespace, name),
+            Destination::Exchange(name) => self.temporary_exchange(namespace, name),
+        }
+    }
+
+    /// Whether the command just applied changed nothing, or only concerned something temporary. Auditing those would flood the audit log.
     pub(super) fn is_routine(
         &self,
         command: &Command,
@@ -76,6 +92,7 @@ impl State {
     ) -> bool {
         self.has(QUIET_AUDIT)
             && match command {
+                _ if *before == Subject::Temporary => true,
                 Command::DeleteQueue(_) => matches!(outcome, Outcome::Deleted { messages: 0, .. }),
                 _ => self.subject_of(command).as_ref() == Some(before),
             }
@@ -113,6 +130,15 @@ impl State {
     }
 }
 
+/// Whether its settings make a queue temporary.
+fn temporary_by(settings: &QueueSettings) -> Option<Subject> {
+    if settings.auto_delete {
+        return Some(Subject::ReplyQueue);
+    }
+    let is_brief = settings.idle_expiry_ms? <= REPLY_QUEUE_IDLE_MS_MAX;
+    (is_brief && settings.dead_letter.is_none()).then_some(Subject::ReplyQueue)
+}
+
 impl Command {
     /// Whether `outcome` shows that this command changed something, and so belongs in the audit log.
     #[must_use]
@@ -128,6 +154,7 @@ impl Command {
                         | Command::CreateGroup(_)
                         | Command::CreateExchange(_)
                         | Command::CreateBinding(_)
+                        | Command::Declare(_)
                 );
                 *created || !only_declares
             }

@@ -12,12 +12,26 @@ use crate::data::row::RouteTarget;
 use crate::exchanges::wrong_pattern;
 use crate::state::State;
 
+/// Which rules a new binding may have.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Strictness {
+    /// Those that its exchange allows.
+    OfExchange,
+    /// Those that RabbitMQ allows.
+    Lenient,
+}
+
 impl State {
-    pub(super) fn create_binding(&mut self, command: &CreateBinding) -> Answer {
+    pub(super) fn create_binding(
+        &mut self,
+        command: &CreateBinding,
+        strictness: Strictness,
+    ) -> Answer {
         let id = self.find_exchange(&command.namespace, &command.binding.exchange)?;
         let binding = self.binding_row(&command.namespace, &command.binding)?;
         if let Some(exchange) = self.exchanges.get(&id) {
-            check_rule(exchange.row.kind, &binding.rule)?;
+            let is_lenient = strictness == Strictness::Lenient || exchange.row.rabbitmq_rules;
+            check_rule(exchange.row.kind, &binding.rule, is_lenient)?;
             if exchange.find(&binding).is_some() {
                 return Ok(Outcome::Declared { created: false });
             }
@@ -33,6 +47,7 @@ impl State {
             let number = exchange.add(binding);
             self.edges.add(id, number, to);
             self.count_bindings(id, 1);
+            self.unbound.remove(&id);
         }
         Ok(Outcome::Declared { created: true })
     }
@@ -56,7 +71,7 @@ impl State {
     }
 }
 
-fn check_rule(kind: ExchangeType, rule: &BindingRule) -> Result<(), Rejection> {
+fn check_rule(kind: ExchangeType, rule: &BindingRule, is_lenient: bool) -> Result<(), Rejection> {
     check(
         rule.key.len() <= limits::ROUTING_KEY_BYTES_MAX,
         "binding.routing_key",
@@ -65,11 +80,11 @@ fn check_rule(kind: ExchangeType, rule: &BindingRule) -> Result<(), Rejection> {
     match kind {
         ExchangeType::Direct | ExchangeType::Fanout => {}
         ExchangeType::Topic => {
-            if let Some(must) = wrong_pattern(&rule.key) {
+            if !is_lenient && let Some(must) = wrong_pattern(&rule.key) {
                 return check(false, "binding.routing_key", must);
             }
         }
-        ExchangeType::Headers => return check_headers(&rule.headers),
+        ExchangeType::Headers => return check_headers(&rule.headers, is_lenient),
     }
     check(
         rule.headers.is_empty(),
@@ -78,12 +93,15 @@ fn check_rule(kind: ExchangeType, rule: &BindingRule) -> Result<(), Rejection> {
     )
 }
 
-fn check_headers(headers: &[HeaderMatch]) -> Result<(), Rejection> {
-    check(
-        (1..=limits::BINDING_HEADERS_MAX).contains(&headers.len()),
-        "binding.headers",
-        "be 1 to 16; to take every message, use an exchange of the type fanout",
-    )?;
+fn check_headers(headers: &[HeaderMatch], is_lenient: bool) -> Result<(), Rejection> {
+    let (counts, must) = match is_lenient {
+        true => (0..=limits::LENIENT_BINDING_HEADERS_MAX, "be up to 128"),
+        false => (
+            1..=limits::BINDING_HEADERS_MAX,
+            "be 1 to 16; to take every message, use an exchange of the type fanout",
+        ),
+    };
+    check(counts.contains(&headers.len()), "binding.headers", must)?;
     let mut names: Vec<&str> = headers.iter().map(|header| header.name.as_str()).collect();
     names.dedup();
     check(

@@ -1,6 +1,8 @@
 //! `CreateExchange`.
 
-use super::{Answer, check_cap, check_name};
+use alloc::string::String;
+
+use super::{Answer, check, check_cap, check_name};
 use crate::command::CreateExchange;
 use crate::data::exchange::ExchangeSettings;
 use crate::data::id::ExchangeId;
@@ -18,12 +20,13 @@ impl State {
             settings,
         } = command;
         check_name("exchange", exchange)?;
-        match self.find_exchange(namespace, exchange) {
-            Ok(id) => return self.same_exchange(id, settings),
-            Err(Rejection::ExchangeNotFound { .. }) => {}
-            Err(rejection) => return Err(rejection),
+        self.find_namespace(namespace)?;
+        if let Some(there) = self.exchange(namespace, exchange) {
+            return same_exchange(&there.settings(), settings);
         }
-        let alternate = self.find_alternate(namespace, settings.alternate_exchange.as_deref())?;
+        let wanted = settings.alternate_exchange.as_deref();
+        let (alternate, alternate_name) =
+            self.find_alternate(namespace, wanted, settings.rabbitmq_rules)?;
         check_cap("exchanges", self.exchanges.len(), limits::EXCHANGES_MAX)?;
         self.check_route_quota(namespace)?;
         let id = self.next_exchange;
@@ -33,6 +36,9 @@ impl State {
             name: exchange.clone(),
             kind: settings.kind,
             alternate,
+            alternate_name,
+            auto_delete: settings.auto_delete,
+            rabbitmq_rules: settings.rabbitmq_rules,
             next_binding: 0,
             unroutable: 0,
             created_at: self.creation_time(),
@@ -45,29 +51,35 @@ impl State {
         Ok(Outcome::Declared { created: true })
     }
 
+    /// Checks an alternate exchange. Returns what the row stores: its id, or its name under `rabbitmq_rules`.
     pub(super) fn find_alternate(
         &self,
         namespace: &str,
         name: Option<&str>,
-    ) -> Result<Option<ExchangeId>, Rejection> {
-        name.map(|name| self.find_exchange(namespace, name))
-            .transpose()
-    }
-
-    fn same_exchange(&self, id: ExchangeId, wanted: &ExchangeSettings) -> Answer {
-        let there = self.exchange_settings(id);
-        let settings = [
-            ("kind", there.kind == wanted.kind),
-            (
-                "alternate_exchange",
-                there.alternate_exchange == wanted.alternate_exchange,
-            ),
-        ];
-        let differing = settings.into_iter().filter(|(_, is_same)| !is_same);
-        let differs: alloc::vec::Vec<_> = differing.map(|(name, _)| name).collect();
-        if !differs.is_empty() {
-            return Err(Rejection::ExchangeExists { differs });
+        rabbitmq_rules: bool,
+    ) -> Result<(Option<ExchangeId>, Option<String>), Rejection> {
+        let field = "alternate_exchange";
+        let Some(name) = name else {
+            return Ok((None, None));
+        };
+        if rabbitmq_rules {
+            check_name(field, name)?;
+            return Ok((None, Some(name.into())));
         }
-        Ok(Outcome::Declared { created: false })
+        let id = self.find_exchange(namespace, name)?;
+        let stays = self
+            .exchanges
+            .get(&id)
+            .is_some_and(|to| !to.row.auto_delete);
+        check(stays, field, "not be an exchange with auto_delete")?;
+        Ok((Some(id), None))
     }
+}
+
+fn same_exchange(there: &ExchangeSettings, wanted: &ExchangeSettings) -> Answer {
+    let differs = there.differences(wanted);
+    if !differs.is_empty() {
+        return Err(Rejection::ExchangeExists { differs });
+    }
+    Ok(Outcome::Declared { created: false })
 }

@@ -46,17 +46,25 @@ impl State {
         if !differs.is_empty() {
             return Err(Rejection::QueueExists { differs });
         }
+        Ok(self.redeclare_queue(id))
+    }
+
+    /// Answers the declaration of an existing queue, which counts as a use.
+    pub(super) fn redeclare_queue(&mut self, id: QueueId) -> Outcome {
+        let Some(queue) = self.queues.get(&id) else {
+            return Outcome::Done;
+        };
         let revision = queue.revision;
-        if queue.settings.idle_expiry_ms.is_some()
+        if queue.unused_at().is_some()
             && let Some((queue, context)) = self.change(id)
         {
-            queue.note_use(context);
+            queue.note_wanted(context);
         }
-        Ok(Outcome::Queue {
+        Outcome::Queue {
             id,
             revision,
             created: false,
-        })
+        }
     }
 
     /// Fails if one more queue would exceed the cluster's limit or the namespace's quota.
@@ -79,6 +87,7 @@ impl State {
             ..QueueRow::new(namespace, name, settings, self.creation_time())
         };
         let mut queue = Box::new(Queue::open(id, row, &mut self.context.messages));
+        queue.weigh_unready(&self.context.messages);
         queue.note_use(&mut self.context);
         self.insert_queue(queue);
         self.meter_queue(id);
@@ -146,6 +155,8 @@ mod tests {
             namespace: "default".into(),
             queue: "q0".into(),
             if_empty: true,
+            if_unused: false,
+            ignores_leased: false,
         }));
         script.run(create("more", settings()));
         assert_eq!(script.refused(create("q0", settings())), too_many);

@@ -90,6 +90,8 @@ mod tests {
             namespace: "n".into(),
             queue: "q".into(),
             if_empty: true,
+            if_unused: false,
+            ignores_leased: false,
         }));
         assert_eq!(script.state.producers(), 1);
         assert_eq!(script.run(command("n")), Outcome::Done);

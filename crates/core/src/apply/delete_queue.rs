@@ -8,11 +8,18 @@ use crate::state::State;
 impl State {
     pub(super) fn delete_queue(&mut self, command: &DeleteQueue) -> Answer {
         let id = self.find_queue(&command.namespace, &command.queue)?;
+        if command.if_unused
+            && let Some(queue) = self.queues.get(&id)
+            && queue.group.consumers > 0
+        {
+            return Err(queue.in_use());
+        }
         let store = &self.context.messages;
         let messages = self.queues.get(&id).map_or(0, |queue| {
             queue.message_count(store) + queue.kept.map_or(0, |kept| store[kept].kept())
         });
-        if command.if_empty && messages > 0 {
+        let ignored = self.queues.get(&id).filter(|_| command.ignores_leased);
+        if command.if_empty && messages > ignored.map_or(0, |queue| queue.group.in_flight) {
             return Err(Rejection::QueueNotEmpty { messages });
         }
         if let Some(part) = self.delete_part_of_queue(id) {
@@ -35,6 +42,8 @@ mod tests {
             namespace: "default".into(),
             queue: queue.into(),
             if_empty,
+            if_unused: false,
+            ignores_leased: false,
         })
     }
 

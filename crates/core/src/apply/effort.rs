@@ -3,13 +3,13 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::command::{Command, Publish, Settle, SettleKind};
+use crate::command::{Command, CreateLabelled, Declare, Publish, Settle, SettleKind};
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
 use crate::data::limits;
 use crate::data::limits::ENTRY_EFFORT_MAX;
 use crate::data::row::RouteTarget;
-use crate::exchanges::{LazyHeaders, route};
+use crate::exchanges::LazyHeaders;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -56,9 +56,13 @@ impl State {
             Command::SeekGroup(c) => {
                 named(&c.namespace, &c.name).map_or(0, |queue| queue.effort_to_remove())
             }
-            Command::DeleteExchange(c) => self
-                .exchange(&c.namespace, &c.exchange)
-                .map_or(0, |exchange| exchange.bindings),
+            Command::DeleteExchange(c) => {
+                self.exchange(&c.namespace, &c.exchange)
+                    .map_or(0, |exchange| {
+                        exchange.bindings
+                            + self.effort_to_unbind(RouteTarget::Exchange(exchange.id))
+                    })
+            }
             Command::DeleteNamespace(c) => self
                 .namespaces
                 .get(&c.namespace)
@@ -74,8 +78,9 @@ impl State {
                 Destination::Queue(_) => 0,
             },
             Command::UpdateExchange(c) => self.effort_to_find_cycle(&c.namespace, &c.exchange),
-            Command::CreateLabelled(c) => {
-                LABELS + self.effort(&c.creation.clone().into(), headers, now)
+            Command::CreateLabelled(CreateLabelled { creation, .. })
+            | Command::Declare(Declare { creation, .. }) => {
+                LABELS + self.effort(&creation.clone().into(), headers, now)
             }
             Command::UpdateLabels(_) => LABELS,
             Command::CreateUser(c) => USER + c.permissions.len() as u64,
@@ -98,6 +103,7 @@ impl State {
             | Command::NoteDeclaration(_)
             | Command::CreateExchange(_)
             | Command::DeleteBinding(_)
+            | Command::Fetch(_)
             | Command::StartJob(_)
             | Command::ChangeJob(_)
             | Command::OpenProducer(_)
@@ -125,14 +131,9 @@ impl State {
                 let read = move || headers.headers(0, item);
                 let mut asked = LazyHeaders::new(&read);
                 let left = ENTRY_EFFORT_MAX.saturating_sub(effort) as usize;
-                let Some(routed) = route(
-                    &self.exchanges,
-                    *exchange,
-                    &run.routing_key,
-                    &mut asked,
-                    left,
-                    |_, _| {},
-                ) else {
+                let Some(routed) =
+                    self.route_from(*exchange, &run.routing_key, &mut asked, left, |_, _| {})
+                else {
                     return ENTRY_EFFORT_MAX;
                 };
                 let alike = if asked.were_asked_for() {
@@ -197,12 +198,14 @@ impl State {
             return ENTRY_EFFORT_MAX;
         }
         let group = &queue.group;
-        let bindings = self
-            .edges
-            .bindings_to(RouteTarget::Queue(queue.id), (ExchangeId(0), 0));
-        let others =
-            bindings.take(COUNTED_MAX).count() + group.sessions.len() + group.attempts.len();
-        group.messages().saturating_add(others as u64)
+        let others = (group.sessions.len() + group.attempts.len()) as u64;
+        let bindings = self.effort_to_unbind(RouteTarget::Queue(queue.id));
+        group.messages().saturating_add(others + bindings)
+    }
+
+    fn effort_to_unbind(&self, target: RouteTarget) -> u64 {
+        let bindings = self.edges.bindings_to(target, (ExchangeId(0), 0));
+        bindings.take(COUNTED_MAX).count() as u64
     }
 
     fn effort_to_find_cycle(&self, namespace: &str, exchange: &str) -> u64 {

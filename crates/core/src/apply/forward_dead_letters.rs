@@ -1,12 +1,16 @@
 //! `ForwardDeadLetters`.
 
 use super::Answer;
-use super::advance_job::{Route, RouteHops, check_letters};
+use super::advance_job::{RouteHops, Routing, check_letters};
 use crate::command::{ForwardDeadLetters, Letter};
 use crate::data::event::GivenUp;
+use crate::data::history::Route;
 use crate::data::outcome::Outcome;
+use crate::data::settings::DeadLetter;
+use crate::data::version::DEAD_LETTER_ROUTES;
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
+use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
@@ -38,8 +42,13 @@ impl State {
         else {
             return false;
         };
-        let route = self.letter_route(&queue.namespace, target, letter, hops);
-        let Route::To(mut targets) = route else {
+        let route = self.route_of_letter(queue, target, letter);
+        let target = DeadLetter {
+            exchange: route.exchange.clone(),
+            routing_key: Some(route.routing_key.clone()),
+        };
+        let routing = self.letter_route(&queue.namespace, &target, letter, hops);
+        let Routing::To(mut targets) = routing else {
             return false;
         };
         // A group's letter must not return to its own stream, where every group would get it again.
@@ -63,10 +72,26 @@ impl State {
             self.remove_given_up(at.queue, at.offset, row.reason);
         } else {
             let death = Some((row.reason, row.at));
-            self.send_letter(at, &targets, death, Move::DeadLetter);
+            let route = self.has(DEAD_LETTER_ROUTES).then_some(&route);
+            self.send_letter(at, &targets, death, Move::DeadLetter(route));
+        }
+        if let Some((queue, context)) = self.change(at.queue) {
+            queue.note_letter_left(row.at, context);
         }
         self.context.tell_given_up(at.queue, 1, row.reason, fate);
         self.recheck_parked(at.queue);
         true
+    }
+
+    /// The exchange and the routing key with which a letter leaves `queue`.
+    fn route_of_letter(&self, queue: &Queue, target: &DeadLetter, letter: &Letter) -> Route {
+        let history = queue.history(&self.context.messages, letter.at.offset);
+        let history = history.filter(|_| queue.settings.rabbitmq_rules);
+        let arrived_by = history.and_then(|history| Route::after(&history.deaths));
+        let own_key = arrived_by.map_or(&letter.routing_key, |route| &route.routing_key);
+        Route {
+            exchange: target.exchange.clone(),
+            routing_key: target.routing_key.as_ref().unwrap_or(own_key).clone(),
+        }
     }
 }

@@ -15,6 +15,7 @@ mod create_group;
 mod create_labelled;
 mod create_namespace;
 mod create_queue;
+mod declare;
 mod delete_binding;
 mod delete_exchange;
 mod delete_namespace;
@@ -24,6 +25,7 @@ mod detach_consumer;
 mod effort;
 mod end_leases;
 pub(crate) mod entry;
+mod fetch;
 mod forward_dead_letters;
 mod node_booted;
 mod note_declaration;
@@ -49,6 +51,7 @@ mod update_labels;
 mod update_queue;
 mod users;
 
+use self::create_binding::Strictness;
 use crate::command::Command;
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::Position;
@@ -91,9 +94,10 @@ impl State {
             Command::CreateExchange(command) => self.create_exchange(command),
             Command::UpdateExchange(command) => self.update_exchange(command),
             Command::DeleteExchange(command) => self.delete_exchange(command),
-            Command::CreateBinding(command) => self.create_binding(command),
+            Command::CreateBinding(command) => self.create_binding(command, Strictness::OfExchange),
             Command::DeleteBinding(command) => self.delete_binding(command),
             Command::CreateLabelled(command) => self.create_labelled(command),
+            Command::Declare(command) => self.declare(command),
             Command::UpdateLabels(command) => self.update_labels(command),
             Command::OpenProducer(command) => self.open_producer(command),
             Command::DeleteProducer(command) => self.delete_producer(command),
@@ -101,6 +105,7 @@ impl State {
             Command::Receive(command) => self.receive(at.place, command),
             Command::AttachConsumer(command) => self.attach_consumer(command),
             Command::SetPrefetch(command) => self.set_prefetch(command),
+            Command::Fetch(command) => self.fetch(command),
             Command::DetachConsumer(command) => self.detach_consumer(command),
             Command::Settle(command) => self.settle(at.place, command),
             Command::Transact(command) => self.transact(at, command, headers),

@@ -2,6 +2,8 @@
 
 use super::{Answer, check};
 use crate::command::SetPrefetch;
+use crate::context::session::Session;
+use crate::data::id::{Owner, SessionId};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::version::PRIORITIES;
@@ -15,20 +17,33 @@ impl State {
             "be 0 to 65,536",
         )?;
         check_prefetch_bytes(command.prefetch_bytes)?;
-        let there = self.context.sessions.get(&command.session);
-        let there = there.filter(|session| session.connected());
-        let Some(queue) = there
-            .filter(|session| session.row.owner == command.owner)
-            .map(|session| session.row.queue)
-        else {
-            return Err(Rejection::SessionNotFound);
-        };
+        let row = self.connected_session(command.session, command.owner)?.row;
         let prefetch_bytes = command.prefetch_bytes.filter(|_| self.has(PRIORITIES));
-        if let Some((queue, context)) = self.change(queue) {
+        if let Some((queue, context)) = self.change(row.queue) {
             let (id, prefetch) = (command.session, command.prefetch);
+            if command.passive
+                && !row.mode.passive
+                && let Some(session) = context.sessions.get_mut(&id)
+            {
+                session.row.mode.passive = true;
+                queue.group.remove_consumer(id);
+                queue.note_departure(row.mode, context);
+            }
             queue.set_prefetch(id, prefetch, prefetch_bytes, context);
         }
         Ok(Outcome::Done)
+    }
+
+    /// Finds a session that `owner` serves now.
+    pub(super) fn connected_session(
+        &self,
+        id: SessionId,
+        owner: Owner,
+    ) -> Result<&Session, Rejection> {
+        let there = self.context.sessions.get(&id);
+        there
+            .filter(|session| session.connected() && session.row.owner == owner)
+            .ok_or(Rejection::SessionNotFound)
     }
 }
 
@@ -49,6 +64,7 @@ mod tests {
             owner: owner(1),
             prefetch,
             prefetch_bytes: None,
+            passive: false,
         })
     }
 

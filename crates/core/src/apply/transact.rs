@@ -28,7 +28,7 @@ impl State {
     ) -> Answer {
         let must = "wait until the cluster is upgraded";
         check(self.has(TRANSACTIONS), "transaction", must)?;
-        check_shape(command)?;
+        check_shape(command, self.version())?;
         let namespace = self.find_namespace(&command.namespace)?;
         if let Some(request) = command.request
             && let Some(accepted) = self.known_transaction(request, namespace.row.created_at)?
@@ -112,7 +112,7 @@ impl State {
     }
 }
 
-fn check_shape(command: &Transact) -> Result<(), Rejection> {
+fn check_shape(command: &Transact, version: u32) -> Result<(), Rejection> {
     let (ranges, publish) = (&command.settle.ranges, &command.publish);
     let session = command.settle.session;
     check(session.is_none(), "settle.session", "not be set")?;
@@ -144,5 +144,5 @@ fn check_shape(command: &Transact) -> Result<(), Rejection> {
         return check(is_plain && !has_marks, "publish", must);
     }
     check(is_plain, "publish", must)?;
-    count_messages(publish).map(drop)
+    count_messages(publish, version).map(drop)
 }

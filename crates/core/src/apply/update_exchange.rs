@@ -9,10 +9,13 @@ impl State {
     pub(super) fn update_exchange(&mut self, command: &UpdateExchange) -> Answer {
         let id = self.find_exchange(&command.namespace, &command.exchange)?;
         let wanted = command.alternate_exchange.as_deref();
-        let alternate = self.find_alternate(&command.namespace, wanted)?;
-        let before = self.exchanges.get(&id);
-        let before = before.and_then(|exchange| exchange.row.alternate);
-        if alternate == before {
+        let Some(row) = self.exchanges.get(&id).map(|exchange| &exchange.row) else {
+            return Ok(Outcome::Done);
+        };
+        let (alternate, name) =
+            self.find_alternate(&command.namespace, wanted, row.rabbitmq_rules)?;
+        let before = row.alternate;
+        if alternate == before && name == row.alternate_name {
             return Ok(Outcome::Done);
         }
         // Remove the edge to the current alternate exchange first, so that the cycle check ignores it.
@@ -25,6 +28,7 @@ impl State {
         self.edges.add_alternate(id, alternate);
         if let Some(exchange) = self.exchanges.get_mut(&id) {
             exchange.row.alternate = alternate;
+            exchange.row.alternate_name = name;
         }
         Ok(Outcome::Done)
     }

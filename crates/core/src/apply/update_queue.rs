@@ -1,8 +1,9 @@
 //! `UpdateQueue`.
 
-use super::Answer;
+use super::{Answer, check};
 use crate::command::UpdateQueue;
 use crate::data::group_name::split_group;
+use crate::data::limits::WEIGHED_PER_COMMAND_MAX;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::settings::QueueSettings;
 use crate::data::version::{CAREFUL_DELIVERY, EARLIER_DECLARATIONS};
@@ -42,6 +43,12 @@ impl State {
         if let Some(rejection) = queue.limit_too_low(&self.context.messages, &settings) {
             return Err(rejection);
         }
+        let must_weigh = settings.limits_ready_bytes() && !queue.settings.limits_ready_bytes();
+        check(
+            !must_weigh || queue.unready_count() <= WEIGHED_PER_COMMAND_MAX,
+            "settings.max_bytes",
+            "be set while at most 100,000 messages are in flight or delayed",
+        )?;
         let other_target = settings.dead_letter != queue.settings.dead_letter;
         let revision = current.saturating_add(1);
         if other_target {
@@ -59,6 +66,7 @@ impl State {
                 group.active = None;
                 group.became_ready = true;
             }
+            let is_kept = before.auto_delete && !settings.auto_delete;
             let other_idle_expiry = before.idle_expiry_ms != settings.idle_expiry_ms;
             if queue.declarations.is_empty() && context.has(EARLIER_DECLARATIONS) {
                 queue.declarations = [QueueSettings::clone(before)].into();
@@ -66,7 +74,10 @@ impl State {
             queue.settings = settings.into();
             queue.revision = revision;
             queue.retain(context);
-            if other_idle_expiry {
+            queue.weigh_unready(&context.messages);
+            if is_kept && queue.is_abandoned() {
+                queue.note_wanted(context);
+            } else if other_idle_expiry {
                 queue.note_use(context);
             } else if is_resumed {
                 queue.note_arrival(context);

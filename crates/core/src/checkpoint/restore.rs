@@ -281,6 +281,9 @@ impl Restoring {
                 return Err(error("a binding has no ends, or is there twice"));
             }
         }
+        for id in state.exchanges.keys().copied().collect::<Vec<_>>() {
+            state.note_if_unbound(id);
+        }
         if !state.labels_have_owners() {
             return Err(error("labels belong to nothing"));
         }
@@ -447,7 +450,7 @@ fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
     let Some(queue) = state.queues.get_mut(&session.row.queue) else {
         return false;
     };
-    queue.group.sessions.insert(id);
+    queue.group.add_session(id, session.row.mode);
     if let Some(lapse) = session.row.lapse {
         queue.group.lapsed.insert(lapse.last_fence, (id, lapse));
     }

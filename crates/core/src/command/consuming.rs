@@ -1,11 +1,15 @@
 //! Commands of consumers, and the one with which an operator ends their leases.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
 use crate::data::failure::shortened;
 use crate::data::id::{Fence, Offset, Owner, QueueId, SessionId, UserId};
+use crate::data::labels::Labels;
+use crate::data::session_mode::SessionMode;
+use crate::data::settings::QueueSettings;
 
 /// Leases up to `max_messages` ready messages, in order, without a session. Answer: `Received`.
 ///
@@ -41,9 +45,13 @@ pub struct Receive {
 /// [`crate::Event::SessionMoved`] if the owner changed. Bounds are checked first, in field order. The other rejections are:
 ///
 /// * `SessionNotFound` if the session belongs to another user. The queue is looked up after this check.
-/// * `QueueIsExclusive` if the queue belongs to another session, even an ended one.
+/// * `QueueIsExclusive` if the queue belongs to another session, even an ended one, unless this session is already on the queue or
+///   `queue_owner` admits it.
 /// * `InvalidField` if the session is on another queue.
 /// * `SessionNotFound` if a later connection of the same process has the session already.
+/// * `SessionNotFound` if the session is bound, and is disconnected or has another owner.
+/// * `QueueInUse` for a new consumer, if the queue has a sole consumer, or has any and the new one is `sole`.
+/// * `TooMany` for a new session, at the limit on sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttachConsumer {
     /// The queue's namespace.
@@ -54,7 +62,7 @@ pub struct AttachConsumer {
     pub session: SessionId,
     /// The process and connection that serve the session.
     pub owner: Owner,
-    /// Maximum number of unsettled deliveries, 1..=[`crate::data::limits::PREFETCH_MAX`].
+    /// Maximum number of unsettled deliveries, 1..=[`crate::data::limits::PREFETCH_MAX`]. It may be 0 if `mode` is bound or passive.
     pub prefetch: u32,
     /// Maximum bytes of unsettled deliveries, at least 1; `None` = no limit. A consumer may always hold one message, however large.
     /// State version 1 ignores this field and `priority`.
@@ -66,7 +74,7 @@ pub struct AttachConsumer {
     pub priority: i32,
     /// The client's address, for operators. Ignored in state version 1.
     pub client: Option<SocketAddr>,
-    /// Whether to create the queue for this session alone, with default settings. Other consumers get `QueueIsExclusive`, and the queue is
+    /// Whether to create the queue for this session, which then *owns* it. Other consumers get `QueueIsExclusive`, and the queue is
     /// deleted when the session ends. Fails with `QueueExists` if the queue exists. The queue's name may also be
     /// [`crate::data::limits::EXCLUSIVE_PREFIX`] followed by an ordinary name. Ignored for an existing session. Requires state version 2.
     pub exclusive: bool,
@@ -76,6 +84,23 @@ pub struct AttachConsumer {
     pub key_prefetch: u32,
     /// The calling user, who owns a new session. The state machine does not look it up. Before version 3 nodes send only `anonymous`.
     pub user: UserId,
+    /// The mode of a new session. An existing one keeps its mode.
+    pub mode: SessionMode,
+    /// The settings and labels of the queue, if `exclusive` creates one; `None` gives it the defaults. Requires state version 4.
+    pub declaration: Option<Box<QueueDeclaration>>,
+    /// Admits the session to an exclusive queue, if this is the owning session, which has not ended and belongs to the same user. It has no
+    /// effect on other queues. Requires state version 4.
+    pub queue_owner: Option<SessionId>,
+}
+
+/// The settings and labels of a new exclusive queue. They are checked after the queue's name and before the queue is looked up:
+/// `settings.kind` must "be a work queue if the queue is exclusive", then the settings as by `CreateQueue`, then the labels as by `CreateLabelled`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct QueueDeclaration {
+    /// The queue's settings.
+    pub settings: QueueSettings,
+    /// The queue's labels.
+    pub labels: Labels,
 }
 
 /// Changes a consumer's prefetch. A consumer above the new limit gets nothing until it has settled enough; 0 stops deliveries,
@@ -91,6 +116,25 @@ pub struct SetPrefetch {
     pub prefetch: u32,
     /// The new maximum bytes of unsettled deliveries, as in [`AttachConsumer`].
     pub prefetch_bytes: Option<u64>,
+    /// Whether a consumer turns passive, for good: see [`SessionMode::passive`]. It keeps its leases. For its queue this is like the end of
+    /// the consumer: a use, and the end of its time as the active or sole one. Requires state version 4.
+    pub passive: bool,
+}
+
+/// Leases to a session the message that a [`Receive`] of one message would get, even on an exclusive queue. Answer: `Fetched`, and an ordinary
+/// [`crate::Event::Delivered`]. It is a use of the queue, which always hands out afterwards. Requires state version 4.
+///
+/// The session's prefetch does not matter, and the session keeps its place in line unless it is now full. A message that is granted alone
+/// does not block it. A session that gets a message is no longer held up by one that it was granted alone before.
+/// The message counts towards [`crate::limits::HANDED_OUT_PER_ENTRY_MAX`], but is granted beyond that limit, too.
+///
+/// Fails with `SessionNotFound` as [`SetPrefetch`] does, then with `InvalidField`: `session` must "hold fewer than 65,536 messages".
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fetch {
+    /// The session.
+    pub session: SessionId,
+    /// The process and connection that serve the session.
+    pub owner: Owner,
 }
 
 /// Reports that a consumer's connection ended. With `release`, the session ends, and its messages are requeued at once without counting as

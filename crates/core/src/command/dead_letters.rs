@@ -25,7 +25,7 @@ pub struct ForwardDeadLetters {
 pub struct Letter {
     /// The message's queue, offset and id.
     pub at: MessageAt,
-    /// The routing key that the message was published with; empty if routing does not need it.
+    /// The routing key that the message was published with; may be empty if the target has a key of its own.
     pub routing_key: String,
     /// The message's headers, if an exchange may need them for routing.
     pub headers: Headers,
@@ -67,7 +67,7 @@ pub struct StartJob {
 ///
 /// * Redriven letters keep their history, and otherwise count as new. They go to the end of the job's target, or else of the queue that last
 ///   dead-lettered them. A parked letter without a target becomes ready at its old position. If its queue evicts the oldest messages when
-///   full, the letter waits for capacity, since it would be evicted first.
+///   full, the letter waits for capacity, since it would be evicted first. It also waits under `rabbitmq_rules`.
 /// * A delete job removes the letters.
 /// * An undo takes back the letters that the redrive moved, unless they were delivered since. They go to the end of the job's queue, or are
 ///   parked as before. They regain their [`crate::Failures`], which a redrive clears.

@@ -72,11 +72,23 @@
 //! * From version 3 on, up to [`crate::limits::EXPIRED_BESIDES_MAX`] more messages expire in an entry, in queues that have had fewer than
 //!   [`crate::limits::EXPIRED_SHARE`] expiries in it. Queues over their limits evict at most [`crate::limits::SHED_BEYOND_PUBLISHED_MAX`]
 //!   messages, plus one for each copy of a message that the entry has accepted so far.
-//! * A grant holds consecutive messages from one publish (or one dead letter) with equal delivery counts.
+//! * A grant holds consecutive messages from one publish (or one dead letter) with equal delivery counts and equal `delivered_before`.
 //! * A queue with an `idle_expiry_ms` is deleted when it has been unused for that long. These are *uses*: a `CreateQueue` that finds it, an
 //!   `UpdateQueue` that changes that time, a `Receive`, an `AttachConsumer`, the end of a session or lease, and a publish to it on the
-//!   default exchange. So is having a session or a lease when the time runs out. An exclusive queue ([`AttachConsumer::exclusive`]) is
-//!   deleted when its session ends, regardless of use.
+//!   default exchange. So is having a consumer or a lease when the time runs out. An exclusive queue ([`AttachConsumer::exclusive`]) is
+//!   deleted when its owning session ends, regardless of use. Its idle time runs only while that session is passive.
+//!   A queue that is in use when its time runs out gets at least [`crate::limits::IDLE_EXPIRY_MS_MIN`], so that it causes few ticks.
+//! * A queue is *abandoned* when its owning session ends, or, with `auto_delete`, when its last consumer ends or turns passive. Its deletion
+//!   is then due at once, whatever it holds, and uses do not delay it. Abandoning it again changes nothing. Unless its owning session has
+//!   ended, these *keep* an abandoned queue, and count as its use: a new consumer, a successful `CreateQueue` or `Declare`, and an `UpdateQueue` that
+//!   switches `auto_delete` off.
+//! * From version 4 on, an abandoned queue waits while it has a dead-letter target and parked letters that hold no key: its deletion is due
+//!   again after [`crate::limits::ABANDONED_CHECK_MS`]. It waits no longer once [`crate::limits::ABANDONED_WAIT_MS_MAX`] have passed.
+//!   That time starts again when a letter that was parked for at least [`crate::limits::BACKLOG_AGE_MS_MIN`] is moved or dropped, by a timer or
+//!   by `ForwardDeadLetters`.
+//! * An idle or abandoned queue first loses parts of its leases and sessions, if `DeleteQueue` would remove them in parts; a part uses up the
+//!   entry's limit. The others go with the queue itself, as by `DeleteQueue`, and count like messages. An abandoned queue has
+//!   [`crate::Event::RemovedUnused`] only from version 4 on, and only for the letters that it waited for.
 //! * These deletions are the last timers of an entry, ordered by time and id. Each counts against the entry's limit once per removed
 //!   message, and at least once. An entry removes at most as much as one `PurgeQueue`, and the next entry continues; a use in between
 //!   cancels the rest of the deletion. From version 3 on bindings count like messages. They are removed last, in parts as by `DeleteQueue`.
@@ -148,13 +160,17 @@ pub struct Entry {
     ///
     /// * `Rejected`, `TransactionRefused`, or `Published` with nothing accepted;
     /// * `UserChanged` or `TlsPolicySet` with `changed` false;
-    /// * `created` false, for `CreateQueue`, `CreateGroup`, `CreateExchange` or `CreateBinding`.
+    /// * `created` false, for `CreateQueue`, `CreateGroup`, `CreateExchange`, `CreateBinding` or `Declare`.
     ///
     /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and the following are ignored, too:
     ///
     /// * an `UpdateQueue`, `UpdateExchange`, `UpdateLabels`, `SetQuota`, `ChangeJob` or `DeleteUser` that changes nothing;
-    /// * the creation of a queue with an idle expiry of up to an hour and no dead-letter target, and its deletion while it is empty;
-    /// * the creation and deletion of a binding to an exclusive queue.
+    /// * the creation of a queue with `auto_delete`, or with an idle expiry of up to an hour and no dead-letter target, and its deletion
+    ///   while it is empty;
+    /// * the creation and deletion of an exchange with `auto_delete`, and the deletion of an exclusive queue;
+    /// * the creation and deletion of a binding that leads to any of these queues or exchanges.
+    ///
+    /// A creation may also be a `CreateLabelled` or a `Declare`. That of a queue or exchange is judged by the settings in the command.
     pub acts: Vec<(u32, Act)>,
 }
 
@@ -235,6 +251,8 @@ pub enum Command {
     DeleteBinding(DeleteBinding),
     /// Makes a namespace, queue, exchange or binding, with labels.
     CreateLabelled(CreateLabelled),
+    /// Makes a namespace, queue, exchange or binding, unless it exists.
+    Declare(Declare),
     /// Sets and removes labels.
     UpdateLabels(UpdateLabels),
     /// Opens or re-opens a producer.
@@ -249,6 +267,8 @@ pub enum Command {
     AttachConsumer(AttachConsumer),
     /// Changes a consumer's prefetch.
     SetPrefetch(SetPrefetch),
+    /// Leases one message to a session, whatever its prefetch.
+    Fetch(Fetch),
     /// Ends a consumer's connection.
     DetachConsumer(DetachConsumer),
     /// Ends or prolongs leases.

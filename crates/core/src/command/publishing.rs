@@ -237,6 +237,7 @@ pub struct PublishRun {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Timing {
     /// The time to live, counted from when the messages first become ready: 1..=[`crate::data::limits::TTL_MS_MAX`] ms.
+    /// From version 4 on it may reach [`crate::data::limits::LONG_TTL_MS_MAX`]: it must "be 1 ms to 100 years".
     /// The queue's TTL applies instead if it is shorter, or if this is `None`.
     pub ttl_ms: Option<u64>,
     /// The delay from the commit until the messages become ready, up to [`crate::data::limits::DELAY_MS_MAX`] ms.

@@ -52,6 +52,9 @@ pub struct CreateQueue {
 ///
 /// The new settings are validated as in [`CreateQueue`], or in [`crate::command::CreateGroup`] for a group. A stream accepts any limit, and
 /// removes the excess messages. Pausing a stream fails with `GroupRequired`, which is checked after the revision and before the settings.
+///
+/// The last check concerns a queue that comes to have both `rabbitmq_rules` and `max_bytes`. If more than
+/// [`crate::limits::WEIGHED_PER_COMMAND_MAX`] of its messages are leased or delayed, the command fails with `InvalidField`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UpdateQueue {
     /// The queue's namespace.
@@ -81,6 +84,10 @@ pub struct DeleteQueue {
     pub queue: String,
     /// Whether to fail with `QueueNotEmpty` if the queue has any message, in any state.
     pub if_empty: bool,
+    /// Whether to fail with `QueueInUse` if the queue itself has a consumer. Checked before `if_empty`. Requires state version 4.
+    pub if_unused: bool,
+    /// Whether a queue whose messages are all leased counts as empty, as in RabbitMQ. Requires state version 4.
+    pub ignores_leased: bool,
 }
 
 /// Removes ready messages, and optionally delayed and parked ones, but never messages in flight. To keep `apply` fast, one command removes at
@@ -108,6 +115,9 @@ pub struct PurgeQueue {
 /// Creates an exchange. If it exists with the same settings, the answer is `Declared { created: false }`. Fails with `ExchangeExists`,
 /// naming the settings, if they differ; with `ExchangeNotFound` if the alternate exchange is missing; and with `TooMany` at the limit on
 /// exchanges. Requires state version 2, like all commands on exchanges.
+///
+/// Under `rabbitmq_rules` the alternate exchange may be missing, and only its name is checked (`InvalidName` for `alternate_exchange`).
+/// Otherwise `alternate_exchange` must "not be an exchange with auto_delete" (`InvalidField`). The same holds for [`UpdateExchange`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CreateExchange {
     /// The exchange's namespace, which must exist.
@@ -141,6 +151,9 @@ pub struct DeleteExchange {
     pub exchange: String,
     /// Remove its bindings, too.
     pub with_bindings: bool,
+    /// Remove the bindings that lead to it, too, and count them in the answer. `ExchangeInUse` then considers only the exchanges that have it
+    /// as their alternate. Once its own bindings fit one command, these are removed in parts as by [`DeleteQueue`]. Requires state version 4.
+    pub with_sources: bool,
 }
 
 /// Adds a binding. If it already exists, the answer is `Declared { created: false }`. Fails with `ExchangeNotFound` or `QueueNotFound` if
@@ -170,6 +183,19 @@ pub struct CreateLabelled {
     /// The command that creates the object.
     pub creation: Creation,
     /// The labels to set.
+    pub labels: Labels,
+}
+
+/// Creates something with its labels, unless it exists. Answer: `Queue` for a queue, else `Declared`. Requires state version 4.
+///
+/// * If it exists, `created` is false, and nothing is checked, compared or changed. The caller compares by its own rules. For a work queue
+///   or stream, even an exclusive one, this counts as a use. A consumer group is never found.
+/// * Otherwise the command works like [`CreateLabelled`], but a binding is lenient on any exchange: see [`ExchangeSettings::rabbitmq_rules`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Declare {
+    /// The command that creates the object.
+    pub creation: Creation,
+    /// The labels of a new object.
     pub labels: Labels,
 }
 

@@ -58,6 +58,7 @@ impl Session {
             held: self.held,
             client: self.row.client,
             user: self.row.user,
+            mode: self.row.mode,
         }
     }
 

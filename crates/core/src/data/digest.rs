@@ -108,6 +108,13 @@ impl Fold {
         if let Some(offset) = death.offset {
             self.word(offset.0);
         }
+        for (tag, route) in [(1, &death.arrived_by), (2, &death.left_by)] {
+            if let Some(route) = route {
+                self.word(tag);
+                self.text(&route.exchange);
+                self.text(&route.routing_key);
+            }
+        }
     }
 
     fn grant(&mut self, grant: &Grant) {
@@ -122,6 +129,10 @@ impl Fold {
         self.word(grant.deadline.0);
         self.word(grant.published_at.0);
         self.each(&grant.deaths, Self::death);
+        // Only what the delivery count does not tell, so that the digests of earlier versions stay the same.
+        if grant.delivered_before && grant.delivery_count == 1 {
+            self.word(1);
+        }
     }
 
     fn outcome(&mut self, outcome: &Outcome) {
@@ -231,6 +242,7 @@ impl Fold {
                 self.each(settlements, Self::exception);
                 self.each(items, Self::refused);
             }
+            Outcome::Fetched { granted, ready } => self.words([23, u64::from(*granted), *ready]),
             Outcome::TlsPolicySet { changed } => self.words([21, u64::from(*changed)]),
             Outcome::UserChanged { user, changed } => {
                 self.word(22);
@@ -456,6 +468,11 @@ impl Fold {
                 self.word(45);
                 self.text(user);
                 self.word(secret.0);
+            }
+            Rejection::QueueInUse { queue, consumers } => {
+                self.word(50);
+                self.text(queue);
+                self.word(*consumers);
             }
             Rejection::LastAdmin => self.word(46),
             Rejection::ProducerOfOtherUser { name } => {

@@ -66,7 +66,7 @@ pub enum Event {
         /// What became of them.
         fate: GivenUp,
     },
-    /// Messages were removed with their queue, which reached its idle expiry.
+    /// Messages were removed with their queue, which reached its idle expiry, or was abandoned with dead letters that could not leave.
     RemovedUnused {
         /// The queue's namespace.
         namespace: String,

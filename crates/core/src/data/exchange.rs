@@ -42,6 +42,41 @@ pub struct ExchangeSettings {
     pub kind: ExchangeType,
     /// Name of the exchange that gets the messages that match no binding, if any.
     pub alternate_exchange: Option<String>,
+    /// Whether the exchange is deleted once it has lost its last own binding, in whatever way. Requires state version 4.
+    ///
+    /// That happens after the entry's timers, unless the exchange has a binding again by then. Each step takes the oldest such exchange, and
+    /// removes the first binding that leads to it (ordered as in `DeleteQueue`), or else the exchange itself. An entry makes up to
+    /// [`crate::limits::DELETED_PER_COMMAND_MAX`] steps; if more are left, the next entry is due at once. There is no event.
+    pub auto_delete: bool,
+    /// Whether the exchange follows RabbitMQ's rules. Requires state version 4.
+    ///
+    /// * Its alternate exchange is only a name, which is looked up for each message. While no exchange has that name, there is no alternate.
+    ///   The name never causes `RoutingCycle` or `ExchangeInUse`. A cycle through it is harmless: no exchange routes a message twice.
+    /// * Its bindings are *lenient*. Any pattern is valid: the empty one has no word, a word may be empty, and `order*` is a literal word.
+    ///   A binding of a headers exchange has 0 to [`crate::limits::LENIENT_BINDING_HEADERS_MAX`] headers (`binding.headers` must
+    ///   "be up to 128"). Without headers it matches every message, or none if `any` is set.
+    pub rabbitmq_rules: bool,
+}
+
+impl ExchangeSettings {
+    /// The names of the fields in which `wanted` differs from these settings, in field order. A flag that is off in `wanted` fits any value.
+    #[must_use]
+    pub fn differences(&self, wanted: &Self) -> Vec<&'static str> {
+        let fields = [
+            ("kind", self.kind != wanted.kind),
+            (
+                "alternate_exchange",
+                self.alternate_exchange != wanted.alternate_exchange,
+            ),
+            ("auto_delete", wanted.auto_delete && !self.auto_delete),
+            (
+                "rabbitmq_rules",
+                wanted.rabbitmq_rules && !self.rabbitmq_rules,
+            ),
+        ];
+        let differing = fields.into_iter().filter(|(_, differs)| *differs);
+        differing.map(|(name, _)| name).collect()
+    }
 }
 
 /// A rule by which an exchange sends messages on.
@@ -64,7 +99,7 @@ pub enum Destination {
     Exchange(String),
 }
 
-/// Which messages a binding takes.
+/// Which messages a binding takes. A lenient binding has wider bounds: see [`ExchangeSettings::rabbitmq_rules`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct BindingRule {
     /// The routing key of a direct exchange or the pattern of a topic exchange, up to [`crate::data::limits::ROUTING_KEY_BYTES_MAX`] bytes; other

@@ -24,6 +24,9 @@ pub struct Grant {
     pub body: BodyRef,
     /// How many times each message has been delivered, including this delivery.
     pub delivery_count: u32,
+    /// Whether this queue has leased the messages before: `delivery_count` is above 1, or, from version 4 on, a lease ended without being
+    /// counted. Whatever resets the delivery count resets this, too.
+    pub delivered_before: bool,
     /// When the lease ends unless extended.
     pub deadline: LeaseTime,
     /// When they were published.

@@ -1,5 +1,6 @@
 //! The history of a dead letter: which queues gave it up, when and why.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -37,6 +38,33 @@ pub struct Death {
     pub routing_key: String,
     /// If a consumer group gave the message up, the message's stream offset when that last happened.
     pub offset: Option<Offset>,
+    /// The message's route when this record was made: how it had come to the queue. `None` means as it was published.
+    pub arrived_by: Option<Box<Route>>,
+    /// The message's route after it last left the queue. `None` means as it was published.
+    pub left_by: Option<Box<Route>>,
+}
+
+/// The exchange and routing key by which a message came to a queue. A message's route is the `left_by` of its last [`Death`].
+///
+/// * From version 4 on, a dead letter gets a new route from `ForwardDeadLetters`: the target's exchange, and the key that was used.
+/// * One that a queue with `rabbitmq_rules` moves straight to a dead-letter queue gets the default exchange and that queue's name.
+/// * Any other death leaves the route as it is. So the letters of a plain dead-letter queue need no memory for routes.
+/// * A redrive or an operator's move sets the last record's `left_by` to its `arrived_by`, after it has recorded the death of a parked
+///   letter. A redrive that leaves a parked letter in its place does not, and an undo does not reverse it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Route {
+    /// The exchange; empty for the default one.
+    pub exchange: String,
+    /// The routing key.
+    pub routing_key: String,
+}
+
+impl Route {
+    /// The route of a message with this history; `None` if it is the one that the message was published with.
+    #[must_use]
+    pub fn after(deaths: &[Death]) -> Option<&Self> {
+        deaths.last()?.left_by.as_deref()
+    }
 }
 
 impl History {
@@ -54,12 +82,14 @@ impl History {
             self.round.push(id);
         }
         self.redriven_by = None;
+        let route = Route::after(&self.deaths).cloned().map(Box::new);
         let mut lines = self.deaths.iter();
         let known = lines.position(|death| death.queue == queue && death.reason == reason);
         if let Some(k) = known {
             if let Some(death) = self.deaths.get_mut(k) {
                 death.count = death.count.saturating_add(1);
                 death.last_time = at;
+                death.left_by = route;
             }
             if in_order {
                 let death = self.deaths.remove(k);
@@ -79,6 +109,8 @@ impl History {
             // On the default exchange the key is the queue's name.
             routing_key: split_group(queue).0.into(),
             offset: None,
+            arrived_by: route.clone(),
+            left_by: route,
         });
     }
 

@@ -28,6 +28,8 @@ pub const LABEL_OVERHEAD_BYTES: usize = 16;
 pub const IN_USE_TOLD_MAX: usize = 10;
 /// Header values that one binding names.
 pub const BINDING_HEADERS_MAX: usize = 16;
+/// Header values that one lenient binding names.
+pub const LENIENT_BINDING_HEADERS_MAX: usize = 128;
 /// Longest key or pattern of a binding, and longest routing key of a message, in bytes.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 /// Maximum hops (exchanges and queues) of the messages of one `Publish`, counting repeated visits. That many take some 100 ms.
@@ -97,6 +99,14 @@ pub const JITTER_OFFSETS: u64 = 256;
 pub const DELAY_MS_MAX: u64 = 366 * 86_400_000;
 /// Longest time to live, 1 year in ms.
 pub const TTL_MS_MAX: u64 = DELAY_MS_MAX;
+/// Longest time to live of a single message from version 4 on, and longest time in the settings under `rabbitmq_rules`: 100 years in ms.
+pub const LONG_TTL_MS_MAX: u64 = 100 * DELAY_MS_MAX;
+/// Under `rabbitmq_rules`, how many parked messages a queue may have and still evict, however low its limit; lower in this crate's tests.
+pub const PARKED_WHILE_EVICTING_MAX: u64 = if cfg!(test) { 20 } else { 100_000 };
+/// The bound on the total size of those parked messages (64 MiB).
+pub const PARKED_BYTES_WHILE_EVICTING_MAX: u64 = 64 * 1024 * 1024;
+/// Maximum number of leased and delayed messages whose sizes one `UpdateQueue` adds up; lower in this crate's tests.
+pub const WEIGHED_PER_COMMAND_MAX: u64 = if cfg!(test) { 100 } else { 100_000 };
 /// Maximum number of messages that expire in one entry; the rest wait for the next entry. Lower in this crate's tests.
 pub const EXPIRED_PER_ENTRY_MAX: usize = if cfg!(test) { 20 } else { 1_000 };
 /// Maximum number of messages that queues over their limits give up in one entry; lower in this crate's tests.
@@ -204,6 +214,13 @@ pub const EXCLUSIVE_PREFIX: &str = "tr.exclusive.";
 pub const IDLE_EXPIRY_MS_MIN: u64 = 1_000;
 /// Longest idle expiry of a queue, 1 year in ms.
 pub const IDLE_EXPIRY_MS_MAX: u64 = DELAY_MS_MAX;
+/// How long an abandoned queue waits for its dead letters to leave, in ms of lease time.
+pub const ABANDONED_WAIT_MS_MAX: u64 = 5_000;
+/// How long a letter must have been parked for its departure to renew that wait, in ms of wall time. A steady flow of new letters
+/// must not keep an abandoned queue for ever.
+pub const BACKLOG_AGE_MS_MIN: u64 = 1_000;
+/// How often an abandoned queue checks whether its dead letters have left, in ms of lease time.
+pub const ABANDONED_CHECK_MS: u64 = 100;
 /// Longest receive attempt id, in bytes.
 pub const ATTEMPT_ID_BYTES_MAX: usize = 128;
 /// How long an idle producer is remembered, 7 days in ms of wall time.

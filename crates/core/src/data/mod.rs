@@ -19,6 +19,7 @@ pub mod outcome;
 pub(crate) mod permission;
 pub(crate) mod quota;
 pub mod row;
+pub(crate) mod session_mode;
 pub mod settings;
 pub(crate) mod tls;
 pub mod trace;

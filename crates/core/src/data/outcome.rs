@@ -129,6 +129,13 @@ pub enum Outcome {
         /// The leased messages, in queue order.
         grants: Vec<Grant>,
     },
+    /// The result of a `Fetch`.
+    Fetched {
+        /// Whether the session got a message.
+        granted: bool,
+        /// The number of ready messages that are left.
+        ready: u64,
+    },
     /// A consumer is attached.
     Attached {
         /// The queue's incarnation.
@@ -309,6 +316,13 @@ pub enum Rejection {
     QueueNotEmpty {
         /// How many, in any state.
         messages: u64,
+    },
+    /// The queue has a sole consumer, or the command requires that it has no consumer.
+    QueueInUse {
+        /// Its name.
+        queue: String,
+        /// The number of its consumers.
+        consumers: u64,
     },
     /// A queue has no capacity for a message.
     QueueFull {

@@ -78,6 +78,7 @@ pub enum RowKey {
     /// The last leases of messages that are not in flight, encoded as in [`RowKey::SettledSpans`].
     LeftSpans(QueueId, Offset),
     /// The priorities of messages in any state, where they differ from [`crate::data::limits::PRIORITY_DEFAULT`].
+    /// The low byte orders the message. The next byte is the low byte XOR the published priority, so 0 unless the queue clamped it.
     PrioritySpans(QueueId, Offset),
     /// Ready messages of a non-default priority, keyed by twice the priority, plus 1 for those that are granted alone. The
     /// value is 0.
@@ -215,6 +216,12 @@ pub struct ExchangeRow {
     pub kind: ExchangeType,
     /// The exchange that receives the messages that match no binding.
     pub alternate: Option<ExchangeId>,
+    /// Under `rabbitmq_rules`, the name of the alternate exchange; `alternate` is then `None`.
+    pub alternate_name: Option<String>,
+    /// See [`crate::ExchangeSettings::auto_delete`].
+    pub auto_delete: bool,
+    /// See [`crate::ExchangeSettings::rabbitmq_rules`].
+    pub rabbitmq_rules: bool,
     /// Number that its next binding gets.
     pub next_binding: u64,
     /// The number of accepted messages that were published to this exchange but reached no queue; counted from version 3 on.

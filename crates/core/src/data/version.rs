@@ -124,3 +124,18 @@ pub const GATHERED_DELIVERIES: u32 = RELEASE_0_4_0;
 
 /// A settlement may require that a given connection still owns its session.
 pub const SETTLEMENTS_BY_OWNER: u32 = RELEASE_0_4_0;
+
+/// Sessions have modes, fetch single messages, and share the exclusive queue of their connection.
+pub const SESSION_MODES: u32 = RELEASE_0_4_0;
+
+/// A queue can be deleted with its last consumer, and an exchange with its last binding.
+pub const AUTO_DELETE: u32 = RELEASE_0_4_0;
+
+/// Queues and exchanges can be declared, used and deleted by RabbitMQ's rules, and a message's time to live may exceed a year.
+pub const RABBITMQ_RULES: u32 = RELEASE_0_4_0;
+
+/// A grant tells that its messages were delivered before, even if those deliveries were not counted.
+pub const UNCOUNTED_DELIVERIES: u32 = RELEASE_0_4_0;
+
+/// A dead letter's history records the exchanges and routing keys by which it travelled.
+pub const DEAD_LETTER_ROUTES: u32 = RELEASE_0_4_0;

@@ -3,7 +3,7 @@
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use crate::data::exchange::ExchangeType;
+use crate::data::exchange::{ExchangeSettings, ExchangeType};
 use crate::data::failure::{FailureKind, Failures};
 use crate::data::history::Death;
 use crate::data::id::{
@@ -11,6 +11,7 @@ use crate::data::id::{
     SessionId, UserId, WallTime,
 };
 use crate::data::row::Counters;
+use crate::data::session_mode::SessionMode;
 use crate::data::settings::QueueSettings;
 
 /// The lifecycle state of a message.
@@ -61,7 +62,7 @@ pub struct QueueView<'a> {
     pub parked: u64,
     /// Total bytes of the queue's messages, with sizes averaged per publish. A stream counts retained and delayed messages; a group has 0.
     pub bytes: u64,
-    /// The number of consumer sessions, including disconnected ones in their grace period.
+    /// The number of sessions that are not passive, including disconnected ones in their grace period.
     pub consumers: u64,
     /// The session that gets messages, in a queue with a single active consumer.
     pub active: Option<SessionId>,
@@ -76,8 +77,12 @@ pub struct QueueView<'a> {
     pub receivable: bool,
     /// Whether the queue belongs to one consumer, and is deleted when that consumer's session ends.
     pub exclusive: bool,
+    /// The session that owns an exclusive queue. It may have ended, if the queue is being deleted.
+    pub owner: Option<SessionId>,
     /// When the queue will be deleted unless it is used first.
     pub unused_at: Option<LeaseTime>,
+    /// When its owner or its last consumer left, if it is to be deleted for that.
+    pub abandoned_at: Option<LeaseTime>,
     /// Deduplication ids that it remembers.
     pub deduplication_ids: u64,
     /// The number of messages that have failed at least twice in this queue and have not been given up.
@@ -221,6 +226,8 @@ pub struct SessionView {
     pub client: Option<SocketAddr>,
     /// The user to whom it belongs, who may have been deleted.
     pub user: UserId,
+    /// How the session differs from an ordinary consumer.
+    pub mode: SessionMode,
 }
 
 /// The current state of an exchange.
@@ -234,12 +241,29 @@ pub struct ExchangeView<'a> {
     pub kind: ExchangeType,
     /// Name of the exchange that gets the messages that match no binding.
     pub alternate_exchange: Option<&'a str>,
+    /// See [`crate::ExchangeSettings::auto_delete`].
+    pub auto_delete: bool,
+    /// See [`crate::ExchangeSettings::rabbitmq_rules`].
+    pub rabbitmq_rules: bool,
     /// How many bindings it has.
     pub bindings: u64,
     /// Messages that were published to it and accepted, and reached no queue.
     pub unroutable: u64,
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
+}
+
+impl ExchangeView<'_> {
+    /// The exchange's settings.
+    #[must_use]
+    pub fn settings(&self) -> ExchangeSettings {
+        ExchangeSettings {
+            kind: self.kind,
+            alternate_exchange: self.alternate_exchange.map(Into::into),
+            auto_delete: self.auto_delete,
+            rabbitmq_rules: self.rabbitmq_rules,
+        }
+    }
 }
 
 /// Selects bindings of a namespace.

@@ -5,10 +5,13 @@
 //! If the target is an exchange, the message is parked too, because its key and headers are only known by reading it. The leader
 //! reads it at once, and proposes `ForwardDeadLetters`.
 
+use alloc::boxed::Box;
+use alloc::string::String;
+
 use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
 use crate::data::fate::FateKind;
-use crate::data::history::{DeathReason, History};
+use crate::data::history::{DeathReason, History, Route};
 use crate::data::id::{JobId, KeyHash, Offset, QueueId, WallTime};
 use crate::data::limits;
 use crate::data::row::{ParkedRow, Run};
@@ -42,20 +45,20 @@ impl From<Disposal> for GivenUp {
 
 /// Why a message moves between queues. This decides which counters change, and whether it is a dead letter afterwards.
 #[derive(Clone, Copy)]
-pub(crate) enum Move {
-    /// The queue moves the message to its dead-letter target.
-    DeadLetter,
+pub(crate) enum Move<'a> {
+    /// The queue moves the message to its dead-letter target; by this route, if that is to be recorded.
+    DeadLetter(Option<&'a Route>),
     /// The given job redrives the message. [`JobId::NONE`] means that an operator moves it directly.
     Redrive(JobId),
     /// A redrive is undone.
     Undo,
 }
 
-impl Move {
+impl Move<'_> {
     /// The failure record that a message keeps after this move.
     pub(crate) fn failures_after(self, before: Record) -> Option<Record> {
         match self {
-            Self::DeadLetter => Some(before.shown()?.with(FailureStatus::Shown)),
+            Self::DeadLetter(_) => Some(before.shown()?.with(FailureStatus::Shown)),
             Self::Redrive(JobId::NONE) => None,
             Self::Redrive(_) => Some(before.shown()?.with(FailureStatus::SetAside)),
             Self::Undo => Some(before.with(FailureStatus::Shown)),
@@ -150,10 +153,7 @@ impl State {
             self.context.fates.record(offset, 1, fate, &queue.settings);
             match disposal {
                 Disposal::Drop => self.remove_given_up(id, offset, reason),
-                Disposal::Move(target) => {
-                    let death = Some((reason, at));
-                    self.move_message(id, offset, &[target], death, Move::DeadLetter);
-                }
+                Disposal::Move(target) => self.move_to_target(id, offset, target, (reason, at)),
                 Disposal::Park => {
                     is_parked = true;
                     if let Some((queue, context)) = self.change(id) {
@@ -186,6 +186,32 @@ impl State {
         }
     }
 
+    /// Moves a given-up message straight to its queue's dead-letter queue.
+    fn move_to_target(
+        &mut self,
+        id: QueueId,
+        offset: Offset,
+        target: QueueId,
+        death: (DeathReason, WallTime),
+    ) {
+        let queue = self
+            .queues
+            .get(&id)
+            .filter(|queue| queue.settings.rabbitmq_rules);
+        let name = queue.and_then(|queue| queue.settings.dead_letter.as_ref()?.to_queue());
+        let route = name.map(|name| Route {
+            exchange: String::new(),
+            routing_key: name.into(),
+        });
+        self.move_message(
+            id,
+            offset,
+            &[target],
+            Some(death),
+            Move::DeadLetter(route.as_ref()),
+        );
+    }
+
     /// Moves a message, which the caller has taken out of its state, to the end of each target in one step. It keeps its priority, key and
     /// history; `by` decides about its failures. A message that leaves a group stays in the stream. One that enters a group returns to its
     /// old offset, which the caller has checked.
@@ -195,7 +221,7 @@ impl State {
         offset: Offset,
         targets: &[QueueId],
         death: Option<(DeathReason, WallTime)>,
-        by: Move,
+        by: Move<'_>,
     ) {
         let in_order = self.has(DEAD_LETTERS);
         let Some((queue, context)) = self.change(id) else {
@@ -205,7 +231,10 @@ impl State {
         let Some(message) = queue.message(&context.messages, offset) else {
             return context.halt("a dead letter has no run");
         };
-        let (priority, key) = (messages.priority(offset), messages.keys.get(offset));
+        let (priority, key) = (
+            messages.priority(offset).published,
+            messages.keys.get(offset),
+        );
         let mut history = queue.take_history(&mut context.messages, offset);
         if let Some(death) = death {
             queue.note_death(&mut history, offset, death, in_order);
@@ -218,7 +247,7 @@ impl State {
         context.reasons.hold(its_reason, 1);
         queue.forget(offset, 1, context);
         let out = match by {
-            Move::DeadLetter => &mut queue.counters.dead_lettered_out,
+            Move::DeadLetter(_) => &mut queue.counters.dead_lettered_out,
             Move::Redrive(_) | Move::Undo => &mut queue.counters.moved,
         };
         *out = out.saturating_add(1);
@@ -237,12 +266,12 @@ impl State {
             };
             let to = queue.take_in(run, priority, key, &history, failures, context);
             let what = match (by, death) {
-                (Move::DeadLetter, Some((reason, _))) => Happened::DeadLettered(reason, to),
+                (Move::DeadLetter(_), Some((reason, _))) => Happened::DeadLettered(reason, to),
                 _ => Happened::Moved(to),
             };
             context.trace_message(id, offset, message.id, what);
             let came = match by {
-                Move::DeadLetter => &mut queue.counters.dead_lettered_in,
+                Move::DeadLetter(_) => &mut queue.counters.dead_lettered_in,
                 Move::Redrive(_) | Move::Undo => &mut queue.counters.redriven_in,
             };
             *came = came.saturating_add(1);
@@ -271,14 +300,12 @@ impl State {
             self.wait_for_target(id);
             return false;
         };
-        if let Some((queue, _)) = self.change(id) {
+        if let Some((queue, context)) = self.change(id) {
             queue.group.parked.remove(offset);
+            queue.note_letter_left(row.at, context);
         }
         match disposal {
-            Disposal::Move(target) => {
-                let death = Some((row.reason, row.at));
-                self.move_message(id, offset, &[target], death, Move::DeadLetter);
-            }
+            Disposal::Move(target) => self.move_to_target(id, offset, target, (row.reason, row.at)),
             Disposal::Drop | Disposal::Park => self.remove_given_up(id, offset, row.reason),
         }
         self.recheck_parked(id);
@@ -432,14 +459,21 @@ impl Queue {
 }
 
 impl History {
-    fn note_move(&mut self, by: Move) {
+    fn note_move(&mut self, by: Move<'_>) {
         self.redriven_by = match by {
             Move::Redrive(job) => {
                 self.round.clear();
                 Some(job)
             }
-            Move::DeadLetter | Move::Undo => None,
+            Move::DeadLetter(_) | Move::Undo => None,
         };
+        match (self.deaths.last_mut(), by) {
+            (Some(last), Move::DeadLetter(Some(route))) => {
+                last.left_by = Some(Box::new(route.clone()))
+            }
+            (Some(last), Move::Redrive(_)) => last.left_by = last.arrived_by.clone(),
+            _ => {}
+        }
     }
 }
 

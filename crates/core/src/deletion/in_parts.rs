@@ -17,10 +17,15 @@ const PART: u64 = DELETED_PER_COMMAND_MAX as u64;
 impl State {
     pub(crate) fn delete_part_of_queue(&mut self, id: QueueId) -> Option<Outcome> {
         self.delete_some_groups(id)
-            .or_else(|| self.delete_some_leases(id))
-            .or_else(|| self.end_some_sessions(id))
-            .or_else(|| self.delete_some_bindings_to(id))
+            .or_else(|| self.delete_some_holders(id))
+            .or_else(|| self.delete_some_bindings_to(RouteTarget::Queue(id)))
             .or_else(|| self.cut_large_stream(id))
+    }
+
+    /// Deletes a part of a queue's leases, or else of its sessions.
+    pub(crate) fn delete_some_holders(&mut self, id: QueueId) -> Option<Outcome> {
+        self.delete_some_leases(id)
+            .or_else(|| self.end_some_sessions(id))
     }
 
     pub(crate) fn delete_part_of_exchange(&mut self, id: ExchangeId) -> Option<Outcome> {
@@ -47,10 +52,8 @@ impl State {
         Some(deleted(0, 0))
     }
 
-    pub(crate) fn delete_some_bindings_to(&mut self, id: QueueId) -> Option<Outcome> {
-        let bindings = self
-            .edges
-            .bindings_to(RouteTarget::Queue(id), (ExchangeId(0), 0));
+    pub(crate) fn delete_some_bindings_to(&mut self, to: RouteTarget) -> Option<Outcome> {
+        let bindings = self.edges.bindings_to(to, (ExchangeId(0), 0));
         for (exchange, number) in self.part_of(bindings)? {
             self.remove_binding(exchange, number);
         }

@@ -1,4 +1,5 @@
-//! Removes queues, bindings and producers with everything that refers to them. Commands and timers both call this.
+//! Removes queues, exchanges, bindings and producers with everything that refers to them. Commands and timers both call this.
 
+mod exchanges;
 pub(crate) mod in_parts;
 mod whole;

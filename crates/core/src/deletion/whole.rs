@@ -13,7 +13,7 @@ impl State {
     /// Removes a queue with its messages, consumers and bindings, and returns the number of bindings. A stream's groups must be removed first.
     pub(crate) fn remove_with_all(&mut self, id: QueueId) -> u64 {
         self.stop_waiting(id);
-        let bindings = self.remove_bindings_to(id);
+        let bindings = self.remove_bindings_to(RouteTarget::Queue(id));
         if let Some(queue) = self.queues.remove(&id) {
             for session in queue.group.sessions.iter() {
                 self.end_with_queue(*session, &queue);
@@ -23,8 +23,7 @@ impl State {
         bindings
     }
 
-    fn remove_bindings_to(&mut self, id: QueueId) -> u64 {
-        let to = RouteTarget::Queue(id);
+    pub(crate) fn remove_bindings_to(&mut self, to: RouteTarget) -> u64 {
         let all = self.edges.bindings_to(to, (ExchangeId(0), 0));
         let all: Vec<_> = all.collect();
         for (exchange, number) in &all {
@@ -82,6 +81,7 @@ impl State {
             self.edges.remove(exchange, number, binding.to);
             self.labels.remove(&LabelsOf::Binding(exchange, number));
             self.count_bindings(exchange, -1);
+            self.note_if_unbound(exchange);
         }
     }
 

@@ -56,9 +56,12 @@ impl State {
 
     /// Marks a session as disconnected: stops deliveries to it, and starts its grace period.
     pub(crate) fn disconnect(&mut self, id: SessionId) {
-        let until = self.context.lease_now.plus_ms(limits::SESSION_GRACE_MS);
         let Some(session) = self.context.sessions.get_mut(&id) else {
             return;
+        };
+        let until = match session.row.mode.bound {
+            true => self.context.lease_now,
+            false => self.context.lease_now.plus_ms(limits::SESSION_GRACE_MS),
         };
         session.row.grace_until = Some(until);
         let queue = session.row.queue;
@@ -165,7 +168,7 @@ impl State {
     /// Ends a session. With `release`, its leased messages return without penalty; otherwise their deliveries count as failed.
     pub(crate) fn end_session(&mut self, id: SessionId, why: SessionEnd, release: bool) {
         let there = self.context.sessions.get(&id);
-        if let Some(queue) = there.map(|session| session.row.queue)
+        if let Some((queue, mode)) = there.map(|session| (session.row.queue, session.row.mode))
             && let Some((queue, context)) = self.change(queue)
         {
             let group = &mut queue.group;
@@ -174,9 +177,8 @@ impl State {
                 group.lapsed.remove(&lapse.last_fence);
             }
             group.sessions.remove(&id);
-            if group.active.as_deref() == Some(&id) {
-                group.active = None;
-                group.became_ready = true;
+            if !mode.passive {
+                group.remove_consumer(id);
             }
         }
         let Some(session) = self.context.sessions.remove(&id) else {
@@ -195,7 +197,7 @@ impl State {
             self.take_from_ended(id, owner, queue_id, range, u64::MAX, release);
         }
         if let Some((queue, context)) = self.change(queue_id) {
-            queue.note_end_of_session(context);
+            queue.note_departure(session.row.mode, context);
         }
         self.context.events.push(Event::SessionEnded {
             session: id,

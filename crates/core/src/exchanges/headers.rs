@@ -67,7 +67,12 @@ impl HeaderIndex {
         let has = headers
             .iter()
             .flat_map(|(name, value)| [wanted(name, Some(value)), wanted(name, None)]);
-        let mut candidates = Vec::new();
+        let unconditional = self
+            .wanted
+            .get::<[HeaderHash]>(&[])
+            .into_iter()
+            .flat_map(Numbers::iter);
+        let mut candidates: Vec<u64> = unconditional.map(|(number, ())| *number).collect();
         self.follow(&mut Vec::new(), &ascending(has), &mut candidates);
         candidates.sort_unstable();
         candidates.dedup();
@@ -77,7 +82,6 @@ impl HeaderIndex {
     /// Finds the bindings whose lists start with `begun` and continue only with headers that the message `has`.
     fn follow(&self, begun: &mut Vec<HeaderHash>, mut has: &[HeaderHash], found: &mut Vec<u64>) {
         while let Some((next, rest)) = has.split_first() {
-            has = rest;
             begun.push(*next);
             let mut lists = self
                 .wanted
@@ -86,13 +90,19 @@ impl HeaderIndex {
             if let Some((_, numbers)) = lists.next_if(|(list, _)| list[..] == begun[..]) {
                 found.extend(numbers.iter().map(|(number, ())| *number));
             }
-            if lists
-                .next()
-                .is_some_and(|(list, _)| list.starts_with(begun))
-            {
+            let following = lists.next().map(|(list, _)| list);
+            if following.is_some_and(|list| list.starts_with(begun)) {
                 self.follow(begun, rest, found);
             }
             begun.pop();
+            // No list continues `begun` with a header between this one and that of the following list.
+            let sibling = following.filter(|list| list.starts_with(begun));
+            let Some(lowest) = sibling.and_then(|list| list.get(begun.len())) else {
+                return;
+            };
+            has = rest
+                .split_at(rest.partition_point(|header| header < lowest))
+                .1;
         }
     }
 }

@@ -121,6 +121,9 @@ mod tests {
             next_binding: 0,
             unroutable: 0,
             created_at: None,
+            alternate_name: None,
+            auto_delete: false,
+            rabbitmq_rules: false,
         });
         for customer in 0..BINDINGS {
             let mut rule = BindingRule::default();

@@ -16,7 +16,7 @@ use crate::data::id::ExchangeId;
 use crate::data::row::{BindingRow, ExchangeRow, RouteTarget};
 
 pub(crate) use edges::Edges;
-pub(crate) use route::{LazyHeaders, route};
+pub(crate) use route::{LazyHeaders, Routed, route};
 pub(crate) use topic::wrong_pattern;
 
 /// An exchange, and its bindings by their numbers.

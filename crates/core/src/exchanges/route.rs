@@ -8,7 +8,7 @@ use super::Exchange;
 use crate::collections::tracked::Tracked;
 use crate::data::exchange::Headers;
 use crate::data::id::{ExchangeId, QueueId};
-use crate::data::row::RouteTarget;
+use crate::data::row::{ExchangeRow, RouteTarget};
 
 /// The headers of one message, read when they are asked for.
 pub(crate) struct LazyHeaders<'a> {
@@ -45,6 +45,7 @@ pub(crate) struct Routed {
 /// an alternate exchange.
 pub(crate) fn route(
     exchanges: &Tracked<ExchangeId, Exchange>,
+    alternate_of: impl Fn(&ExchangeRow) -> Option<ExchangeId>,
     from: ExchangeId,
     key: &str,
     headers: &mut LazyHeaders<'_>,
@@ -81,7 +82,7 @@ pub(crate) fn route(
             hop()
         });
         told.continue_value()?;
-        if let (false, Some(alternate)) = (is_taken, exchange.row.alternate) {
+        if !is_taken && let Some(alternate) = alternate_of(&exchange.row) {
             note(at, None);
             if is_new(alternate) {
                 open.push(alternate);

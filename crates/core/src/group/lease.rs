@@ -12,20 +12,18 @@ use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
 
 impl ConsumerGroup {
-    /// Finds up to `max` consecutive messages from `first` with the same delivery count. Returns (number of messages, delivery count).
-    pub(crate) fn delivered_alike(&self, first: Offset, max: u32) -> (u32, u32) {
-        match self.returned.at_or_after(first) {
-            None => (max, 0),
-            Some((at, span)) if at == first => (max.min(saturating_u32(span.count)), span.value),
-            Some((at, _)) => (max.min(saturating_u32(at.0.saturating_sub(first.0))), 0),
-        }
+    /// Finds up to `max` consecutive messages from `first` with the same delivery count. Returns their number, and that count if
+    /// they were delivered before.
+    pub(crate) fn delivered_alike(&self, first: Offset, max: u32) -> (u32, Option<u32>) {
+        let (deliveries, end) = self.returned.alike(first, first.plus(max.into()));
+        (saturating_u32(end.0 - first.0), deliveries)
     }
 
     /// Leases messages that were just taken out of the ready ones.
     pub(crate) fn lease(&mut self, first: Offset, lease: LeaseRow, context: &mut ApplyContext) {
         let count = u64::from(lease.count);
         self.pass(first.plus(count));
-        if lease.delivery_count > 1 {
+        if lease.delivered_before() {
             self.returned.remove(first, first.plus(count));
         }
         if self.left.len() > 0 {
@@ -82,6 +80,7 @@ impl ConsumerGroup {
             && before.session == next.session
             && before.deadline == next.deadline
             && before.delivery_count == next.delivery_count
+            && before.was_released == next.was_released
             && before.granted_at == next.granted_at;
         alike.then_some((*start, before.count.checked_add(next.count)?))
     }

@@ -17,6 +17,7 @@ pub(crate) mod line;
 pub(crate) mod parked;
 pub(crate) mod ready;
 mod rows;
+mod sessions;
 pub(crate) mod settled;
 pub(crate) mod single_active;
 pub(crate) mod turns;
@@ -56,6 +57,7 @@ pub(crate) struct ConsumerGroup {
     /// The number of leased messages.
     pub(crate) in_flight: u64,
     /// The delivery counts of messages that were delivered before and are not in flight.
+    /// From version 4 on, a message whose deliveries were all released is here with 0.
     pub(crate) returned: OnDemand<Spans<u32>>,
     /// The last lease of each message that is no longer in flight, stored as fence minus offset. Used to recognise late settlements.
     pub(crate) left: OnDemand<Spans<u64>>,
@@ -82,8 +84,12 @@ pub(crate) struct ConsumerGroup {
     pub(crate) active: Option<Box<SessionId>>,
     /// Consumers that let leases expire and have not settled or extended any since, keyed by the fence of their last expired lease.
     pub(crate) lapsed: OnDemand<BTreeMap<Fence, (SessionId, Lapse)>>,
-    /// All consumers.
+    /// All sessions, including the passive ones.
     pub(crate) sessions: OnDemand<BTreeSet<SessionId>>,
+    /// The number of sessions that are not passive.
+    pub(crate) consumers: u32,
+    /// Whether the only consumer admits no others.
+    pub(crate) has_sole: bool,
     /// Whether messages became available during the current entry.
     pub(crate) became_ready: bool,
     /// The number of messages delivered to consumers during the current entry.
@@ -244,6 +250,14 @@ impl ConsumerGroup {
         for (_, first, count) in self.ready.iter() {
             each(first, count);
         }
+        self.each_unready(&mut each);
+        for offset in self.parked.offsets() {
+            each(offset, 1);
+        }
+    }
+
+    /// Visits the leased and delayed messages, as ranges in no order.
+    pub(crate) fn each_unready(&self, mut each: impl FnMut(Offset, u64)) {
         for (first, lease) in self.leases.iter() {
             each(*first, u64::from(lease.count));
         }
@@ -252,9 +266,6 @@ impl ConsumerGroup {
         }
         for (first, count) in self.scheduled.iter() {
             each(first, count);
-        }
-        for offset in self.parked.offsets() {
-            each(offset, 1);
         }
     }
 

@@ -84,7 +84,7 @@ impl ConsumerGroup {
     }
 
     /// Lets a consumer get ordinary messages again after one that was granted alone.
-    fn end_alone(&mut self, id: SessionId, context: &mut ApplyContext) {
+    pub(crate) fn end_alone(&mut self, id: SessionId, context: &mut ApplyContext) {
         if let Some(session) = self.leave_line(id, context) {
             session.row.alone = Alone::No;
         }
@@ -131,6 +131,7 @@ impl ConsumerGroup {
         }
         if let Some(session) = self.leave_line(id, context)
             && alone
+            && !session.row.mode.plain_turns
         {
             session.row.alone = Alone::Holds;
         }
@@ -164,7 +165,9 @@ impl ConsumerGroup {
         }
         let first = self.takers(context).next()?;
         let in_vain = self.kept_free.as_ref().map(|kept_free| kept_free.until);
-        if in_vain.is_some_and(|until| context.lease_now < until.plus_ms(KEPT_FREE_PAUSE_MS)) {
+        if in_vain.is_some_and(|until| context.lease_now < until.plus_ms(KEPT_FREE_PAUSE_MS))
+            || context.sessions.get(&first)?.row.mode.plain_turns
+        {
             return Some(first);
         }
         self.keep_free(first, context);

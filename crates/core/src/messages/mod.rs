@@ -8,6 +8,7 @@ pub(crate) mod freeing;
 pub(crate) mod keys;
 mod live_counts;
 pub(crate) mod meters;
+pub(crate) mod priority;
 mod rows;
 pub(crate) mod runs;
 pub(crate) mod store;
@@ -21,10 +22,10 @@ use crate::collections::spans::Spans;
 use crate::collections::tracked::Tracked;
 use crate::data::history::History;
 use crate::data::id::{BodyRef, KeyHash, MessageId, Offset, QueueId, WallTime, saturating_u32};
-use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Run, RunSeries};
 use crate::messages::live_counts::LiveCounts;
 use crate::messages::meters::Meter;
+use crate::messages::priority::Priority;
 use crate::messages::runs::Runs;
 use crate::messages::stream::Stream;
 
@@ -70,7 +71,7 @@ pub(crate) struct Messages {
     /// Histories of dead letters.
     pub(crate) deaths: Tracked<Offset, History>,
     /// The priorities that differ from the default.
-    pub(crate) priorities: Spans<u8>,
+    pub(crate) priorities: Spans<Priority>,
     /// The keys of the messages that have one.
     pub(crate) keys: OnDemand<Spans<KeyHash>>,
     /// The expiry times of the messages that have one, in any state.
@@ -118,8 +119,8 @@ impl Messages {
         self.deaths.get(&at).cloned().unwrap_or_default()
     }
 
-    pub(crate) fn priority(&self, at: Offset) -> u8 {
-        self.priorities.get(at).unwrap_or(PRIORITY_DEFAULT)
+    pub(crate) fn priority(&self, at: Offset) -> Priority {
+        self.priorities.get(at).unwrap_or(Priority::DEFAULT)
     }
 
     /// Splits `count` messages from `first` into ranges of equal priority, and calls `each(priority, first offset, count)`.
@@ -127,13 +128,13 @@ impl Messages {
         &self,
         first: Offset,
         count: u64,
-        mut each: impl FnMut(u8, Offset, u64),
+        mut each: impl FnMut(Priority, Offset, u64),
     ) {
         let end = first.plus(count);
         let mut at = first;
         while at < end {
             let (priority, stop) = self.priorities.alike(at, end);
-            let priority = priority.unwrap_or(PRIORITY_DEFAULT);
+            let priority = priority.unwrap_or(Priority::DEFAULT);
             each(priority, at, stop.0.saturating_sub(at.0));
             at = stop;
         }
@@ -159,10 +160,10 @@ impl Messages {
         (count > 0).then_some(RunPart { start, run, count })
     }
 
-    fn append(&mut self, run: Run, priority: u8, keeps_sizes: bool) -> Offset {
+    fn append(&mut self, run: Run, priority: Priority, keeps_sizes: bool) -> Offset {
         let first = self.next_offset;
         let count = u64::from(run.count);
-        if priority != PRIORITY_DEFAULT {
+        if priority != Priority::DEFAULT {
             self.priorities.insert(first, count, priority);
         }
         self.next_offset = first.plus(count);

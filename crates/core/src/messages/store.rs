@@ -15,6 +15,7 @@ use super::runs::EntryPart;
 use crate::collections::deadlines::QueueTimes;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
 use crate::data::row::{Run, StoredSpan};
+use crate::messages::priority::Priority;
 
 /// A handle to one [`Messages`] in the store, valid from [`MessageStore::open`] until [`MessageStore::close`]. Its value differs between
 /// nodes, so it is never stored and never affects a decision.
@@ -78,7 +79,7 @@ impl MessageStore {
         &mut self,
         source: Source,
         run: Run,
-        priority: u8,
+        priority: Priority,
         keeps_sizes: bool,
     ) -> Offset {
         self.live.add(&EntryPart::of(&run));

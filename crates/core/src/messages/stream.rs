@@ -10,10 +10,10 @@ use super::{Messages, RunPart};
 use crate::collections::on_demand::Empty;
 use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
-use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Run, StreamRow};
 use crate::data::settings::QueueSettings;
 use crate::data::view::{QueueView, StreamView};
+use crate::messages::priority::Priority;
 
 /// The number of runs between two [`Mark`]s in a stream's sparse index. It bounds how many runs a search unpacks.
 const RUNS_PER_MARK: u32 = 256;
@@ -267,7 +267,7 @@ impl MessageStore {
 
     /// Appends a run to a stream. Its timestamp must not be earlier than that of the stream's last message.
     pub(crate) fn keep(&mut self, source: Source, run: Run, expires_at: Option<WallTime>) {
-        let first = self.append(source, run, PRIORITY_DEFAULT, true);
+        let first = self.append(source, run, Priority::DEFAULT, true);
         let messages = &mut self[source];
         let Some(stream) = messages.stream.as_deref_mut() else {
             return;

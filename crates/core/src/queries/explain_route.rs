@@ -8,7 +8,7 @@ use crate::data::id::ExchangeId;
 use crate::data::limits::{ROUTE_HOPS_MAX, ROUTE_HOPS_TOLD_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, RouteTarget};
-use crate::exchanges::{LazyHeaders, route};
+use crate::exchanges::LazyHeaders;
 use crate::state::State;
 
 impl State {
@@ -35,8 +35,7 @@ impl State {
                 told.steps.extend(self.hop(at, number));
             }
         };
-        let routed = route(
-            &self.exchanges,
+        let routed = self.route_from(
             from,
             key,
             &mut LazyHeaders::new(&read),
@@ -79,7 +78,7 @@ impl State {
                 (self.destination(binding.to)?, Some(binding.rule.clone()))
             }
             None => {
-                let alternate = RouteTarget::Exchange(exchange.row.alternate?);
+                let alternate = RouteTarget::Exchange(self.alternate_of(&exchange.row)?);
                 (self.destination(alternate)?, None)
             }
         };

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use core::ops::Bound::{Excluded, Included, Unbounded};
 
 use crate::command::MessageAt;
-use crate::data::exchange::{Binding, ExchangeSettings};
+use crate::data::exchange::Binding;
 use crate::data::failure::Failures;
 use crate::data::grant::Grant;
 use crate::data::id::{
@@ -126,11 +126,14 @@ impl State {
         let exchange = self.exchanges.get(&id)?;
         let alternate = exchange.row.alternate;
         let alternate = alternate.and_then(|id| self.exchanges.get(&id));
+        let alternate = alternate.map(|alternate| alternate.row.name.as_str());
         Some(ExchangeView {
             id,
             name: &exchange.row.name,
             kind: exchange.row.kind,
-            alternate_exchange: alternate.map(|alternate| alternate.row.name.as_str()),
+            alternate_exchange: alternate.or(exchange.row.alternate_name.as_deref()),
+            auto_delete: exchange.row.auto_delete,
+            rabbitmq_rules: exchange.row.rabbitmq_rules,
             bindings: exchange.bindings.len() as u64,
             unroutable: exchange.row.unroutable,
             created_at: exchange.row.created_at,
@@ -190,15 +193,6 @@ impl State {
             let binding = exchange.bindings.get(&number)?;
             let binding = self.named_binding(&exchange.row.name, binding)?;
             Some(((id, number), binding))
-        })
-    }
-
-    /// The settings of an exchange.
-    pub(crate) fn exchange_settings(&self, id: ExchangeId) -> ExchangeSettings {
-        let view = self.exchange_by_id(id);
-        view.map_or_else(ExchangeSettings::default, |view| ExchangeSettings {
-            kind: view.kind,
-            alternate_exchange: view.alternate_exchange.map(String::from),
         })
     }
 

@@ -1,6 +1,7 @@
 //! Checks a queue's size limits. `dead_letters/overflow.rs` evicts the excess.
 
 use crate::data::id::{Offset, QueueId};
+use crate::data::limits::{PARKED_BYTES_WHILE_EVICTING_MAX, PARKED_WHILE_EVICTING_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::settings::{Overflow, QueueKind, QueueSettings};
 use crate::messages::store::MessageStore;
@@ -32,6 +33,7 @@ impl Load {
 /// A queue's usage, for checks against its size limits.
 #[derive(Clone, Copy)]
 pub(crate) struct Held {
+    /// Under `rabbitmq_rules`, without the leased and delayed messages.
     all: Load,
     /// The part of the load that is parked.
     parked: Load,
@@ -71,12 +73,24 @@ impl QueueSettings {
 }
 
 impl Queue {
+    /// The messages in all states.
+    fn load(&self, store: &MessageStore) -> Load {
+        Load {
+            messages: self.group.messages(),
+            bytes: store[self.source].bytes,
+        }
+    }
+
     pub(crate) fn held(&self, store: &MessageStore) -> Held {
+        let mut all = self.load(store);
+        if self.settings.rabbitmq_rules {
+            all = all.minus(Load {
+                messages: self.unready_count(),
+                bytes: self.unready_bytes.as_deref().copied().unwrap_or(0),
+            });
+        }
         Held {
-            all: Load {
-                messages: self.group.messages(),
-                bytes: store[self.source].bytes,
-            },
+            all,
             parked: Load {
                 messages: self.group.parked.len(),
                 bytes: self.group.parked.bytes,
@@ -88,19 +102,23 @@ impl Queue {
     /// Subtracts the message at `at` from `held`, according to the message's current state.
     pub(crate) fn take_from(&self, mut held: Held, store: &MessageStore, at: Offset) -> Held {
         let load = self.load_of(store, at);
-        held.all = held.all.minus(load);
+        let ready = self.group.ready.at_or_after(at);
         if self.group.parked.get(at).is_some() {
             held.parked = held.parked.minus(load);
-        }
-        let ready = self.group.ready.at_or_after(at);
-        if ready.is_some_and(|(found, _)| found == at) {
+        } else if ready.is_some_and(|(found, _)| found == at) {
             held.ready = held.ready.saturating_sub(1);
+        } else if self.settings.rabbitmq_rules {
+            return held;
         }
+        held.all = held.all.minus(load);
         held
     }
 
     /// Whether a queue with the usage `held` accepts a publish of size `coming`.
     pub(crate) fn has_capacity(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
+        if is_delayed && self.settings.rabbitmq_rules {
+            return true;
+        }
         // Delayed messages need enough ready ones to displace: only ready messages are evicted, and never the last one.
         let may_push = !is_delayed || coming.messages < held.ready;
         self.settings.allows(self.counted(held).plus(coming)) || may_push && self.evicts(held)
@@ -129,8 +147,8 @@ impl Queue {
     /// The part of `held` that counts against the limits.
     fn counted(&self, held: Held) -> Load {
         match self.settings.overflow {
-            Overflow::RejectPublish => held.all,
-            Overflow::DropHead | Overflow::DeadLetterHead => held.unparked(),
+            Overflow::RejectPublish if !self.settings.rabbitmq_rules => held.all,
+            _ => held.unparked(),
         }
     }
 
@@ -139,7 +157,13 @@ impl Queue {
         match self.settings.overflow {
             Overflow::RejectPublish => false,
             Overflow::DropHead => true,
-            Overflow::DeadLetterHead => self.settings.allows(held.parked.plus(ONE)),
+            // Letters for an exchange are parked for a moment. In a short queue, a burst would otherwise be refused.
+            Overflow::DeadLetterHead => {
+                self.settings.rabbitmq_rules
+                    && held.parked.messages < PARKED_WHILE_EVICTING_MAX
+                    && held.parked.bytes < u128::from(PARKED_BYTES_WHILE_EVICTING_MAX)
+                    || self.settings.allows(held.parked.plus(ONE))
+            }
         }
     }
 
@@ -155,10 +179,10 @@ impl Queue {
         self.id == from || self.settings.allows(held.unparked().plus(LETTER)) || self.evicts(held)
     }
 
-    /// Whether a parked message can be made ready again. False if that would overfill an evicting queue, which would just evict it again.
+    /// Whether a parked message can be made ready again. False if that would overfill a queue that does not count its parked messages.
     pub(crate) fn takes_back(&self, store: &MessageStore, parked: Offset) -> bool {
         let (settings, load) = (&self.settings, self.load_of(store, parked));
-        settings.overflow == Overflow::RejectPublish
+        settings.overflow == Overflow::RejectPublish && !settings.rabbitmq_rules
             || settings.allows(self.held(store).unparked().plus(load))
     }
 
@@ -167,7 +191,7 @@ impl Queue {
         let settings = &self.settings;
         let holds_too_much = settings.has_limit()
             && settings.overflow != Overflow::RejectPublish
-            && self.group.ready.len() > 1
+            && (settings.rabbitmq_rules || self.group.ready.len() > 1)
             && !settings.allows(self.held(store).unparked());
         holds_too_much.then(|| self.group.ready.lowest()).flatten()
     }
@@ -181,7 +205,7 @@ impl Queue {
         if self.is_stream() {
             return None;
         }
-        let (holds, before) = (self.held(store).all, &self.settings);
+        let (holds, before) = (self.load(store), &self.settings);
         let bytes = u64::try_from(holds.bytes).unwrap_or(u64::MAX);
         let too_low = |field, max_of: fn(&QueueSettings) -> Option<u64>, there| {
             let max = max_of(wanted)?;

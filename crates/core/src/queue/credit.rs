@@ -63,6 +63,16 @@ impl Credit {
         }
     }
 
+    /// Credit for one message of any size, on top of what a session holds.
+    pub(crate) fn for_one_more(turn: Turn, session: &Session) -> Self {
+        let mut credit = Self::of_consumer(turn, session);
+        credit.messages = 1;
+        if let Some(bytes) = &mut credit.bytes {
+            bytes.takes_any = true;
+        }
+        credit
+    }
+
     /// The bytes held so far, if there is a byte limit.
     pub(crate) fn held_bytes(&self) -> Option<u128> {
         self.bytes.as_ref().map(|bytes| bytes.held)

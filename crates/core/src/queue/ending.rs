@@ -1,13 +1,17 @@
-//! Schedules the automatic deletion of a queue: when its exclusive consumer's session ends, or when it has been idle for too long.
+//! Schedules the automatic deletion of a queue: when it is abandoned by its owner or its last consumer, or when it has been idle for too long.
 //! `timers/idle_queues.rs` performs the deletion.
 
 use alloc::boxed::Box;
 
 use crate::context::ApplyContext;
-use crate::data::id::{LeaseTime, SessionId};
+use crate::data::id::{LeaseTime, SessionId, WallTime};
+use crate::data::limits::{
+    ABANDONED_CHECK_MS, ABANDONED_WAIT_MS_MAX, BACKLOG_AGE_MS_MIN, IDLE_EXPIRY_MS_MIN,
+};
 use crate::data::outcome::Rejection;
 use crate::data::row::QueueRow;
-use crate::data::version::PENDING_IS_USE;
+use crate::data::session_mode::SessionMode;
+use crate::data::version::{AUTO_DELETE, PENDING_IS_USE};
 use crate::queue::Queue;
 
 /// The conditions under which a queue is deleted automatically. Most queues have none.
@@ -17,6 +21,8 @@ pub(crate) struct Ending {
     pub(crate) exclusive: Option<SessionId>,
     /// See [`QueueRow::unused_at`].
     pub(crate) unused_at: Option<LeaseTime>,
+    /// See [`QueueRow::abandoned_at`].
+    pub(crate) abandoned_at: Option<LeaseTime>,
 }
 
 impl Ending {
@@ -25,6 +31,7 @@ impl Ending {
         let ending = Self {
             exclusive: row.exclusive,
             unused_at: row.unused_at,
+            abandoned_at: row.abandoned_at,
         };
         let is_any = ending.exclusive.is_some() || ending.unused_at.is_some();
         is_any.then(|| Box::new(ending))
@@ -42,6 +49,21 @@ impl Queue {
         self.ending.as_deref()?.unused_at
     }
 
+    pub(crate) fn abandoned_at(&self) -> Option<LeaseTime> {
+        self.ending.as_deref()?.abandoned_at
+    }
+
+    /// Whether the queue is to be deleted, whatever it holds.
+    pub(crate) fn is_abandoned(&self) -> bool {
+        self.abandoned_at().is_some() || self.has_lost_owner()
+    }
+
+    /// Whether the queue is exclusive, and its owning session has ended.
+    pub(crate) fn has_lost_owner(&self) -> bool {
+        self.exclusive()
+            .is_some_and(|owner| !self.group.sessions.contains(&owner))
+    }
+
     /// Fails if the queue is exclusive: only its owning consumer may get its messages.
     pub(crate) fn check_shared(&self) -> Result<(), Rejection> {
         match self.exclusive() {
@@ -52,13 +74,45 @@ impl Queue {
         }
     }
 
-    /// Restarts the queue's idle timer, if it has one. Exclusive queues are skipped: they are deleted with their session, regardless of use.
+    /// The rejection of a command that the queue's consumers prevent.
+    pub(crate) fn in_use(&self) -> Rejection {
+        Rejection::QueueInUse {
+            queue: self.name.clone().into(),
+            consumers: self.group.consumers.into(),
+        }
+    }
+
+    /// Restarts the queue's idle timer, if it has one.
     pub(crate) fn note_use(&mut self, context: &mut ApplyContext) {
+        self.restart_idle_timer(self.settings.idle_expiry_ms, context);
+    }
+
+    /// Restarts the idle timer of a queue that was in use when it fired. A very short idle time must not cause a tick each time.
+    pub(crate) fn note_lasting_use(&mut self, context: &mut ApplyContext) {
         let idle_ms = self.settings.idle_expiry_ms;
+        self.restart_idle_timer(idle_ms.map(|ms| ms.max(IDLE_EXPIRY_MS_MIN)), context);
+    }
+
+    fn restart_idle_timer(&mut self, idle_ms: Option<u64>, context: &mut ApplyContext) {
         let unused_at = idle_ms.map(|ms| context.lease_now.plus_ms(ms));
-        if self.exclusive().is_none() && unused_at != self.unused_at() {
+        if unused_at == self.unused_at() || self.is_abandoned() {
+            return;
+        }
+        // A queue whose owner consumes is never idle.
+        let owner = self.exclusive().and_then(|id| context.sessions.get(&id));
+        if owner.is_none_or(|owner| owner.row.mode.passive) {
             self.end_at(unused_at, context);
         }
+    }
+
+    /// Notes a use that also cancels the deletion by `auto_delete`.
+    pub(crate) fn note_wanted(&mut self, context: &mut ApplyContext) {
+        if !self.has_lost_owner()
+            && let Some(ending) = &mut self.ending
+        {
+            ending.abandoned_at = None;
+        }
+        self.note_use(context);
     }
 
     /// Restarts the idle timer when a delay or pause ends or a dead letter arrives, so consumers get the full idle time to take the messages.
@@ -68,12 +122,49 @@ impl Queue {
         }
     }
 
-    /// Notes that a session on the queue has ended.
-    pub(crate) fn note_end_of_session(&mut self, context: &mut ApplyContext) {
-        match self.exclusive() {
-            Some(_) => self.end_at(Some(context.lease_now), context),
-            None => self.note_use(context),
+    /// Notes that a session of this mode has ended, or that a consumer has turned passive.
+    pub(crate) fn note_departure(&mut self, mode: SessionMode, context: &mut ApplyContext) {
+        let was_last = !mode.passive && self.group.consumers == 0;
+        if self.has_lost_owner() || was_last && self.settings.auto_delete {
+            self.abandon(context);
+        } else if !mode.passive {
+            self.note_use(context);
         }
+    }
+
+    fn abandon(&mut self, context: &mut ApplyContext) {
+        if self.abandoned_at().is_none() {
+            let now = context.lease_now;
+            self.ending.get_or_insert_default().abandoned_at =
+                context.has(AUTO_DELETE).then_some(now);
+            self.end_at(Some(now), context);
+        }
+    }
+
+    /// Whether dead letters are parked here on their way to the dead-letter target.
+    pub(crate) fn has_outgoing_letters(&self) -> bool {
+        self.settings.dead_letter.is_some() && !self.group.parked.unheld.is_empty()
+    }
+
+    /// Notes that a parked letter leaves. An abandoned queue goes on waiting while its backlog moves.
+    pub(crate) fn note_letter_left(&mut self, parked_at: WallTime, context: &ApplyContext) {
+        if self.is_abandoned()
+            && context.has(AUTO_DELETE)
+            && parked_at.plus_ms(BACKLOG_AGE_MS_MIN) <= context.wall_now
+        {
+            self.ending.get_or_insert_default().abandoned_at = Some(context.lease_now);
+        }
+    }
+
+    /// Postpones the deletion of an abandoned queue while its dead letters may still leave. Returns whether it did.
+    pub(crate) fn wait_for_letters(&mut self, context: &mut ApplyContext) -> bool {
+        let now = context.lease_now;
+        let has_time = |since: LeaseTime| now < since.plus_ms(ABANDONED_WAIT_MS_MAX);
+        let waits = self.has_outgoing_letters() && self.abandoned_at().is_some_and(has_time);
+        if waits {
+            self.end_at(Some(now.plus_ms(ABANDONED_CHECK_MS)), context);
+        }
+        waits
     }
 
     /// Schedules the queue's automatic deletion for `unused_at`; `None` cancels it.

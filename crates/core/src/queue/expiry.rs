@@ -10,7 +10,7 @@ impl Queue {
     pub(crate) fn expires_at(&self, own_ttl_ms: Option<u64>, from: WallTime) -> Option<WallTime> {
         let ttl = [own_ttl_ms, self.settings.message_ttl_ms];
         let shortest = ttl.into_iter().flatten().min()?;
-        Some(from.plus_ms(shortest.min(limits::TTL_MS_MAX)))
+        Some(from.plus_ms(shortest.min(limits::LONG_TTL_MS_MAX)))
     }
 
     /// The ready message that expired first.

@@ -84,7 +84,7 @@ impl Queue {
         let row = session.row;
         let deadline = self.deadline_for(id, &row, context);
         if !alone && self.group.rivals(row.priority, 1) > 0 {
-            let share = self.share(row.priority, turns_left, context);
+            let share = self.share(&row, turns_left, context);
             credit.messages = credit.messages.min(share);
         }
         self.limit_turn(&mut credit, context);
@@ -95,7 +95,7 @@ impl Queue {
     }
 
     /// A consumer's maximum batch size while others are waiting: the deliverable messages, divided by the turns left in the round.
-    fn share(&self, priority: i32, turns_left: &mut u64, context: &ApplyContext) -> u64 {
+    fn share(&self, row: &SessionRow, turns_left: &mut u64, context: &ApplyContext) -> u64 {
         let (quantum, ready) = (u64::from(limits::ROUND_ROBIN_QUANTUM), &self.group.ready);
         if !context.has(EVEN_TURNS) {
             return quantum;
@@ -108,10 +108,13 @@ impl Queue {
             return 1;
         }
         let grantable = (ready.len() - ready.aside_len()).min(self.allowed(context.lease_now));
+        if row.mode.plain_turns && grantable <= quantum {
+            return 1;
+        }
         if *turns_left == 0 {
             // Count only as many consumers as can get a message in this entry, however long the line is.
             let served = grantable.min(self.left_to_hand_out(context));
-            *turns_left = 1 + self.group.rivals(priority, served.saturating_sub(1));
+            *turns_left = 1 + self.group.rivals(row.priority, served.saturating_sub(1));
         }
         let share = grantable.div_ceil(*turns_left);
         *turns_left -= 1;
@@ -119,7 +122,7 @@ impl Queue {
     }
 
     /// The deadline for the leases that a consumer is about to get.
-    pub(super) fn deadline_for(
+    pub(crate) fn deadline_for(
         &mut self,
         id: SessionId,
         row: &SessionRow,
@@ -142,7 +145,7 @@ impl Queue {
     }
 
     /// Emits the `Delivered` event for a grant. `credit` is the consumer's remaining credit after the grant.
-    pub(super) fn deliver(
+    pub(crate) fn deliver(
         &mut self,
         id: SessionId,
         row: &SessionRow,
@@ -236,7 +239,8 @@ impl Queue {
             first_fence: group.next_fence,
             session,
             deadline,
-            delivery_count: delivered.saturating_add(1),
+            delivery_count: delivered.unwrap_or(0).saturating_add(1),
+            was_released: delivered == Some(0),
             granted_at: match context.has(DEAD_LETTERS) {
                 true => context.lease_now,
                 false => LeaseTime(0),
@@ -255,6 +259,7 @@ impl Queue {
     ) {
         self.group.lease(first, lease, context);
         let count = u64::from(lease.count);
+        self.add_unready(&context.messages, first, count);
         self.spend(count, context.lease_now);
         let counters = &mut self.counters;
         counters.granted = counters.granted.saturating_add(count);
@@ -285,7 +290,8 @@ impl Queue {
             first_fence: Fence(0),
             session: None,
             deadline: now,
-            delivery_count: delivered.saturating_add(1),
+            delivery_count: delivered.unwrap_or(0).saturating_add(1),
+            was_released: delivered == Some(0),
             granted_at: now,
         };
         Some(self.grant(store, first, &lease, &run_part))
@@ -311,6 +317,7 @@ impl Queue {
             first_message_id: run.id_at(k),
             body: run.body_at(k),
             delivery_count: lease.delivery_count,
+            delivered_before: lease.delivered_before(),
             deadline: lease.deadline,
             published_at: run.published_at,
             deaths: self

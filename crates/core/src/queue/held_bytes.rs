@@ -48,7 +48,7 @@ impl Queue {
         let Some(session) = context.sessions.get_mut(&id) else {
             return;
         };
-        session.row.prefetch = prefetch;
+        session.row.prefetch = session.row.mode.prefetch(prefetch);
         let were_counted = session.row.prefetch_bytes.is_some();
         session.row.prefetch_bytes = prefetch_bytes;
         session.held_bytes = match prefetch_bytes {

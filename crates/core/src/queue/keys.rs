@@ -91,7 +91,7 @@ impl Queue {
     ) {
         let ready = &mut self.group.ready;
         store[self.source].each_priority(first, end.0 - first.0, |priority, first, count| {
-            ready.put(first, count, priority, alone);
+            ready.put(first, count, priority.level, alone);
         });
     }
 
@@ -100,14 +100,16 @@ impl Queue {
             self.group.keys.add_aside(key, first, end);
             let ready = &mut self.group.ready;
             store[self.source].each_priority(first, end.0 - first.0, |priority, first, count| {
-                ready.put_aside(first, count, priority);
+                ready.put_aside(first, count, priority.level);
             });
         }
     }
 
     /// Calls [`crate::group::ConsumerGroup::take_out`], and also removes the messages from the index of those that wait for their key.
     pub(crate) fn take_out(&mut self, at: Offset, max: u64, context: &mut ApplyContext) -> u64 {
+        let waiting = self.group.waiting();
         let count = self.group.take_out(at, max, context);
+        self.sub_unready(&context.messages, at, waiting - self.group.waiting());
         if !self.group.keys.is_empty() {
             for part in context.messages[self.source].key_parts(at, at.plus(count)) {
                 self.group.keys.remove_aside(part.key, part.first, part.end);

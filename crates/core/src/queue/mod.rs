@@ -25,19 +25,20 @@ mod rows;
 mod seek;
 mod stream;
 mod tail;
+mod unready_bytes;
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 
 use crate::context::ApplyContext;
 use crate::data::id::{KeyHash, Offset, QueueId, WallTime};
-use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::row::{Counters, LeaseRow, ParkedRow, QueueRow, RowKey, Run};
 use crate::data::settings::QueueSettings;
 use crate::data::trace::Happened;
 use crate::data::version::PRIORITIES;
 use crate::data::view::QueueView;
 use crate::group::ConsumerGroup;
+use crate::messages::priority::Priority;
 use crate::messages::store::{MessageStore, Source};
 use crate::queue::ending::Ending;
 
@@ -71,6 +72,8 @@ pub(crate) struct Queue {
     pub(crate) group: ConsumerGroup,
     /// The conditions under which the queue is deleted automatically, if any.
     pub(crate) ending: Option<Box<Ending>>,
+    /// The bytes of the leased and delayed messages, if the limits need them.
+    pub(crate) unready_bytes: Option<Box<u128>>,
     /// Whether a checkpoint has the queue's row, which a deletion must then remove.
     pub(crate) stored: bool,
 }
@@ -83,6 +86,7 @@ impl Queue {
             kept: None,
             group: ConsumerGroup::new(id, &row),
             ending: Ending::of(&row),
+            unready_bytes: None,
             namespace: row.namespace.into(),
             name: row.name.into(),
             revision: row.revision,
@@ -117,14 +121,16 @@ impl Queue {
                 true => 0,
                 false => u64::try_from(messages.bytes).unwrap_or(u64::MAX),
             },
-            consumers: group.sessions.len() as u64,
+            consumers: group.consumers.into(),
             active: group.active.as_deref().copied(),
             next_offset: messages.next_offset,
             created_at: self.created_at,
             oldest_ready: oldest.map(|message| message.published_at),
             receivable: self.is_receivable(context),
             exclusive: self.exclusive().is_some(),
+            owner: self.exclusive(),
             unused_at: self.unused_at(),
+            abandoned_at: self.abandoned_at(),
             deduplication_ids: context.deduplication.count_of(self.id),
             failing: group.failed.failing(),
             first_failing: self.first_failing(context),
@@ -170,8 +176,11 @@ impl Queue {
         }
         let count = u64::from(run.count);
         let priority = match context.has(PRIORITIES) && !self.is_stream() {
-            true => arrival.priority,
-            false => PRIORITY_DEFAULT,
+            true => Priority {
+                level: self.settings.clamp_priority(arrival.priority),
+                published: arrival.priority,
+            },
+            false => Priority::DEFAULT,
         };
         let keeps_sizes = context.has(PRIORITIES);
         let first = context
@@ -185,6 +194,7 @@ impl Queue {
             Some(at) => {
                 let (scheduled, times) = (&mut self.group.scheduled, &mut context.scheduled);
                 scheduled.insert(first, count, at, self.id, times);
+                self.add_unready(&context.messages, first, count);
             }
             None => self.make_ready(first, count, 0, context),
         }
@@ -229,6 +239,7 @@ impl Queue {
         // With a single active consumer, a `Receive` may have waited for these leases to end.
         self.group.became_ready |= self.settings.single_active_consumer;
         let ended = self.group.end_leases(start, from, count, &bytes, context)?;
+        self.sub_unready(&context.messages, from, count.into());
         let end = from.plus(count.into());
         if let Some(cursor) = self.group.cursor.as_deref() {
             // Update the per-key order before `let_go`, which may free the trimmed messages and with them the record of their keys.
@@ -318,6 +329,8 @@ mod tests {
             namespace: "default".into(),
             queue: "old".into(),
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         }));
         script.run(create("new", QueueSettings::default()));
         let new = script.queue("new");

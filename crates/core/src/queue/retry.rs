@@ -9,7 +9,7 @@ use crate::data::limits::JITTER_OFFSETS;
 use crate::data::row::LeaseRow;
 use crate::data::settings::RetryBackoff;
 use crate::data::trace::Happened;
-use crate::data::version::{CAREFUL_DELIVERY, ISOLATION_AFTER_SILENCE};
+use crate::data::version::{CAREFUL_DELIVERY, ISOLATION_AFTER_SILENCE, UNCOUNTED_DELIVERIES};
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
 use crate::queue::failures::Delivery;
@@ -135,6 +135,7 @@ impl Queue {
         }
         let due = context.lease_now.plus_ms(delay_ms);
         self.group.delay(first, count, due, context);
+        self.add_unready(&context.messages, first, count);
     }
 
     /// Puts the messages of a released lease range back, to be ready after `delay_ms`. The delivery is not counted.
@@ -159,7 +160,7 @@ impl Queue {
         last: LastLease,
         context: &ApplyContext,
     ) {
-        if last.deliveries > 0 {
+        if last.deliveries > 0 || context.has(UNCOUNTED_DELIVERIES) {
             self.group.returned.insert(first, count, last.deliveries);
         }
         // Do not remember a lease granted behind an earlier message of its key: that message may be redelivered, so a late settlement must fail.

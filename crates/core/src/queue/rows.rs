@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 
 use crate::context::reasons::Reasons;
 use crate::data::id::Offset;
-use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
 use crate::data::row::{QueueRow, Row, RowKey};
+use crate::messages::priority::Priority;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -38,6 +38,7 @@ impl Queue {
             created_at: self.created_at,
             exclusive: self.exclusive(),
             unused_at: self.unused_at(),
+            abandoned_at: self.abandoned_at(),
             stream: self.kept.and_then(|kept| store[kept].stream_row()),
             cursor: self.group.cursor_row(),
         }))
@@ -109,6 +110,7 @@ impl Queue {
         {
             return false;
         }
+        self.weigh_unready(store);
         let (messages, group) = (&store[self.source], &mut self.group);
         group.parked.weigh(|offset| messages.bytes_of(offset, 1));
         let leases = group.leases.values();
@@ -135,13 +137,15 @@ impl Queue {
         let (messages, group) = (&store[self.source], &self.group);
         let mut agree = true;
         for (level, first, count) in group.ready.iter() {
-            messages.each_priority(first, count, |priority, _, _| agree &= priority == level);
+            messages.each_priority(first, count, |priority, _, _| {
+                agree &= priority.level == level
+            });
         }
         let mut unusual: u64 = 0;
         if messages.priorities.len() > 0 {
             group.each_live(|first, count| {
                 messages.each_priority(first, count, |priority, _, count| {
-                    let is_unusual = priority != PRIORITY_DEFAULT && priority <= PRIORITY_MAX;
+                    let is_unusual = priority != Priority::DEFAULT;
                     unusual = unusual.saturating_add(if is_unusual { count } else { 0 });
                 });
             });

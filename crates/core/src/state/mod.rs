@@ -10,6 +10,7 @@ mod quota;
 pub(crate) mod readers;
 pub(crate) mod request_log;
 pub(crate) mod requests;
+mod routing;
 mod transactions;
 pub(crate) mod users;
 
@@ -60,6 +61,8 @@ pub struct State {
     pub(crate) exchanges: Tracked<ExchangeId, Exchange>,
     /// The edges from exchanges to their targets.
     pub(crate) edges: Edges,
+    /// Exchanges with `auto_delete` that have lost their last binding.
+    pub(crate) unbound: BTreeSet<ExchangeId>,
     /// Bindings of all exchanges.
     pub(crate) binding_count: u64,
     pub(crate) labels: LabelRows,

@@ -3,6 +3,8 @@
 use std::vec;
 use std::vec::Vec;
 
+use super::auto_delete::{auto_delete, auto_delete_exchange};
+use super::routing::{bind, exchange};
 use crate::limits::{AUDIT_DETAIL_BYTES_MAX, AUDIT_ROWS_MAX};
 use crate::stories::script::*;
 use crate::*;
@@ -91,6 +93,8 @@ fn a_reply_queue_has_a_row_only_if_it_is_deleted_with_messages() {
             namespace: "default".into(),
             queue: queue.into(),
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         })
     };
     let mut script = Script::newest();
@@ -109,6 +113,31 @@ fn a_reply_queue_has_a_row_only_if_it_is_deleted_with_messages() {
         script.actions(u64::MAX),
         [(3, "daily"), (2, "full"), (1, "made daily")]
     );
+}
+
+#[test]
+fn what_deletes_itself_has_no_row_nor_have_the_bindings_to_it() {
+    let mut script = Script::newest_with(impatient());
+    script.run(exchange("e", ExchangeType::Fanout, None));
+    let to = |name: &str| Destination::Queue(name.into());
+    script.audited(vec![
+        (create("brief", auto_delete()), act("queue")),
+        (auto_delete_exchange("brief"), act("exchange")),
+        (bind("brief", to("q"), ""), act("from")),
+        (bind("e", to("brief"), ""), act("to")),
+        (bind("e", to("q"), ""), act("lasting")),
+    ]);
+    assert_eq!(script.actions(u64::MAX), [(2, "lasting"), (1, "from")]);
+    script.run(publish("brief", 1));
+    let delete = Command::DeleteQueue(command::DeleteQueue {
+        namespace: "default".into(),
+        queue: "brief".into(),
+        if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
+    });
+    script.audited(vec![(delete, act("not empty"))]);
+    assert_eq!(script.actions(u64::MAX)[0], (3, "not empty"));
 }
 
 #[test]

@@ -364,6 +364,8 @@ fn queues_whose_dead_letters_wait_for_the_same_capacity_have_their_turns() {
         namespace: "default".into(),
         queue: "a".into(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     }));
     assert_eq!(parked(&script), [0, 0, 0]);
 }

@@ -117,6 +117,7 @@ fn a_consumer_holds_no_more_bytes_than_it_asked_for_but_always_one_message() {
         owner: owner(1),
         prefetch: 100,
         prefetch_bytes: Some(40),
+        passive: false,
     }));
     assert_eq!(script.events, vec!["s1 gets 4@5 x1"]);
     // A larger message is delivered alone, and nothing is added to it.
@@ -196,7 +197,12 @@ fn one_consumer_gets_all_and_the_others_stand_by() {
     // A `Receive` gets nothing while a consumer is active. When that consumer closes, a standby takes over with no grace period.
     assert_eq!(script.receive("q", 1, "a"), vec![]);
     script.run(detach(1, true));
-    let told = vec!["s1 loses 2-3", "s1 ends Closed", "s4 gets 2-4@5 x1"];
+    let told = vec![
+        "s1 loses 2-3",
+        "s1 ends Closed",
+        "s4 gets 2-3@5 x1",
+        "s4 gets 4@7 x1",
+    ];
     assert_eq!(script.events, told);
 }
 

@@ -101,6 +101,8 @@ impl Script {
             settings: ExchangeSettings {
                 kind: ExchangeType::Fanout,
                 alternate_exchange: None,
+                auto_delete: false,
+                rabbitmq_rules: false,
             },
         }));
         for queue in queues {
@@ -404,6 +406,8 @@ fn the_ids_of_a_queue_go_with_it() {
         namespace: "default".into(),
         queue: "q".into(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     }));
     assert_eq!(script.state.deduplication_ids_by_namespace().count(), 0);
     assert_eq!(script.state.next_deadline(), None);

@@ -140,6 +140,8 @@ fn a_reason_is_forgotten_with_the_last_message_that_has_it() {
         namespace: "default".into(),
         queue: "dead".into(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     }));
     assert!(stored_reasons(&script).is_empty());
 }

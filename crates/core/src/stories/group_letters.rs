@@ -164,6 +164,8 @@ fn no_dead_letter_of_a_group_comes_to_its_own_stream() {
         settings: ExchangeSettings {
             kind: ExchangeType::Fanout,
             alternate_exchange: None,
+            auto_delete: false,
+            rabbitmq_rules: false,
         },
     }));
     for (queue, moved) in [("s", 0), ("dead", 1)] {

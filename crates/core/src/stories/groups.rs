@@ -33,6 +33,8 @@ pub(super) fn delete(queue: &str) -> Command {
         namespace: "default".into(),
         queue: queue.into(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     })
 }
 

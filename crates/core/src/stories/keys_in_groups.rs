@@ -197,6 +197,8 @@ fn a_correction_ends_with_a_seek_a_cut_or_its_group() {
         namespace: "default".into(),
         queue: g,
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     }));
     assert_eq!(script.live(), 3);
 }

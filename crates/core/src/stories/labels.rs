@@ -75,11 +75,14 @@ fn deletion(of: &Creation) -> Command {
             namespace,
             queue,
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         }),
         Labelled::Exchange(exchange) => Command::DeleteExchange(DeleteExchange {
             namespace,
             exchange,
             with_bindings: true,
+            with_sources: false,
         }),
         Labelled::Binding(binding) => Command::DeleteBinding(DeleteBinding { namespace, binding }),
     }

@@ -1,6 +1,7 @@
 //! Tests that tell stories: a script of commands, and the expected answers and events in words. `script` is their one helper.
 
 mod audit;
+mod auto_delete;
 mod capacity;
 mod careful_delivery;
 mod consumers;
@@ -19,9 +20,11 @@ mod owners;
 mod priorities;
 mod programs;
 mod quotas;
+mod rabbitmq_rules;
 mod retention;
 mod routing;
 pub(crate) mod script;
+mod session_modes;
 mod sharing;
 mod single_messages;
 mod streams;

@@ -352,6 +352,8 @@ fn a_namespace_that_is_made_again_knows_no_request_of_the_old_one() {
         namespace: namespace.clone(),
         queue: queue.clone(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     }));
     script.run(Command::DeleteNamespace(DeleteNamespace {
         namespace: namespace.clone(),

@@ -18,11 +18,13 @@ pub(super) fn exchange(name: &str, kind: ExchangeType, alternate: Option<&str>) 
         settings: ExchangeSettings {
             kind,
             alternate_exchange: alternate.map(Into::into),
+            auto_delete: false,
+            rabbitmq_rules: false,
         },
     })
 }
 
-fn binding(exchange: &str, to: Destination, key: &str) -> Binding {
+pub(super) fn binding(exchange: &str, to: Destination, key: &str) -> Binding {
     Binding {
         exchange: exchange.into(),
         to,
@@ -40,7 +42,7 @@ pub(super) fn bind(exchange: &str, to: Destination, key: &str) -> Command {
     })
 }
 
-fn unbind(binding: Binding) -> Command {
+pub(super) fn unbind(binding: Binding) -> Command {
     let namespace = "default".into();
     Command::DeleteBinding(DeleteBinding { namespace, binding })
 }
@@ -50,6 +52,7 @@ fn delete(exchange: &str, with_bindings: bool) -> Command {
         namespace: "default".into(),
         exchange: exchange.into(),
         with_bindings,
+        with_sources: false,
     })
 }
 
@@ -208,6 +211,8 @@ fn a_fanout_has_one_id_and_one_body_until_the_last_queue_is_done() {
             namespace: "default".into(),
             queue: queue.into(),
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         }));
     }
     assert!(!script.state.body_is_live(0, u64::MAX));
@@ -325,6 +330,8 @@ fn the_bindings_of_a_queue_go_with_it() {
         namespace: "default".into(),
         queue: "q".into(),
         if_empty: true,
+        if_unused: false,
+        ignores_leased: false,
     }));
     let (messages, bindings) = (0, 2);
     assert_eq!(outcome, Outcome::Deleted { messages, bindings });

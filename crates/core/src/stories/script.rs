@@ -44,6 +44,13 @@ impl Script {
         script
     }
 
+    /// A cluster of the newest version with the queue `q`.
+    pub(crate) fn newest_with(settings: QueueSettings) -> Self {
+        let mut script = Self::newest();
+        script.run(create("q", settings));
+        script
+    }
+
     /// A cluster before its bootstrap.
     pub(crate) fn empty() -> Self {
         Self {
@@ -238,6 +245,24 @@ impl Script {
         (!stands).then_some(outcome)
     }
 
+    /// Forwards a queue's parked letters, which were published with `key`, as the leader does.
+    pub(crate) fn forward_parked(&mut self, name: &str, key: &str) {
+        let queue = self.queue(name).id;
+        let parked = self
+            .state
+            .peek(queue, Some(MessageState::Parked), Offset(0), 100);
+        let letters = parked.iter().map(|one| Letter {
+            routing_key: key.into(),
+            ..letter(MessageAt {
+                queue,
+                offset: one.offset,
+                message: one.message_id,
+            })
+        });
+        let letters = letters.collect();
+        self.run(Command::ForwardDeadLetters(ForwardDeadLetters { letters }));
+    }
+
     pub(crate) fn queue(&self, name: &str) -> QueueView<'_> {
         self.state.queue("default", name).unwrap()
     }
@@ -383,6 +408,9 @@ pub(crate) fn attach(queue: &str, id: u64, prefetch: u32) -> Command {
         consumer_name: "".into(),
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
+        declaration: None,
+        queue_owner: None,
     })
 }
 
@@ -393,6 +421,7 @@ pub(crate) fn prefetch(id: u64, prefetch: u32) -> Command {
         owner: owner(id),
         prefetch,
         prefetch_bytes: None,
+        passive: false,
     })
 }
 

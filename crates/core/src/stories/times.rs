@@ -422,7 +422,7 @@ fn bad_times_are_refused_by_name() {
     let year = limits::DELAY_MS_MAX;
     for (timing, wrong) in [
         (timing(Some(0), 0, None), "runs.timing.ttl_ms"),
-        (timing(Some(year + 1), 0, None), "runs.timing.ttl_ms"),
+        (timing(Some(100 * year + 1), 0, None), "runs.timing.ttl_ms"),
         (timing(None, year + 1, None), "runs.timing.delay_ms"),
         (timing(None, 1, Some(1)), "runs.timing.delay_ms"),
     ] {

@@ -3,7 +3,8 @@
 use crate::data::event::Event;
 use crate::data::id::QueueId;
 use crate::data::limits::DELETED_PER_COMMAND_MAX;
-use crate::data::version::{PENDING_IS_USE, SHORT_ENTRIES};
+use crate::data::row::RouteTarget;
+use crate::data::version::{AUTO_DELETE, PENDING_IS_USE, SHORT_ENTRIES};
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -25,53 +26,79 @@ impl State {
     /// Whether a queue has pending work: a delay, a retry, a pause, dead letters that wait for their target, or a job on its dead letters.
     /// A ready message does not count, or the reply queue of every crashed client would stay for ever.
     fn has_pending(&self, queue: &Queue) -> bool {
-        let waits_for_target =
-            queue.settings.dead_letter.is_some() && !queue.group.parked.unheld.is_empty();
         let mut jobs = self.jobs.values();
         queue.group.waiting() > 0
             || queue.settings.paused
-            || waits_for_target
+            || queue.has_outgoing_letters()
             || queue.message_count(&self.context.messages) > 0
                 && jobs.any(|job| job.queue == queue.id && !job.has_ended())
     }
 
-    /// Deletes an expired queue, unless it is in use. Returns how many messages and bindings were removed.
-    fn end_unused(&mut self, id: QueueId) -> usize {
+    /// Restarts the timer of an expired queue that must not be deleted yet. Returns whether it did.
+    fn postpone_end(&mut self, id: QueueId) -> bool {
         let queue = self.queues.get(&id).filter(|_| self.has(PENDING_IS_USE));
-        let shared = queue.filter(|queue| queue.exclusive().is_none());
-        let is_shared = shared.is_some();
-        let has_pending = shared.is_some_and(|queue| self.has_pending(queue));
+        let has_pending = queue.is_some_and(|queue| self.has_pending(queue));
+        let Some((queue, context)) = self.change(id) else {
+            return false;
+        };
+        if queue.is_abandoned() {
+            return queue.wait_for_letters(context);
+        }
+        let is_used = queue.group.consumers > 0 || queue.group.in_flight > 0 || has_pending;
+        if is_used {
+            queue.note_lasting_use(context);
+        }
+        is_used
+    }
+
+    /// Deletes an expired queue, unless it must stay. Returns how many messages, sessions and bindings were removed.
+    fn end_unused(&mut self, id: QueueId) -> usize {
+        if self.postpone_end(id) {
+            return 0;
+        }
+        if self.delete_some_holders(id).is_some() {
+            return DELETED_PER_COMMAND_MAX;
+        }
         let Some((queue, context)) = self.change(id) else {
             self.context.halt("the end of a queue without it");
             return 0;
         };
-        if !queue.group.sessions.is_empty() || queue.group.in_flight > 0 || has_pending {
-            queue.note_use(context);
-            return 0;
-        }
         if queue.is_group() {
             let effort = queue.effort_to_remove();
             self.remove_with_all(id);
             return effort as usize;
         }
+        let letters = queue.group.parked.unheld.len();
         let (mut removed, is_empty) = queue.purge_all(context);
-        if is_shared && removed > 0 {
+        let held = queue.group.in_flight + queue.group.sessions.len() as u64;
+        // An abandoned queue is meant to lose its own messages, but not the letters for its dead-letter target.
+        let lost = if !queue.is_abandoned() {
+            removed
+        } else if queue.settings.dead_letter.is_some() && context.has(AUTO_DELETE) {
+            letters.saturating_sub(queue.group.parked.unheld.len()) as u64
+        } else {
+            0
+        };
+        if lost > 0 && context.has(PENDING_IS_USE) {
             context.events.push(Event::RemovedUnused {
                 namespace: queue.namespace.clone().into(),
                 name: queue.name.clone().into(),
-                count: removed,
+                count: lost,
             });
         }
         self.recheck_parked(id);
         if !is_empty {
             return removed as usize;
         }
-        if self.delete_some_bindings_to(id).is_some() {
+        if self
+            .delete_some_bindings_to(RouteTarget::Queue(id))
+            .is_some()
+        {
             return DELETED_PER_COMMAND_MAX;
         }
         let bindings = self.remove_with_all(id);
         if self.has(SHORT_ENTRIES) {
-            removed = removed.saturating_add(bindings);
+            removed = removed.saturating_add(bindings + held);
         }
         removed as usize
     }

@@ -32,7 +32,7 @@ impl State {
             &self.context.changed_streams,
             &self.context.messages.freeing,
         ];
-        if left_over.iter().any(|queues| !queues.is_empty()) {
+        if left_over.iter().any(|queues| !queues.is_empty()) || !self.unbound.is_empty() {
             return Some(now);
         }
         let timer = self.context.timers.first().map(|(due, _)| *due);
@@ -81,6 +81,7 @@ impl State {
             }
         }
         self.end_queues(left);
+        self.remove_unbound_exchanges();
     }
 
     /// Fires a timer and returns its cost: 1 per message, or 1 for a session without messages.
@@ -133,6 +134,7 @@ impl State {
         };
         match queue.group.end_delay(first, 1, context) {
             Some(_) => {
+                queue.sub_unready(&context.messages, first, 1);
                 let deliveries = queue.group.returned.get(first).unwrap_or(0);
                 queue.make_ready(first, 1, deliveries, context);
                 queue.note_arrival(context);
@@ -141,23 +143,31 @@ impl State {
         }
     }
 
-    /// Renews a lease range at its deadline, if its holder has settled a message that was delivered earlier. Returns whether it did.
+    /// The new deadline of a lease range whose timer has fired: its holder has settled an earlier message, or is bound and connected.
+    /// Also returns how many of the leases get it.
+    fn renewed_deadline(&self, id: QueueId, first: Offset) -> Option<(LeaseTime, u32)> {
+        let queue = self.queues.get(&id)?;
+        let lease = queue.group.leases.get(&first)?;
+        let holder = self.context.sessions.get(&lease.session?)?;
+        let mut until = holder.deadline_of(lease.first_fence, lease.deadline);
+        if until == lease.deadline && holder.row.mode.bound && holder.connected() {
+            let lease_ms = holder.row.lease_ms.unwrap_or(queue.settings.lease_ms);
+            until = self.context.lease_now.plus_ms(lease_ms);
+        }
+        // If the session's renewal begins inside the range, the leases from there on get their own timer.
+        let older = holder.row.renewal.map(|renewal| renewal.passes_over(lease));
+        let count = older.filter(|count| *count > 0).unwrap_or(lease.count);
+        (until > lease.deadline).then_some((until, count))
+    }
+
+    /// Renews a lease range at its deadline, if it is entitled to that. Returns whether it did.
     fn renew_lease(&mut self, id: QueueId, first: Offset) -> bool {
-        let lease = self.queues.get(&id);
-        let Some(lease) = lease
-            .and_then(|queue| queue.group.leases.get(&first))
-            .copied()
-        else {
-            return false;
-        };
-        let holder = lease.session.and_then(|id| self.context.sessions.get(&id));
-        let until = holder.map(|session| session.deadline_of(lease.first_fence, lease.deadline));
-        let Some(until) = until.filter(|until| *until > lease.deadline) else {
+        let Some((until, count)) = self.renewed_deadline(id, first) else {
             return false;
         };
         if let Some((queue, context)) = self.change(id) {
             let group = &mut queue.group;
-            group.extend_leases(first, first, lease.count, until, context);
+            group.extend_leases(first, first, count, until, context);
         }
         true
     }

@@ -14,6 +14,8 @@ fn create_exchange(name: &str, kind: ExchangeType) -> Command {
         settings: ExchangeSettings {
             kind,
             alternate_exchange: None,
+            auto_delete: false,
+            rabbitmq_rules: false,
         },
     })
 }
@@ -144,6 +146,57 @@ fn of_an_exchange_that_is_deleted() {
         namespace: NAMESPACE.into(),
         exchange: "x".into(),
         with_bindings: true,
+        with_sources: false,
+    };
+    bench.repeat("delete the exchange", &Command::DeleteExchange(delete));
+    report_unbound(bench);
+}
+
+/// The exchange `outer` has all its bindings to `inner`, which has one to `q`. Both exchanges have `auto_delete`.
+fn nested(shape: &'static str) -> Bench {
+    let mut bench = Bench::new(shape);
+    let exchange = |name: &str| {
+        Command::CreateExchange(CreateExchange {
+            namespace: NAMESPACE.into(),
+            exchange: name.into(),
+            settings: ExchangeSettings {
+                auto_delete: true,
+                ..ExchangeSettings::default()
+            },
+        })
+    };
+    let last = bind("inner", Destination::Queue("q".into()), by_key(0));
+    bench.apply(
+        "declare",
+        [
+            exchange("outer"),
+            exchange("inner"),
+            create_queue("q", |_| {}),
+            last,
+        ],
+    );
+    let to_inner = |n| bind("outer", Destination::Exchange("inner".into()), by_key(n));
+    bench.apply("bind", (0..size()).map(to_inner));
+    bench.checkpoint();
+    bench
+}
+
+#[test]
+fn to_an_exchange_that_ends() {
+    let mut bench = nested("keys for an exchange that ends");
+    bench.repeat("delete the queue", &delete_queue("q"));
+    bench.pass("unbound exchanges end", 1);
+    report_unbound(bench);
+}
+
+#[test]
+fn to_an_exchange_that_is_deleted() {
+    let mut bench = nested("keys for an exchange that is deleted");
+    let delete = DeleteExchange {
+        namespace: NAMESPACE.into(),
+        exchange: "inner".into(),
+        with_bindings: true,
+        with_sources: true,
     };
     bench.repeat("delete the exchange", &Command::DeleteExchange(delete));
     report_unbound(bench);
@@ -227,6 +280,7 @@ fn with_many_labels() {
         namespace: NAMESPACE.into(),
         exchange: "x".into(),
         with_bindings: true,
+        with_sources: false,
     });
     bench.repeat("delete", &delete);
     assert!(!bench.state.has_labels());

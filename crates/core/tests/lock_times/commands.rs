@@ -47,6 +47,8 @@ pub(crate) fn delete_queue(name: &str) -> Command {
         namespace: NAMESPACE.into(),
         queue: name.into(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     })
 }
 
@@ -125,6 +127,9 @@ pub(crate) fn attach(session: u64, prefetch: u64) -> Command {
         exclusive: false,
         consumer_name: String::new(),
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
+        declaration: None,
+        queue_owner: None,
     })
 }
 

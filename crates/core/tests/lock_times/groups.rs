@@ -175,6 +175,7 @@ fn lease_every_other(bench: &mut Bench) {
             owner: OWNER,
             prefetch: 0,
             prefetch_bytes: None,
+            passive: false,
         })
     };
     bench.apply("attach", (0..CONSUMERS).map(rest));

@@ -3,6 +3,7 @@
 mod labels;
 mod letters;
 mod programs;
+mod rabbitmq;
 pub(crate) mod routing;
 mod streams;
 mod transactions;
@@ -50,6 +51,8 @@ pub(crate) struct Generator {
     has_streams: bool,
     /// Whether to generate users, acts and quotas, once the state has their version.
     has_users: bool,
+    /// Whether to generate what clients of RabbitMQ need, once the state has its version.
+    has_rabbitmq: bool,
     grants: Vec<Grant>,
     fresh: u128,
 }
@@ -63,6 +66,7 @@ impl Generator {
             wild,
             has_streams: false,
             has_users: seed % 10 == 4,
+            has_rabbitmq: seed % 7 < 3,
             grants: Vec::new(),
             fresh: 100,
         }
@@ -96,6 +100,9 @@ impl Generator {
             commands,
             acts: Vec::new(),
         };
+        if self.has_rabbitmq && state.version() >= version::RABBITMQ_RULES {
+            self.add_rabbitmq(state, &mut entry);
+        }
         if self.has_users && state.version() >= version::USERS {
             self.add_users(&mut entry);
         }
@@ -204,6 +211,8 @@ impl Generator {
                 namespace: self.namespace(),
                 queue: self.queue(),
                 if_empty: !self.random.one_in(3),
+                if_unused: false,
+                ignores_leased: false,
             }),
             95 => Command::PurgeQueue(PurgeQueue {
                 namespace: self.namespace(),
@@ -287,7 +296,7 @@ impl Generator {
         };
         for (setting, bounds) in Setting::scalars_after(version::RELEASE_0_3_0) {
             let usual = self.random.pick(&[5, 5_000]);
-            let number = self.random.one_in(8).then(|| self.from(bounds.min, usual));
+            let number = self.random.one_in(24).then(|| self.from(bounds.min, usual));
             settings.set_number(setting, number);
         }
         // By chance alone, few queues would ever make a dead letter for their limit.
@@ -452,6 +461,9 @@ impl Generator {
             client: self.client(),
             exclusive,
             user: UserId::ANONYMOUS,
+            mode: SessionMode::default(),
+            declaration: None,
+            queue_owner: None,
             consumer_name: String::new(),
             key_prefetch: self.key_prefetch(),
         })
@@ -463,6 +475,7 @@ impl Generator {
             owner: self.owner(),
             prefetch: self.number32(60),
             prefetch_bytes: self.prefetch_bytes(),
+            passive: false,
         })
     }
 

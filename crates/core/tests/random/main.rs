@@ -179,7 +179,7 @@ const WANTED: &str = "
     row FailureSpans, row Reason, outcome Removed, rejected MessageNotFound,
     outcome Transacted, outcome TransactionRefused, transaction repeated, row Transactions, count deduplicated, row WindowIds,
     row UntilDoneIds, row KeySpans, row AsideSpans, row FollowerSpans, row Held, outcome TlsPolicySet, row TlsRule,
-    outcome UserChanged, rejected LastAdmin, row User, row Audit,
+    outcome UserChanged, rejected LastAdmin, row User, row Audit, outcome Fetched, rejected QueueInUse,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";

@@ -109,6 +109,14 @@ impl Clients {
         self.plain.connection_count()
     }
 
+    /// The number of open connections that speak a protocol.
+    pub(crate) fn count_of(&self, protocol: &str) -> usize {
+        let open = self.lock();
+        open.values()
+            .filter(|client| client.protocol == protocol)
+            .count()
+    }
+
     /// Returns the open connections, oldest first.
     pub(crate) fn open(&self) -> Vec<Arc<Client>> {
         self.lock().values().cloned().collect()
@@ -228,6 +236,7 @@ mod tests {
         let open = || clients.open().into_iter().map(|client| client.address);
         assert_eq!(open().collect::<Vec<_>>(), [address(1), address(2)]);
         drop(connected);
+        assert_eq!((clients.count_of("grpc"), clients.count_of("amqp")), (1, 0));
         assert_eq!(open().collect::<Vec<_>>(), [second.address]);
     }
 }

@@ -44,6 +44,7 @@ fn list(gateway: &Gateway) -> v1::ListClientsResponse {
         destinations: destinations(client.destinations()),
         encrypted: client.is_encrypted(),
         user: client.user(),
+        protocol: client.protocol.to_owned(),
     });
     v1::ListClientsResponse {
         node_id: gateway.node_id.0,
@@ -69,7 +70,8 @@ fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1:
     let here = state
         .sessions()
         .filter(|session| session.connected && session.owner.node == gateway.node_id);
-    for session in here {
+    // A passive session is no consumer, but an operator must still find who holds its messages.
+    for session in here.filter(|session| !session.mode.passive || session.held > 0) {
         let (Some(client), Some(queue)) = (session.client, state.queue_by_id(session.queue)) else {
             continue;
         };

@@ -12,7 +12,7 @@ use crate::access::{Need, Presented};
 use crate::clients::PlainCall;
 use crate::limits;
 use crate::listen::Connection;
-use crate::tls::{Party, Protection};
+use crate::tls::{self, Party, Protection};
 
 /// A call, as its protocol describes it to [`Gateway::admit`].
 #[derive(Clone, Copy)]
@@ -145,7 +145,9 @@ impl Gateway {
             }
         }
         match is_refused {
-            true => Err(Party::Client.tls_required()),
+            true => Err(tls::required_of_client(
+                connection.login.source().tls_scheme(),
+            )),
             false => Ok(()),
         }
     }

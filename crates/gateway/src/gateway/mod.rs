@@ -9,6 +9,8 @@ mod host;
 mod quorum_loss;
 mod stopping;
 
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use ticketrail_broker::{Admission, Broker, MessageLimits};
@@ -42,6 +44,8 @@ pub struct GatewayParts {
     pub spans: Spans,
     /// The methods of all protocols, for the metrics.
     pub methods: Vec<String>,
+    /// The protocol and the address of each port for clients.
+    pub listeners: Vec<(&'static str, SocketAddr)>,
     /// The list of connected clients.
     pub clients: Arc<Clients>,
     /// The node's TLS certificates and policy.
@@ -70,6 +74,7 @@ pub struct Gateway {
     pub stopping: Stopping,
     /// The tasks that serve client streams. Shutdown waits for them.
     pub streams: Streams,
+    listeners: Vec<(&'static str, SocketAddr)>,
     clients: Arc<Clients>,
     encryption: Encryption,
     control: Arc<dyn ClusterControl>,
@@ -91,12 +96,26 @@ impl Gateway {
             quorum_loss: QuorumLoss::default(),
             stopping: Stopping::default(),
             streams: Streams::default(),
+            listeners: parts.listeners,
             clients: parts.clients,
             encryption: parts.encryption,
             control: parts.control,
             readiness: watch::Sender::default(),
             backups: Arc::new(Semaphore::new(limits::BACKUPS_MAX)),
         })
+    }
+
+    /// The protocol and the address of each port for clients.
+    pub fn listeners(&self) -> &[(&'static str, SocketAddr)] {
+        &self.listeners
+    }
+
+    /// The number of open connections of each protocol that has a port.
+    pub fn connection_counts(&self) -> BTreeMap<&'static str, usize> {
+        let protocols = self.listeners.iter().map(|(protocol, _)| *protocol);
+        protocols
+            .map(|name| (name, self.clients.count_of(name)))
+            .collect()
     }
 
     /// This node's admission control, which has the budgets of calls.

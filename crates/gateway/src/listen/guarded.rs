@@ -14,9 +14,9 @@ use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
-use super::ListenerConfig;
 use super::files::ClientFile;
 use super::tcp_watch::TcpWatch;
+use super::{ListenerConfig, Opening};
 use crate::clients::{Client, OpenClient};
 use crate::{limits, metrics};
 
@@ -33,6 +33,8 @@ pub(super) struct Guarded {
     pub(super) from: SocketAddr,
     pub(super) publish: PublishBudget,
     pub(super) client: Option<Arc<Client>>,
+    pub(super) tls_scheme: &'static str,
+    pub(super) anonymous_names: Option<Arc<[String]>>,
     _slot: OwnedSemaphorePermit,
     _counted: metrics::OpenConnection,
     _connected: Option<OpenClient>,
@@ -43,7 +45,7 @@ impl Guarded {
     pub(super) fn new(
         stream: TcpStream,
         from: SocketAddr,
-        protocol: &'static str,
+        opening: Opening,
         config: &ListenerConfig,
         slot: OwnedSemaphorePermit,
         kill: CancellationToken,
@@ -57,7 +59,7 @@ impl Guarded {
         // A dual-stack socket reports an IPv4 address in IPv6 form.
         let from = SocketAddr::new(from.ip().to_canonical(), from.port());
         let rules = config.clients.as_ref();
-        let listed = rules.map(|rules| rules.list.connected(protocol, from));
+        let listed = rules.map(|rules| rules.list.connected(opening.protocol, from));
         let (client, connected) = listed.unzip();
         Some(Self {
             _file: rules.map(|rules| rules.files.register(stream.as_raw_fd(), kill.clone())),
@@ -68,6 +70,10 @@ impl Guarded {
             from,
             publish: config.publish_budget(),
             client,
+            tls_scheme: opening.tls_scheme,
+            anonymous_names: rules
+                .filter(|_| opening.always_logs_in)
+                .map(|rules| Arc::clone(&rules.anonymous_names)),
             _slot: slot,
             _counted: config.counts.accept(),
             _connected: connected,

@@ -12,7 +12,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, StreamExt};
-use ticketrail_broker::{Admission, Bound, PublishBudget};
+use ticketrail_broker::{Admission, Bound, ClientInfo, PublishBudget};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
@@ -49,6 +49,18 @@ pub struct Connection {
     pub login: Login,
 }
 
+impl Connection {
+    /// What the lists of workers show of this connection's client. It is empty on the admin socket.
+    pub fn client_info(&self) -> ClientInfo {
+        let info = self.client.as_ref().map(|client| ClientInfo {
+            address: self.from,
+            program: client.program().to_owned(),
+            protocol: client.protocol,
+        });
+        info.unwrap_or_default()
+    }
+}
+
 /// The rules for accepting connections.
 #[derive(Debug)]
 pub struct ListenerConfig {
@@ -75,6 +87,8 @@ pub struct ClientRules {
     pub list: Arc<Clients>,
     /// The connections to close when the node needs their file descriptors.
     pub files: Arc<ClientFiles>,
+    /// The user names that stand for no login: see [`Opening::always_logs_in`].
+    pub anonymous_names: Arc<[String]>,
 }
 
 /// Accepts the connections of any number of ports, within one limit for all of them.
@@ -149,7 +163,7 @@ impl Acceptor {
         Guarded::new(
             stream,
             from,
-            opening.protocol,
+            opening,
             config,
             permit,
             self.kill.child_token(),
@@ -185,6 +199,7 @@ mod tests {
             admission: Arc::new(Admission::new(AdmissionConfig::default())),
             list: Arc::default(),
             files: Arc::default(),
+            anonymous_names: Arc::default(),
         };
         let config = ListenerConfig {
             kind: ListenerKind::Client,

@@ -39,6 +39,10 @@ pub struct Opening {
     pub protocol: &'static str,
     /// What a TLS handshake negotiates.
     pub alpn: ClientProtocol,
+    /// The URL scheme with which its clients use TLS, for the advice in errors.
+    pub tls_scheme: &'static str,
+    /// Whether its clients send a name and a password even if they have no user. `users.anonymous_names` applies only to these.
+    pub always_logs_in: bool,
     /// The bytes that a client must send within `greeting_wait`. With 0, it may stay silent.
     pub greeting_bytes: usize,
     /// Time for the TLS handshake and the greeting.
@@ -53,6 +57,8 @@ impl Opening {
         Self {
             protocol,
             alpn: ClientProtocol::Other,
+            tls_scheme: "https",
+            always_logs_in: false,
             greeting_bytes: 0,
             greeting_wait: limits::HANDSHAKE_WAIT_MAX,
             goodbye: |_| Vec::new(),
@@ -209,7 +215,10 @@ fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertifica
     };
     let own = guarded.socket().local_addr();
     let is_here = host.is_loopback() || own.is_ok_and(|own| own.ip().to_canonical() == host);
-    let source = Source::network(guarded.from, is_private).on_this_machine(is_here);
+    let source = Source::network(guarded.from, is_private)
+        .on_this_machine(is_here)
+        .with_tls_scheme(guarded.tls_scheme)
+        .with_anonymous_names(guarded.anonymous_names.clone());
     match shown {
         Some(shown) => Login::new(source.with_certificate(shown.names), shown.is_node),
         None => Login::new(source, false),

@@ -22,6 +22,7 @@ pub struct Calls {
     methods: Vec<Method>,
     /// The number of refusals for each reason, in the order of [`Reason::ALL`].
     refusals: Vec<AtomicU64>,
+    dropped: AtomicU64,
     /// Messages that a full queue refused.
     pub full_queues: FullQueues,
     /// Transactions, by their result.
@@ -49,6 +50,7 @@ impl Calls {
         Self {
             methods: names.into_iter().map(method).collect(),
             refusals: Reason::ALL.iter().map(|_| AtomicU64::new(0)).collect(),
+            dropped: AtomicU64::new(0),
             full_queues: FullQueues::default(),
             transactions: TransactionCounts::default(),
         }
@@ -73,6 +75,16 @@ impl Calls {
         if let Some(count) = self.refusals.get(reason as usize) {
             count.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    /// Counts messages for a missing queue whose protocol hides the refusal from the publisher. The state counts only those that it accepts.
+    pub fn count_dropped(&self, messages: u64) {
+        self.dropped.fetch_add(messages, Ordering::Relaxed);
+    }
+
+    /// The total of [`Self::count_dropped`].
+    pub fn dropped(&self) -> u64 {
+        self.dropped.load(Ordering::Relaxed)
     }
 
     /// For each method: its name (`PublisherService/Publish`), how many are open, and how many ended

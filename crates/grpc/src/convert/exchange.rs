@@ -29,6 +29,13 @@ pub(crate) fn changed_alternate(
         let must = "absent: the type of an exchange never changes";
         return Err(Problem::invalid_field("settings.type", must));
     }
+    let flags = [
+        ("settings.auto_delete", wire.auto_delete),
+        ("settings.rabbitmq_rules", wire.rabbitmq_rules),
+    ];
+    if let Some((field, _)) = flags.into_iter().find(|(_, is_set)| *is_set) {
+        return Err(Problem::invalid_field(field, "absent: it never changes"));
+    }
     Ok(Some(wire.alternate_exchange).filter(|name| !name.is_empty()))
 }
 
@@ -62,9 +69,10 @@ mod tests {
         let wire = |kind: i32, alternate: &str| v1::ExchangeSettings {
             r#type: kind,
             alternate_exchange: alternate.to_owned(),
+            ..Default::default()
         };
         let there = Valid::exchange_settings(Some(&wire(3, "rest"))).unwrap();
-        let back = public::exchange_settings(there.kind, there.alternate_exchange.as_deref());
+        let back = public::exchange_settings(&there);
         assert_eq!(back, wire(3, "rest"));
         for kind in [0, 77] {
             assert!(Valid::exchange_settings(Some(&wire(kind, ""))).is_err());

@@ -166,7 +166,9 @@ impl Stream {
                 return Err(problem);
             }
             ConsumerEvent::Ended(ConsumerEnd::Failed(problem)) => return Err(problem),
-            ConsumerEvent::Ended(ConsumerEnd::Closed) | ConsumerEvent::CreditChanged => {
+            ConsumerEvent::Ended(ConsumerEnd::Closed)
+            | ConsumerEvent::CreditChanged
+            | ConsumerEvent::Fetched { .. } => {
                 return Ok(());
             }
         };

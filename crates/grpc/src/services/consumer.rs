@@ -8,17 +8,14 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{Answer, consume_stream, consumer_list};
 use crate::call::stream::{Frames, Outbox};
-use crate::call::{AnswerShare, MessageShares, admitted, client_of, connection_of, slot};
+use crate::call::{AnswerShare, MessageShares, admitted, connection_of, slot};
 
 /// `ticketrail.v1.ConsumerService`.
 pub(crate) struct Consumer(pub(crate) Arc<Gateway>);
 
 fn client_info<T>(request: &Request<T>) -> ClientInfo {
-    let program = client_of(request).map(|client| client.program().to_owned());
-    ClientInfo {
-        address: connection_of(request).ok().and_then(|it| it.from),
-        program: program.unwrap_or_default(),
-    }
+    let info = connection_of(request).map(|connection| connection.client_info());
+    info.unwrap_or_default()
 }
 
 #[tonic::async_trait]

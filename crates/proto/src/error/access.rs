@@ -10,6 +10,8 @@ use super::{Problem, Reason};
 
 const HOW_TO_LOG_IN: &str =
     "log in with `ticketrail login`, or give a program its token in TICKETRAIL_TOKEN";
+const HOW_TO_LOG_IN_BY_PASSWORD: &str =
+    "connect with a user's name, and its token or password as the password";
 
 /// A right that a caller needs, and the object that it needs it on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -91,14 +93,23 @@ impl Problem {
 
     /// The error for a client without a login: `anonymous` lacks the right `wanted`, or has no rights at all (`None`).
     /// `remark` explains why the client's certificate did not count as a login.
+    /// `by_password` says that the client can send only a name and a password.
     #[must_use]
-    pub fn login_missing(wanted: Option<RequiredRight<'_>>, remark: Option<&str>) -> Self {
+    pub fn login_missing(
+        wanted: Option<RequiredRight<'_>>,
+        remark: Option<&str>,
+        by_password: bool,
+    ) -> Self {
         let lacks = match wanted {
             Some(wanted) => format!("an anonymous client may not {}", wanted.deed()),
             None => "this cluster requires authentication".to_owned(),
         };
         let remark = remark.map_or_else(String::new, |remark| format!(", and {remark}"));
-        let problem = not_logged_in("missing", format!("{lacks}{remark}; {HOW_TO_LOG_IN}"));
+        let remedy = match by_password {
+            true => HOW_TO_LOG_IN_BY_PASSWORD,
+            false => HOW_TO_LOG_IN,
+        };
+        let problem = not_logged_in("missing", format!("{lacks}{remark}; {remedy}"));
         match wanted {
             Some(wanted) => wanted.added_to(problem, ANONYMOUS),
             None => problem,
@@ -129,10 +140,12 @@ impl Problem {
 
     /// The error for a token or password that was sent over an unencrypted connection.
     #[must_use]
-    pub fn login_unencrypted() -> Self {
-        let message = "a token or password came over a connection that is not encrypted, and is refused; others may have read it, so \
-                       change it now, and connect with `https://`";
-        not_logged_in("unencrypted", message.to_owned())
+    pub fn login_unencrypted(tls_scheme: &str) -> Self {
+        let message = format!(
+            "a token or password came over a connection that is not encrypted, and is refused; others may have read it, so \
+             change it now, and connect with `{tls_scheme}://`"
+        );
+        not_logged_in("unencrypted", message)
     }
 
     /// The credentials are in no format that the node knows.
@@ -316,7 +329,7 @@ mod tests {
         };
         for problem in [
             Problem::not_allowed("billing", wanted),
-            Problem::login_missing(Some(wanted), None),
+            Problem::login_missing(Some(wanted), None, false),
         ] {
             let said = problem.or_watch_if_it_exists().message().to_owned();
             assert!(

@@ -67,6 +67,12 @@ impl From<&Rejection> for Problem {
                 format!("the queue is not empty (messages: {messages}); delete it with its messages, or empty it first: a purge leaves messages in flight, parked ones and, by default, delayed ones"),
             )
             .with("messages", messages),
+            Rejection::QueueInUse { queue, consumers } => Problem::new(
+                Reason::QueueInUse,
+                format!("queue `{queue}` is in use (consumers: {consumers}), and either this request or its consumer needs it alone; stop its consumers first"),
+            )
+            .with("queue", queue)
+            .with("consumers", consumers),
             Rejection::QueueFull { queue, never_fits } => capacity::queue_full(queue, *never_fits),
             Rejection::TooManyKeys { queue, limit } => capacity::too_many_keys(queue, *limit),
             Rejection::TooManyDeduplicationIds {

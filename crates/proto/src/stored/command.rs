@@ -1,5 +1,6 @@
 //! Commands, as the log holds them.
 
+mod attach;
 mod groups;
 mod letters;
 mod messages;
@@ -11,8 +12,8 @@ mod transact;
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::command::{
-    AdmitNode, AttachConsumer, Bootstrap, DeleteBinding, DeleteExchange, DeleteNamespace,
-    DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, NodeBooted, OpenProducer,
+    AdmitNode, Bootstrap, CreateLabelled, Declare, DeleteBinding, DeleteExchange, DeleteNamespace,
+    DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, Fetch, NodeBooted, OpenProducer,
     ProducerPast, PublishRun, PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost,
     SetPrefetch, SetVersion, UpdateExchange, UpdateQueue,
 };
@@ -20,6 +21,7 @@ use ticketrail_core::{
     Act, BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId, UserId,
 };
 
+use self::attach::{attach, attach_from};
 use self::publish::{publish, publish_from};
 use self::settle::{settle, settle_from};
 use self::transact::{transact, transact_from};
@@ -187,6 +189,8 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             namespace: c.namespace.clone(),
             queue: c.queue.clone(),
             if_empty: c.if_empty,
+            if_unused: c.if_unused,
+            ignores_leased: c.ignores_leased,
         }),
         Command::PurgeQueue(c) => Kind::PurgeQueue(store::PurgeQueue {
             namespace: c.namespace.clone(),
@@ -217,13 +221,17 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             namespace: c.namespace.clone(),
             exchange: c.exchange.clone(),
             with_bindings: c.with_bindings,
+            with_sources: c.with_sources,
         }),
         Command::CreateBinding(c) => Kind::CreateBinding(topology::create_binding(c)),
         Command::DeleteBinding(c) => Kind::DeleteBinding(store::DeleteBinding {
             namespace: c.namespace.clone(),
             binding: Some(binding(&c.binding)),
         }),
-        Command::CreateLabelled(c) => Kind::CreateLabelled(topology::create_labelled(c)),
+        Command::CreateLabelled(c) => {
+            Kind::CreateLabelled(topology::create_labelled(&c.creation, &c.labels))
+        }
+        Command::Declare(c) => Kind::Declare(topology::create_labelled(&c.creation, &c.labels)),
         Command::UpdateLabels(c) => Kind::UpdateLabels(topology::update_labels(c)),
         Command::OpenProducer(c) => Kind::OpenProducer(store::OpenProducer {
             namespace: c.namespace.clone(),
@@ -252,26 +260,17 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             consumer_name: c.consumer_name.clone(),
             key_prefetch: key_prefetch(c.key_prefetch),
         }),
-        Command::AttachConsumer(c) => Kind::AttachConsumer(store::AttachConsumer {
-            namespace: c.namespace.clone(),
-            queue: c.queue.clone(),
-            session: Some(id128(c.session.0)),
-            owner: Some(owner(c.owner)),
-            prefetch: c.prefetch,
-            prefetch_bytes: c.prefetch_bytes,
-            lease_ms: c.lease_ms,
-            priority: c.priority,
-            client: client(c.client),
-            exclusive: c.exclusive,
-            consumer_name: c.consumer_name.clone(),
-            key_prefetch: key_prefetch(c.key_prefetch),
-            user_id: c.user.0,
-        }),
+        Command::AttachConsumer(c) => Kind::AttachConsumer(attach(c)),
         Command::SetPrefetch(c) => Kind::SetPrefetch(store::SetPrefetch {
             session: Some(id128(c.session.0)),
             owner: Some(owner(c.owner)),
             prefetch: c.prefetch,
             prefetch_bytes: c.prefetch_bytes,
+            passive: c.passive,
+        }),
+        Command::Fetch(c) => Kind::Fetch(store::Fetch {
+            session: Some(id128(c.session.0)),
+            owner: Some(owner(c.owner)),
         }),
         Command::DetachConsumer(c) => Kind::DetachConsumer(store::DetachConsumer {
             session: Some(id128(c.session.0)),
@@ -333,6 +332,8 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             namespace: c.namespace,
             queue: c.queue,
             if_empty: c.if_empty,
+            if_unused: c.if_unused,
+            ignores_leased: c.ignores_leased,
         }),
         Kind::PurgeQueue(c) => Command::PurgeQueue(PurgeQueue {
             namespace: c.namespace,
@@ -363,6 +364,7 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             namespace: c.namespace,
             exchange: c.exchange,
             with_bindings: c.with_bindings,
+            with_sources: c.with_sources,
         }),
         Kind::CreateBinding(c) => Command::CreateBinding(topology::create_binding_from(c)?),
         Kind::DeleteBinding(c) => Command::DeleteBinding(DeleteBinding {
@@ -370,6 +372,10 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             binding: binding_from(required(c.binding, "DeleteBinding.binding")?)?,
         }),
         Kind::CreateLabelled(c) => Command::CreateLabelled(topology::create_labelled_from(c)?),
+        Kind::Declare(c) => {
+            let CreateLabelled { creation, labels } = topology::create_labelled_from(c)?;
+            Command::Declare(Declare { creation, labels })
+        }
         Kind::UpdateLabels(c) => Command::UpdateLabels(topology::update_labels_from(c)?),
         Kind::OpenProducer(c) => Command::OpenProducer(OpenProducer {
             namespace: c.namespace,
@@ -402,26 +408,17 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             consumer_name: c.consumer_name,
             key_prefetch: key_prefetch_from(c.key_prefetch),
         }),
-        Kind::AttachConsumer(c) => Command::AttachConsumer(AttachConsumer {
-            namespace: c.namespace,
-            queue: c.queue,
-            session: session_from(c.session, "AttachConsumer.session")?,
-            owner: owner_from(required(c.owner, "AttachConsumer.owner")?),
-            prefetch: c.prefetch,
-            prefetch_bytes: c.prefetch_bytes,
-            lease_ms: c.lease_ms,
-            priority: c.priority,
-            client: client_from(&c.client, "AttachConsumer.client")?,
-            exclusive: c.exclusive,
-            consumer_name: c.consumer_name,
-            key_prefetch: key_prefetch_from(c.key_prefetch),
-            user: UserId(c.user_id),
-        }),
+        Kind::AttachConsumer(c) => Command::AttachConsumer(attach_from(c)?),
         Kind::SetPrefetch(c) => Command::SetPrefetch(SetPrefetch {
             session: session_from(c.session, "SetPrefetch.session")?,
             owner: owner_from(required(c.owner, "SetPrefetch.owner")?),
             prefetch: c.prefetch,
             prefetch_bytes: c.prefetch_bytes,
+            passive: c.passive,
+        }),
+        Kind::Fetch(c) => Command::Fetch(Fetch {
+            session: session_from(c.session, "Fetch.session")?,
+            owner: owner_from(required(c.owner, "Fetch.owner")?),
         }),
         Kind::DetachConsumer(c) => Command::DetachConsumer(DetachConsumer {
             session: session_from(c.session, "DetachConsumer.session")?,

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use ticketrail_core::command::MessageAt;
-use ticketrail_core::{BootId, MessageId, NodeId, Offset, Owner, QueueId};
+use ticketrail_core::{BootId, MessageId, NodeId, Offset, Owner, QueueId, SessionMode};
 
 use super::error::DecodeError;
 use crate::store;
@@ -77,4 +77,24 @@ pub(crate) fn client_from(
     address
         .map(Some)
         .map_err(|_| DecodeError::OutOfRange { field })
+}
+
+/// The default mode is not stored, so that the bytes are those of earlier releases.
+pub(crate) fn mode(value: SessionMode) -> Option<store::SessionMode> {
+    (value != SessionMode::default()).then_some(store::SessionMode {
+        bound: value.bound,
+        plain_turns: value.plain_turns,
+        sole: value.sole,
+        passive: value.passive,
+    })
+}
+
+pub(crate) fn mode_from(stored: Option<store::SessionMode>) -> SessionMode {
+    let stored = stored.unwrap_or_default();
+    SessionMode {
+        bound: stored.bound,
+        plain_turns: stored.plain_turns,
+        sole: stored.sole,
+        passive: stored.passive,
+    }
 }

@@ -129,6 +129,9 @@ fn exchange(row: &ExchangeRow) -> store::ExchangeRow {
         name: row.name.clone(),
         r#type: exchange_type(row.kind) as i32,
         alternate_id: row.alternate.map(|id| id.0),
+        alternate_name: row.alternate_name.clone(),
+        auto_delete: row.auto_delete,
+        rabbitmq_rules: row.rabbitmq_rules,
         next_binding: row.next_binding,
         unroutable: row.unroutable,
         created_at_ms: row.created_at.map(|time| time.0),
@@ -194,6 +197,7 @@ fn queue(row: &QueueRow) -> store::QueueRow {
         allowance: row.allowance.map(allowance),
         exclusive_session: row.exclusive.map(|session| id128(session.0)),
         unused_at_ms: row.unused_at.map(|time| time.0),
+        abandoned_at_ms: row.abandoned_at.map(|time| time.0),
         stream: row.stream.map(stream),
         cursor: row.cursor.map(cursor),
     }
@@ -241,6 +245,9 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
             name: row.name,
             kind: exchange_type_from(row.r#type)?,
             alternate: row.alternate_id.map(ExchangeId),
+            alternate_name: row.alternate_name,
+            auto_delete: row.auto_delete,
+            rabbitmq_rules: row.rabbitmq_rules,
             next_binding: row.next_binding,
             unroutable: row.unroutable,
             created_at: row.created_at_ms.map(WallTime),
@@ -343,6 +350,7 @@ fn queue_from(row: store::QueueRow) -> Result<QueueRow, DecodeError> {
             .exclusive_session
             .map(|session| SessionId(id128_from(session))),
         unused_at: row.unused_at_ms.map(LeaseTime),
+        abandoned_at: row.abandoned_at_ms.map(LeaseTime),
         stream: row.stream.map(stream_from),
         cursor: row.cursor.map(cursor_from),
     })

@@ -5,7 +5,8 @@ use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId, UserId};
 
 use super::error::{DecodeError, required};
 use super::parts::{
-    client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
+    client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, mode, mode_from,
+    owner, owner_from,
 };
 use crate::store;
 
@@ -32,6 +33,7 @@ pub(super) fn session(row: &SessionRow) -> store::SessionRow {
         left_in_order: row.left_in_order,
         key_prefetch: key_prefetch(row.key_prefetch),
         user_id: row.user.0,
+        mode: mode(row.mode),
     }
 }
 
@@ -58,6 +60,7 @@ pub(super) fn session_from(row: store::SessionRow) -> Result<SessionRow, DecodeE
         left_in_order: row.left_in_order,
         key_prefetch: key_prefetch_from(row.key_prefetch),
         user: UserId(row.user_id),
+        mode: mode_from(row.mode),
     })
 }
 
@@ -68,6 +71,7 @@ pub(super) fn lease(row: &LeaseRow) -> store::LeaseRow {
         session: row.session.map(|session| id128(session.0)),
         deadline_ms: row.deadline.0,
         delivery_count: row.delivery_count,
+        was_released: row.was_released,
         granted_at_ms: row.granted_at.0,
     }
 }
@@ -79,6 +83,7 @@ pub(super) fn lease_from(row: store::LeaseRow) -> LeaseRow {
         session: row.session.map(|session| SessionId(id128_from(session))),
         deadline: LeaseTime(row.deadline_ms),
         delivery_count: row.delivery_count,
+        was_released: row.was_released,
         granted_at: LeaseTime(row.granted_at_ms),
     }
 }

@@ -2,7 +2,7 @@
 
 use ticketrail_core::row::{Allowance, Counters, CursorRow, StreamRow};
 use ticketrail_core::{
-    Death, DeathReason, Fence, History, JobId, LeaseTime, Offset, QueueId, WallTime,
+    Death, DeathReason, Fence, History, JobId, LeaseTime, Offset, QueueId, Route, WallTime,
 };
 
 use super::DecodeError;
@@ -55,6 +55,8 @@ fn death(death: &Death) -> store::Death {
         last_time_ms: death.last_time.0,
         routing_key: death.routing_key.clone(),
         offset: death.offset.map(|offset| offset.0),
+        arrived_by: death.arrived_by.as_deref().map(route),
+        left_by: death.left_by.as_deref().map(route),
     }
 }
 
@@ -67,7 +69,23 @@ fn death_from(death: store::Death) -> Result<Death, DecodeError> {
         last_time: WallTime(death.last_time_ms),
         routing_key: death.routing_key,
         offset: death.offset.map(Offset),
+        arrived_by: death.arrived_by.map(route_from).map(Box::new),
+        left_by: death.left_by.map(route_from).map(Box::new),
     })
+}
+
+fn route(route: &Route) -> store::Route {
+    store::Route {
+        exchange: route.exchange.clone(),
+        routing_key: route.routing_key.clone(),
+    }
+}
+
+fn route_from(route: store::Route) -> Route {
+    Route {
+        exchange: route.exchange,
+        routing_key: route.routing_key,
+    }
 }
 
 pub(crate) fn counters(counters: &Counters) -> store::Counters {

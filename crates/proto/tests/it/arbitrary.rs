@@ -185,6 +185,17 @@ fn exchange_type() -> impl Strategy<Value = ExchangeType> {
     proptest::sample::select(ExchangeType::ALL)
 }
 
+fn exchange_settings() -> impl Strategy<Value = ExchangeSettings> {
+    (exchange_type(), of(name()), any::<[bool; 2]>()).prop_map(
+        |(kind, alternate_exchange, [auto_delete, rabbitmq_rules])| ExchangeSettings {
+            kind,
+            alternate_exchange,
+            auto_delete,
+            rabbitmq_rules,
+        },
+    )
+}
+
 fn rule() -> impl Strategy<Value = BindingRule> {
     let value = of(vec(any::<u8>(), 0..9));
     let header = (name(), value).prop_map(|(name, value)| HeaderMatch { name, value });
@@ -206,18 +217,13 @@ fn binding() -> impl Strategy<Value = Binding> {
 fn routing() -> impl Strategy<Value = Command> {
     let names = || (name(), name());
     prop_oneof![
-        (names(), exchange_type(), of(name())).prop_map(
-            |((namespace, exchange), kind, alternate_exchange)| {
-                Command::CreateExchange(CreateExchange {
-                    namespace,
-                    exchange,
-                    settings: ExchangeSettings {
-                        kind,
-                        alternate_exchange,
-                    },
-                })
-            }
-        ),
+        (names(), exchange_settings()).prop_map(|((namespace, exchange), settings)| {
+            Command::CreateExchange(CreateExchange {
+                namespace,
+                exchange,
+                settings,
+            })
+        }),
         (names(), of(name())).prop_map(|((namespace, exchange), alternate_exchange)| {
             Command::UpdateExchange(UpdateExchange {
                 namespace,
@@ -225,13 +231,16 @@ fn routing() -> impl Strategy<Value = Command> {
                 alternate_exchange,
             })
         }),
-        (names(), any::<bool>()).prop_map(|((namespace, exchange), with_bindings)| {
-            Command::DeleteExchange(DeleteExchange {
-                namespace,
-                exchange,
-                with_bindings,
-            })
-        }),
+        (names(), any::<[bool; 2]>()).prop_map(
+            |((namespace, exchange), [with_bindings, with_sources])| {
+                Command::DeleteExchange(DeleteExchange {
+                    namespace,
+                    exchange,
+                    with_bindings,
+                    with_sources,
+                })
+            }
+        ),
         (name(), binding()).prop_map(|(namespace, binding)| {
             Command::CreateBinding(CreateBinding { namespace, binding })
         }),
@@ -277,13 +286,17 @@ fn topology() -> impl Strategy<Value = Command> {
                 })
             }
         ),
-        (names(), any::<bool>()).prop_map(|((namespace, queue), if_empty)| {
-            Command::DeleteQueue(DeleteQueue {
-                namespace,
-                queue,
-                if_empty,
-            })
-        }),
+        (names(), any::<[bool; 3]>()).prop_map(
+            |((namespace, queue), [if_empty, if_unused, ignores_leased])| {
+                Command::DeleteQueue(DeleteQueue {
+                    namespace,
+                    queue,
+                    if_empty,
+                    if_unused,
+                    ignores_leased,
+                })
+            }
+        ),
         (names(), any::<(bool, bool)>(), of(any::<(u64, u64)>())).prop_map(
             |((namespace, queue), (include_delayed, include_parked), rest)| {
                 let rest = rest.map(|(queue, below)| PurgeRest {
@@ -318,6 +331,15 @@ fn topology() -> impl Strategy<Value = Command> {
     ]
 }
 
+fn mode() -> impl Strategy<Value = SessionMode> {
+    any::<[bool; 4]>().prop_map(|[bound, plain_turns, sole, passive]| SessionMode {
+        bound,
+        plain_turns,
+        sole,
+        passive,
+    })
+}
+
 fn consuming() -> impl Strategy<Value = Command> {
     let session = || any::<u128>().prop_map(SessionId);
     let key_prefetch = || prop_oneof![0_u32..3, any::<u32>()].boxed();
@@ -329,6 +351,8 @@ fn consuming() -> impl Strategy<Value = Command> {
         client(),
         name(),
     );
+    let declaration = (settings(), labels::labels())
+        .prop_map(|(settings, labels)| Box::new(QueueDeclaration { settings, labels }));
     let attach = (
         name(),
         name(),
@@ -337,7 +361,7 @@ fn consuming() -> impl Strategy<Value = Command> {
         any::<(u32, Option<u64>, Option<u64>, i32, bool, u64)>(),
         client(),
         name(),
-        key_prefetch(),
+        (key_prefetch(), mode(), of(declaration), of(session())).boxed(),
     );
     prop_oneof![
         receive.prop_map(
@@ -362,7 +386,8 @@ fn consuming() -> impl Strategy<Value = Command> {
             }
         ),
         attach.prop_map(
-            |(namespace, queue, session, owner, numbers, client, consumer_name, key_prefetch)| {
+            |(namespace, queue, session, owner, numbers, client, consumer_name, more)| {
+                let (key_prefetch, mode, declaration, queue_owner) = more;
                 let (prefetch, prefetch_bytes, lease_ms, priority, exclusive, user) = numbers;
                 Command::AttachConsumer(AttachConsumer {
                     namespace,
@@ -378,18 +403,24 @@ fn consuming() -> impl Strategy<Value = Command> {
                     user: UserId(user),
                     consumer_name,
                     key_prefetch,
+                    mode,
+                    declaration,
+                    queue_owner,
                 })
             }
         ),
-        (session(), owner(), any::<(u32, Option<u64>)>()).prop_map(|(session, owner, most)| {
-            let (prefetch, prefetch_bytes) = most;
-            Command::SetPrefetch(SetPrefetch {
-                session,
-                owner,
-                prefetch,
-                prefetch_bytes,
-            })
-        }),
+        (session(), owner(), any::<(u32, Option<u64>, bool)>()).prop_map(
+            |(session, owner, most)| {
+                let (prefetch, prefetch_bytes, passive) = most;
+                Command::SetPrefetch(SetPrefetch {
+                    session,
+                    owner,
+                    prefetch,
+                    prefetch_bytes,
+                    passive,
+                })
+            }
+        ),
         (session(), owner(), any::<(bool, bool)>()).prop_map(|(session, owner, how)| {
             let (release, in_order) = how;
             Command::DetachConsumer(DetachConsumer {
@@ -399,6 +430,7 @@ fn consuming() -> impl Strategy<Value = Command> {
                 in_order,
             })
         }),
+        (session(), owner()).prop_map(|(session, owner)| Command::Fetch(Fetch { session, owner })),
         settle().prop_map(Command::Settle),
     ]
 }

@@ -1,6 +1,7 @@
 use prost::Message as _;
 use ticketrail_proto::store::{StoredCorrection, StoredMessage};
 use ticketrail_proto::stored::{correction_of, decode_message, encode_corrected, encode_message};
+use ticketrail_proto::v1::ExtraProperties;
 
 use crate::samples;
 
@@ -21,6 +22,25 @@ fn the_stored_message_and_the_public_one_are_the_same_bytes() {
         public,
         "a field is missing in StoredMessage"
     );
+}
+
+#[test]
+fn extra_properties_and_type_labels_are_the_same_bytes_too() {
+    let mut message = samples::message();
+    message.headers[1].type_label = "I".to_owned();
+    message.properties.as_mut().unwrap().extra = Some(Box::new(ExtraProperties {
+        content_encoding: "gzip".to_owned(),
+        message_id: "order-7".to_owned(),
+        r#type: "order.created".to_owned(),
+        app_id: "shop".to_owned(),
+        user_id: "ada".to_owned(),
+        timestamp: Some(0),
+        transient: true,
+        amqp: vec![0x10, 0, 1].into(),
+    }));
+    let public = encode_message(&message);
+    let stored = StoredMessage::decode(public.clone()).unwrap();
+    assert_eq!(stored.encode_to_vec(), public);
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod labels;
 mod letters;
 mod messages;
 mod producers;
+mod rabbitmq;
 mod released;
 mod routing;
 mod rows;
@@ -49,6 +50,7 @@ pub(crate) fn message() -> v1::Message {
     let header = |(key, value): (&str, Value)| v1::Header {
         key: key.to_owned(),
         value: Some(v1::HeaderValue { value: Some(value) }),
+        type_label: String::new(),
     };
     v1::Message {
         body: Bytes::from_static(b"a body"),
@@ -72,6 +74,7 @@ pub(crate) fn message() -> v1::Message {
             content_type: "text/plain".to_owned(),
             correlation_id: "correlation".to_owned(),
             reply_to: "answers".to_owned(),
+            extra: None,
         }),
     }
 }
@@ -162,6 +165,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(transactions::commands());
     all.extend(tls::commands());
     all.extend(users::commands());
+    all.extend(rabbitmq::commands());
     for (name, command) in commands_with_newer_scalars() {
         all.push((name.leak(), command, Vec::new()));
     }

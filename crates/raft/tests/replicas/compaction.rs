@@ -213,6 +213,8 @@ impl Scene {
             settings: ExchangeSettings {
                 kind: ExchangeType::Fanout,
                 alternate_exchange: None,
+                auto_delete: false,
+                rabbitmq_rules: false,
             },
         };
         let mut commands = vec![
@@ -274,6 +276,8 @@ impl Scene {
             namespace: "default".to_owned(),
             queue: queue.to_owned(),
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         });
         self.cluster.propose(NODE, &[delete]).await;
     }

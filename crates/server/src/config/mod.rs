@@ -1,6 +1,7 @@
 //! The configuration: as written in a file or in flags ([`RawConfig`]), and as validated
 //! ([`ServerConfig`]). Only the second one can start a node.
 
+mod amqp;
 mod join_mode;
 mod mistake;
 mod names;
@@ -13,6 +14,7 @@ mod tracing;
 mod users;
 mod validated;
 
+pub use amqp::{AmqpConfig, RawAmqp};
 pub use join_mode::{Bootstrap, JoinMode};
 pub(crate) use join_mode::{member_text, members};
 pub use names::setting_called;

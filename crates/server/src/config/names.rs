@@ -3,10 +3,11 @@
 use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
-pub(super) const SECTIONS: [&str; 11] = [
+pub(super) const SECTIONS: [&str; 12] = [
     "",
     "tls",
     "users",
+    "amqp",
     "limits",
     "storage",
     "snapshots",

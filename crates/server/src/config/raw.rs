@@ -2,7 +2,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, RawSnapshots, RawTls, RawTracing, RawUsers};
+use super::{ConfigError, RawAmqp, RawSnapshots, RawTls, RawTracing, RawUsers};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
 /// one, a file another, and [`RawConfig::or`] lays them over each other.
@@ -48,6 +48,9 @@ pub struct RawConfig {
     /// Initial and emergency access for [authentication](users.md).
     #[serde(default)]
     pub users: RawUsers,
+    /// Ports for [RabbitMQ's clients and tools](migrating/rabbitmq.md).
+    #[serde(default)]
+    pub amqp: RawAmqp,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: RawLimits,
@@ -195,6 +198,10 @@ impl RawConfig {
             peer_advertise: self.peer_advertise.or(file.peer_advertise),
             election_timeout_ms: self.election_timeout_ms.or(file.election_timeout_ms),
             tls: self.tls.or(file.tls),
+            amqp: RawAmqp {
+                listen: self.amqp.listen.or(file.amqp.listen),
+                management_listen: self.amqp.management_listen.or(file.amqp.management_listen),
+            },
             log: RawLog {
                 format: self.log.format.or(file.log.format),
                 filter: self.log.filter.or(file.log.filter),

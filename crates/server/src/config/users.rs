@@ -1,10 +1,13 @@
-//! Section `[users]`: the first user, and the admin socket.
+//! Section `[users]`: the first user, the admin socket, and the names of anonymous clients.
 
 use serde::Deserialize;
 use ticketrail_broker::TokenHash;
 
 use super::ConfigError;
 use super::validated::invalid;
+
+/// The names that client libraries send when their program gives none.
+const ANONYMOUS_NAMES_DEFAULT: [&str; 2] = ["guest", "default"];
 
 /// Section `[users]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -15,6 +18,9 @@ pub struct RawUsers {
     pub first_admin_token_sha256: Option<String>,
     /// Serves `admin.sock` in the data directory. Anyone who can open it is an administrator (default `true`).
     pub admin_socket: Option<bool>,
+    /// On the ports of `[amqp]`, these names count as no login, with any password, unless a user has the name (default
+    /// `["guest", "default"]`).
+    pub anonymous_names: Option<Vec<String>>,
 }
 
 /// Section `[users]`, validated.
@@ -24,6 +30,8 @@ pub struct UsersConfig {
     pub first_admin: Option<TokenHash>,
     /// The node serves its admin socket.
     pub admin_socket: bool,
+    /// The user names that stand for no login, in protocols whose clients always send one.
+    pub anonymous_names: Vec<String>,
 }
 
 impl RawUsers {
@@ -37,6 +45,9 @@ impl RawUsers {
         Ok(UsersConfig {
             first_admin: first_admin.transpose()?,
             admin_socket: self.admin_socket.unwrap_or(true),
+            anonymous_names: self
+                .anonymous_names
+                .unwrap_or_else(|| ANONYMOUS_NAMES_DEFAULT.map(str::to_owned).into()),
         })
     }
 }
@@ -57,7 +68,7 @@ mod tests {
         let validate = |text: &str| {
             let written = RawUsers {
                 first_admin_token_sha256: Some(text.to_owned()),
-                admin_socket: None,
+                ..RawUsers::default()
             };
             written.validate()
         };

@@ -8,6 +8,7 @@ use ticketrail_core::NodeId;
 use ticketrail_gateway::cluster::is_address;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 
+use super::amqp::AmqpConfig;
 use super::join_mode::{JoinMode, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
 use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
@@ -55,8 +56,10 @@ pub struct ServerConfig {
     pub test_segment_bytes: Option<u64>,
     /// The node's TLS configuration; `None` if it has no certificate.
     pub tls: Option<TlsConfig>,
-    /// The settings for the first user and the admin socket.
+    /// The settings for the first user, the admin socket and anonymous clients.
     pub users: UsersConfig,
+    /// The ports for RabbitMQ's clients. The caller binds them, with their protocols.
+    pub amqp: AmqpConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Maximum bytes of settled messages that stay on disk because they share a file with live ones.
@@ -219,6 +222,7 @@ impl RawConfig {
             test_segment_bytes: None,
             tls: self.tls.validate()?,
             users: self.users.validate()?,
+            amqp: self.amqp.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: setting!(storage.dead_bytes_max)
@@ -472,6 +476,14 @@ mod tests {
             (
                 |w| w.election_timeout_ms = Some(449),
                 "`election_timeout_ms` must be 450..10000",
+            ),
+            (
+                |w| w.amqp.listen = Some("a:5672,5673".into()),
+                "`amqp.listen` must be `host:port`, not `5673`",
+            ),
+            (
+                |w| w.amqp.management_listen = Some(String::new()),
+                "`amqp.management_listen` must be `host:port`",
             ),
             (|w| w.learner = Some(true), "`join` is missing"),
             (

@@ -226,9 +226,9 @@ metrics! {
     COMMAND_SECONDS = Histogram "ticketrail_command_seconds" []
         "Latency of all other commands.";
     CALLS = Counter "ticketrail_calls_total" ["method", "code"]
-        "Completed gRPC calls.";
+        "Completed calls. Methods of other protocols than gRPC begin with the protocol, as in `amqp/queue.declare`.";
     CALLS_IN_FLIGHT = Gauge "ticketrail_calls_in_flight" ["method"]
-        "Open gRPC calls.";
+        "Open calls.";
     REFUSALS = Counter "ticketrail_refusals_total" ["reason"]
         "Refused calls and messages.";
     TRANSACTIONS = Counter "ticketrail_transactions_total" ["result"]
@@ -237,8 +237,12 @@ metrics! {
         "Messages refused because their queue was full.";
     QUOTA_REFUSALS = Counter "ticketrail_quota_refusals_total" ["namespace"]
         "Messages refused by a namespace's byte quota.";
+    MISSING_QUEUE_DROPS = Counter "ticketrail_missing_queue_drops_total" []
+        "AMQP messages that this node confirmed but dropped, because the queue that they named does not exist.";
     CONNECTIONS = Gauge "ticketrail_connections" ["listener"]
         "Open connections.";
+    CLIENT_CONNECTIONS = Gauge "ticketrail_client_connections" ["protocol"]
+        "Open connections of clients.";
     CONNECTIONS_ACCEPTED = Counter "ticketrail_connections_accepted_total" ["listener"]
         "Accepted connections.";
     CONNECTIONS_REFUSED = Counter "ticketrail_connections_refused_total" ["listener"]

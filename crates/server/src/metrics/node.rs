@@ -154,6 +154,7 @@ fn clients(sources: &MetricSources, text: &mut Text) {
     // Write all reasons from the start: a first refusal must be seen as a rise from 0.
     let refusals = calls.refusals().map(|(why, count)| (why.as_str(), count));
     text.each(&n::REFUSALS, refusals);
+    text.one(&n::MISSING_QUEUE_DROPS, calls.dropped());
     text.each(&n::TRANSACTIONS, calls.transactions.each());
     let full = calls.full_queues.each();
     text.begin(&n::FULL_QUEUE_REFUSALS);
@@ -173,6 +174,7 @@ fn clients(sources: &MetricSources, text: &mut Text) {
     ];
     let open = listeners.map(|(listener, (open, ..))| (listener, open));
     text.each(&n::CONNECTIONS, open);
+    text.each(&n::CLIENT_CONNECTIONS, sources.gateway.connection_counts());
     let accepted = listeners.map(|(listener, (_, accepted, _))| (listener, accepted));
     text.each(&n::CONNECTIONS_ACCEPTED, accepted);
     let refused = listeners.map(|(listener, (.., refused))| (listener, refused));

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use futures::stream::{self, StreamExt};
 use ticketrail_gateway::listen::{Accepted, Incoming, Opening};
 use ticketrail_gateway::runtime::LogThrottle;
-use ticketrail_gateway::tls::{Encryption, Party, Protection};
+use ticketrail_gateway::tls::{Encryption, Party, Protection, required_of_node};
 use ticketrail_proto::peer::peer_service_server::PeerServiceServer;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -66,7 +66,7 @@ fn only_nodes(encryption: Encryption) -> impl Interceptor + Clone {
     move |request: Request<()>| {
         let is_plain = request.extensions().get::<Protection>() != Some(&Protection::Tls);
         match is_plain && encryption.refuses_plain(Party::Node) {
-            true => Err(Party::Node.tls_required().into_status()),
+            true => Err(required_of_node().into_status()),
             false => Ok(request),
         }
     }

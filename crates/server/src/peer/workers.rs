@@ -102,6 +102,7 @@ fn to_peer(worker: &Worker) -> peer::Worker {
     peer::Worker {
         name: worker.name.to_string(),
         program: worker.program.to_string(),
+        protocol: worker.protocol.to_string(),
         client: worker.client.map(|at| at.to_string()).unwrap_or_default(),
         session_id: worker.session.map(session).unwrap_or_default(),
         since_ms: worker.since.unwrap_or_default().0,
@@ -118,6 +119,7 @@ fn from_peer(worker: peer::Worker, node: NodeId) -> Worker {
     Worker {
         name: worker.name.into(),
         program: worker.program.into(),
+        protocol: worker.protocol.into(),
         client: worker.client.parse().ok(),
         node,
         session: session.map(|id| SessionId(u128::from_be_bytes(id))),

@@ -111,6 +111,17 @@ impl Listeners {
             peers: bind(&config.peer_listen).await?,
         })
     }
+
+    /// Binds one more port for clients, on which `protocol` is spoken.
+    ///
+    /// # Errors
+    /// [`RunError::Listen`].
+    pub async fn add(&mut self, address: &str, protocol: impl Protocol) -> Result<(), RunError> {
+        let listener = bind(address).await?;
+        tracing::info!(address, protocol = protocol.opening().protocol, "listening");
+        self.clients.push(Port::new(protocol, listener));
+        Ok(())
+    }
 }
 
 async fn bind(address: &str) -> Result<TcpListener, RunError> {

@@ -1,4 +1,5 @@
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -195,6 +196,7 @@ impl Running {
             limits: config.limits,
             spans,
             methods: Vec::from_iter(ports.iter().flat_map(|port| port.protocol.methods())),
+            listeners: ports.iter().filter_map(listener).collect(),
             clients: Arc::clone(&node.clients),
             encryption,
             control: node.clone(),
@@ -391,8 +393,16 @@ fn for_clients(
             admission: Arc::clone(node.broker.admission()),
             list: Arc::clone(&node.clients),
             files: Arc::clone(files),
+            anonymous_names: config.users.anonymous_names.as_slice().into(),
         }),
     }
+}
+
+fn listener(port: &Port) -> Option<(&'static str, SocketAddr)> {
+    Some((
+        port.protocol.opening().protocol,
+        port.listener.local_addr().ok()?,
+    ))
 }
 
 fn is_on_loopback(port: &Port) -> bool {

@@ -23,6 +23,12 @@ pub(crate) enum Exchange {
         /// each needs its own [default: none]
         #[arg(long, value_name = "EXCHANGE", value_parser = NonEmptyStringValueParser::new())]
         alternate: Option<String>,
+        /// Delete the exchange when its last binding is deleted
+        #[arg(long)]
+        auto_delete: bool,
+        /// Behave like an exchange that an AMQP client declares: the alternate need not exist, and any pattern is accepted
+        #[arg(long)]
+        rabbitmq_rules: bool,
         #[command(flatten)]
         labels: LabelOptions,
     },

@@ -5,13 +5,14 @@ use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
 use ticketrail_views::json::consumer::{kind, program};
 use ticketrail_views::text::units::{show_about, show_count};
 
-use super::{name, or_dash, time};
+use super::{name, only_if, or_dash, time};
 
 pub(crate) use ticketrail_views::json::consumer::of_queue_json as json;
 
-const TITLES: [&str; 7] = [
+const TITLES: [&str; 8] = [
     "CONSUMER",
     "PROGRAM",
+    "PROTOCOL",
     "CLIENT",
     "BY",
     "#FOR",
@@ -24,9 +25,10 @@ pub(crate) fn text(workers: &QueueConsumers, clock: Clock) -> Option<String> {
     if workers.consumers.is_empty() {
         return workers.last.as_ref().map(|one| last(one, clock));
     }
-    let mut table = super::table(&TITLES);
-    table.add_rows(workers.consumers.iter().map(|one| row(one, clock)));
-    let mut text = super::lines(&table);
+    let listed = || workers.consumers.iter();
+    let with_protocol = listed().any(|one| is_other_protocol(&one.protocol));
+    let rows: Vec<_> = listed().map(|one| row(one, with_protocol, clock)).collect();
+    let mut text = super::table_of(&TITLES, &rows, &["PROTOCOL"]);
     let all = u64::from(workers.stream_count) + u64::from(workers.receiver_count);
     if let more @ 1.. = all.saturating_sub(workers.consumers.len() as u64) {
         text += &format!(
@@ -37,11 +39,17 @@ pub(crate) fn text(workers: &QueueConsumers, clock: Clock) -> Option<String> {
     Some(text)
 }
 
-fn row(consumer: &QueueConsumer, clock: Clock) -> [String; 7] {
+/// Whether a client speaks something else than gRPC. Only then does a table get a column for the protocol.
+pub(crate) fn is_other_protocol(protocol: &str) -> bool {
+    !["", "grpc"].contains(&protocol)
+}
+
+fn row(consumer: &QueueConsumer, with_protocol: bool, clock: Clock) -> [String; 8] {
     let since = consumer.since.as_ref();
     [
         or_dash(name(&consumer.name)),
         or_dash(name(program(consumer))),
+        only_if(with_protocol, || or_dash(name(&consumer.protocol))),
         or_dash(name(&consumer.client)),
         kind(consumer).to_owned(),
         since.map_or_else(|| "-".to_owned(), |time| show_about(clock.since(time))),

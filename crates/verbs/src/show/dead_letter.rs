@@ -14,7 +14,7 @@ use ticketrail_views::text::units::{
 };
 
 use super::group::{cell, in_sentence};
-use super::message::{self, header_text};
+use super::message::{self, header_texts};
 use super::{duration, failures, name, time};
 
 pub(crate) use ticketrail_views::json::dead_letter::json;
@@ -168,10 +168,8 @@ pub(crate) fn whole(letter: &PeekedMessage, queue: &str, group: &str) -> String 
     lines.extend(failed.map(|failed| format!("  {failed}")));
     let content = Message::from(letter.message.clone().unwrap_or_default());
     lines.extend(content.properties().map(properties).unwrap_or_default());
-    let headers = content.headers();
-    lines.extend(
-        headers.map(|(key, value)| format!("  {}: {}", name(key), name(&header_text(&value)))),
-    );
+    let headers = header_texts(&content);
+    lines.extend(headers.map(|(key, value)| format!("  {}: {}", name(&key), name(&value))));
     lines.push(String::new());
     lines.extend(history(letter));
     lines.push(String::new());
@@ -195,6 +193,7 @@ fn properties(properties: &Properties) -> Vec<String> {
     ];
     let told = told.into_iter();
     told.filter_map(|(what, value)| Some(format!("  {what}: {}", value?)))
+        .chain(message::extra_lines(properties))
         .collect()
 }
 

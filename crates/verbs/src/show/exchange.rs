@@ -34,6 +34,12 @@ pub(crate) fn pairs(exchange: &Exchange) -> Vec<(&'static str, String)> {
         ("what none takes goes to", otherwise),
         ("reached no queue", show_count(exchange.unroutable)),
     ];
+    if settings.auto_delete {
+        pairs.push(("auto-delete", "deleted with its last binding".to_owned()));
+    }
+    if settings.rabbitmq_rules {
+        pairs.push(("rules", "RabbitMQ's".to_owned()));
+    }
     let created = time(exchange.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
     pairs.extend(super::labels::pairs(&exchange.labels));
@@ -55,6 +61,7 @@ mod tests {
             settings: Some(ExchangeSettings {
                 r#type: ExchangeType::Topic.into(),
                 alternate_exchange: "unrouted".to_owned(),
+                ..Default::default()
             }),
             bindings: 1_200,
             unroutable: 7,

@@ -65,6 +65,7 @@ mod tests {
         headers.push(Header {
             key: "city".to_owned(),
             value: None,
+            ..Default::default()
         });
         let filter = MessageFilter {
             message_ids: vec![7],

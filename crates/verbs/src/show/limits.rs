@@ -36,7 +36,7 @@ pub(super) fn pairs(settings: &QueueSettings) -> Vec<(&'static str, String)> {
 pub(super) fn in_short(settings: &QueueSettings) -> String {
     let target = settings.dead_letter.as_ref();
     let target = target.map(|target| match target.exchange.as_str() {
-        "" => name(target.routing_key.as_deref().unwrap_or_default()),
+        "" => name(target.routing_key.as_deref().unwrap_or("default exchange")),
         exchange => name(exchange),
     });
     let dead_letters = target.as_deref().unwrap_or("dropped");

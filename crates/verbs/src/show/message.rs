@@ -3,8 +3,9 @@
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
-use ticketrail_client::proto::{CorrectedFrom, PeekedMessage};
-use ticketrail_client::{Clock, DeathRecord, Delivery, Message, Receipt};
+use ticketrail_client::proto::{self, CorrectedFrom, PeekedMessage, Properties};
+use ticketrail_client::{Clock, DeathRecord, Delivery, HeaderValue, Message, Receipt};
+use ticketrail_views::json::message::extra_json;
 use ticketrail_views::text::units;
 
 use super::name::is_terminal_control;
@@ -101,9 +102,10 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
         ];
         let set = texts.into_iter().filter(|(_, text)| !text.is_empty());
         lines.extend(set.map(|(what, text)| format!("  {what}: {}", name(text))));
+        lines.extend(extra_lines(properties));
     }
-    for (key, value) in delivery.message().headers() {
-        lines.push(format!("  {key}: {}", header_text(&value)));
+    for (key, value) in header_texts(delivery.message()) {
+        lines.push(format!("  {key}: {value}"));
     }
     for death in delivery.deaths() {
         lines.push(format!("  died: {}", death_text(death)));
@@ -170,6 +172,14 @@ fn origin(exchange: &str, routing_key: &str) -> Option<String> {
     (!exchange.is_empty()).then(|| format!("from {}{key}", name(exchange)))
 }
 
+/// A line for each extra property that is set.
+pub(super) fn extra_lines(properties: &Properties) -> impl Iterator<Item = String> + use<> {
+    extra_json(properties).into_iter().map(|(key, value)| {
+        let shown = value.as_str().map_or_else(|| value.to_string(), name);
+        format!("  {}: {shown}", key.replace('_', " "))
+    })
+}
+
 /// The row of a message in the table of `peek`.
 pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) -> [String; 7] {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
@@ -181,8 +191,8 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
         expires_at.map(|time| format!("expires in {}", units::show_about(clock.until(time)))),
     );
     remarks.extend(peeked.corrected_from.as_ref().map(corrected_from));
-    for (key, value) in message.headers() {
-        remarks.push(format!("{key}={}", header_text(&value)));
+    for (key, value) in header_texts(&message) {
+        remarks.push(format!("{key}={value}"));
     }
     for death in &peeked.deaths {
         remarks.push(format!("died: {}", death_text(death)));
@@ -239,11 +249,25 @@ pub(super) fn beginning(peeked: &PeekedMessage) -> String {
     shorten(&body_text(body), BODY_CHARS)
 }
 
+/// A message's headers, for people. AMQP's tables and lists are binary, so only their size is shown.
+pub(super) fn header_texts(message: &Message) -> impl Iterator<Item = (String, String)> {
+    let size = |bytes: usize| units::show_bytes(bytes as u64);
+    let headers = proto::Message::from(message.clone()).headers;
+    headers.into_iter().filter_map(move |header| {
+        let value = HeaderValue::from(header.value?.value?);
+        let text = match (header.type_label.as_str(), &value) {
+            ("A", HeaderValue::Bytes(list)) => format!("(AMQP list, {})", size(list.len())),
+            ("F", HeaderValue::Bytes(table)) => format!("(AMQP table, {})", size(table.len())),
+            _ => header_text(&value),
+        };
+        Some((header.key, text))
+    })
+}
+
 /// A message's first headers, in one line.
 pub(super) fn headers(peeked: &PeekedMessage) -> String {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
-    let headers = message.headers();
-    let headers = headers.map(|(key, value)| format!("{key}={}", header_text(&value)));
+    let headers = header_texts(&message).map(|(key, value)| format!("{key}={value}"));
     shorten(&headers.collect::<Vec<_>>().join(" "), HEADERS_CHARS)
 }
 

@@ -211,7 +211,8 @@ fn dead_letter_text(settings: &QueueSettings) -> String {
         Some(target) => {
             let key = target.routing_key.as_deref().map(name);
             match (target.exchange.as_str(), key) {
-                ("", queue) => queue.unwrap_or_default(),
+                ("", Some(queue)) => queue,
+                ("", None) => "the default exchange, with their own keys".to_owned(),
                 (exchange, Some(key)) => format!("exchange {}, key {key}", name(exchange)),
                 (exchange, None) => format!("exchange {}, with their own keys", name(exchange)),
             }

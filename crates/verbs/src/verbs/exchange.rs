@@ -16,10 +16,17 @@ pub(super) async fn run(context: &Context, verb: Exchange) -> Result {
             name,
             kind,
             alternate,
+            auto_delete,
+            rabbitmq_rules,
             labels,
         } => {
             let labels = labels::given(&labels.labels)?;
-            create(context, &name, kind.settings(alternate), labels).await
+            let settings = ExchangeSettings {
+                auto_delete,
+                rabbitmq_rules,
+                ..kind.settings(alternate)
+            };
+            create(context, &name, settings, labels).await
         }
         Exchange::List => list(context).await,
         Exchange::Show { name } => show(context, &name).await,
@@ -65,7 +72,7 @@ async fn create(
 fn differs(name: &str, error: &Error) -> String {
     let name = quoted(name);
     let mut settings = error.metadata("differs").unwrap_or_default().split(',');
-    match settings.any(|setting| setting == "type") {
+    match settings.any(|setting| matches!(setting, "type" | "auto_delete" | "rabbitmq_rules")) {
         true => format!(
             "choose another name, or delete it first: ticketrail exchange delete {name} --with-bindings"
         ),

@@ -13,6 +13,7 @@ pub fn json(consumer: &QueueConsumer) -> Value {
         "kind": kind(consumer),
         "program": text(program(consumer)),
         "user_agent": text(&consumer.program),
+        "protocol": text(&consumer.protocol),
         "client": text(&consumer.client),
         "node_id": consumer.node_id,
         "session_id": has_stream.then(|| hex(&consumer.session_id)),

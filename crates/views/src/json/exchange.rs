@@ -13,6 +13,8 @@ pub fn json(exchange: &Exchange) -> Value {
         "name": exchange.name,
         "type": type_word(&settings),
         "alternate_exchange": alternate(&settings),
+        "auto_delete": settings.auto_delete,
+        "rabbitmq_rules": settings.rabbitmq_rules,
         "bindings": exchange.bindings,
         "unroutable": exchange.unroutable,
         "labels": exchange.labels,

@@ -111,6 +111,7 @@ pub fn message_json(message: &Message) -> Map<String, Value> {
 
 /// The properties that are set.
 pub fn properties_json(properties: &Properties) -> Map<String, Value> {
+    let extra = extra_json(properties);
     let all = [
         ("content_type", text(&properties.content_type).into()),
         ("correlation_id", text(&properties.correlation_id).into()),
@@ -124,7 +125,28 @@ pub fn properties_json(properties: &Properties) -> Map<String, Value> {
         ("ttl_seconds", seconds(properties.ttl.as_ref())),
         ("delay_seconds", seconds(properties.delay.as_ref())),
         ("deliver_at", time(properties.deliver_at.as_ref()).into()),
+        ("extra", (!extra.is_empty()).then_some(extra).into()),
     ];
+    without_nulls(all)
+}
+
+/// The extra properties that are set. They have an object of their own, since their `message_id` is not the cluster's.
+pub fn extra_json(properties: &Properties) -> Map<String, Value> {
+    let Some(extra) = &properties.extra else {
+        return Map::new();
+    };
+    without_nulls([
+        ("content_encoding", text(&extra.content_encoding).into()),
+        ("message_id", text(&extra.message_id).into()),
+        ("type", text(&extra.r#type).into()),
+        ("app_id", text(&extra.app_id).into()),
+        ("user_id", text(&extra.user_id).into()),
+        ("timestamp", extra.timestamp.into()),
+        ("transient", extra.transient.then_some(true).into()),
+    ])
+}
+
+fn without_nulls<const N: usize>(all: [(&str, Value); N]) -> Map<String, Value> {
     let set = all.into_iter().filter(|(_, value)| !value.is_null());
     set.map(|(name, value)| (name.to_owned(), value)).collect()
 }

@@ -17,6 +17,7 @@ impl ExchangeType {
         proto::ExchangeSettings {
             r#type: self.0.into(),
             alternate_exchange: alternate.unwrap_or_default(),
+            ..Default::default()
         }
     }
 }

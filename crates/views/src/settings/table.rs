@@ -120,6 +120,32 @@ pub static SETTINGS: &[Setting] = &[
         ..BLANK
     },
     Setting {
+        name: "auto_delete", flag: "--auto-delete", owners: &[Queue], field: Switch(access!(auto_delete)),
+        help: "Delete the queue and its messages when its last consumer leaves",
+        off: Some(("--no-auto-delete", "Keep the queue when its last consumer leaves")),
+        shown: Some(("auto-delete", "deleted when its last consumer leaves")),
+        listed: Some("auto-delete"),
+        form: form(12, "Deleted when its last consumer leaves", "", "with all its messages"),
+        ..BLANK
+    },
+    Setting {
+        name: "max_priority", flag: "--max-priority", owners: &[Queue], field: Count(access!(max_priority)),
+        help: "The highest priority, from 4 to 31, or none. A higher priority counts as this one, and one below 4 counts as 4 [default \
+               for a new queue: none]",
+        shown: Some(("priorities", "4 to {}")),
+        form: form(16, "Highest priority", "", "from 4 to 31"),
+        ..BLANK
+    },
+    Setting {
+        name: "rabbitmq_rules", flag: "--rabbitmq-rules", owners: &[Queue], field: Switch(access!(rabbitmq_rules)),
+        help: "Behave like a queue that an AMQP client declares: limits count only ready messages, and by default there are no \
+               priorities, no delivery limit and no retry backoff",
+        off: Some(("--no-rabbitmq-rules", "Follow Ticketrail's own rules and defaults")),
+        shown: Some(("rules", "RabbitMQ's")),
+        form: form(16, "RabbitMQ's rules", "", "as for a queue that an AMQP client declares"),
+        ..BLANK
+    },
+    Setting {
         name: "retry_backoff", flag: "--retry-backoff", owners: &[Queue, Group], field: Backoff,
         form: form(17, "Retry backoff", "", ""),
         ..BLANK

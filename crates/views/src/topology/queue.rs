@@ -186,7 +186,7 @@ fn target(value: Value) -> Option<DeadLetterTarget> {
         return Some(Target::queue(value.as_str()?).into());
     };
     let exchange = table.remove("exchange")?;
-    let mut target = Target::exchange(exchange.as_str().filter(|name| !name.is_empty())?);
+    let mut target = Target::exchange(exchange.as_str()?);
     // Accept both `routing_key` and `key`, as bindings do.
     if let Some(key) = table.remove("routing_key").or_else(|| table.remove("key")) {
         target = target.key(key.as_str()?);

@@ -56,6 +56,10 @@ struct RawExchange {
     kind: ExchangeType,
     alternate: Option<String>,
     #[serde(default)]
+    auto_delete: bool,
+    #[serde(default)]
+    rabbitmq_rules: bool,
+    #[serde(default)]
     labels: RawLabels,
 }
 
@@ -118,7 +122,11 @@ impl Declared {
             let written = written.into_inner();
             declared.topology.exchanges.push(proto::DeclaredExchange {
                 name,
-                settings: Some(written.kind.settings(written.alternate)),
+                settings: Some(proto::ExchangeSettings {
+                    auto_delete: written.auto_delete,
+                    rabbitmq_rules: written.rabbitmq_rules,
+                    ..written.kind.settings(written.alternate)
+                }),
                 labels: written.labels.0,
             });
         }

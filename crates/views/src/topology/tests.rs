@@ -26,6 +26,7 @@ fn exchange(name: &str, kind: ExchangeType, alternate: &str) -> DeclaredExchange
         settings: Some(ExchangeSettings {
             r#type: kind.into(),
             alternate_exchange: alternate.to_owned(),
+            ..Default::default()
         }),
         ..Default::default()
     }

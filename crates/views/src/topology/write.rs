@@ -194,7 +194,7 @@ fn backoff(backoff: &RetryBackoff) -> Settings {
 /// A dead-letter target: the name of a queue, or a table with an exchange and a routing key.
 fn target(target: &DeadLetterTarget) -> Option<Value> {
     let key = target.routing_key.as_deref().map(Value::from);
-    if target.exchange.is_empty() {
+    if target.exchange.is_empty() && key.is_some() {
         return key;
     }
     let exchange = Some(target.exchange.as_str().into());
@@ -211,9 +211,12 @@ fn rate(rate: f64) -> Value {
 }
 
 fn exchange_settings(settings: &ExchangeSettings) -> Settings {
+    let flag = |is_on: bool| is_on.then_some(Value::Boolean(true));
     set([
         ("type", Some(type_word(settings).into())),
         ("alternate", alternate(settings).map(Value::from)),
+        ("auto_delete", flag(settings.auto_delete)),
+        ("rabbitmq_rules", flag(settings.rabbitmq_rules)),
     ])
 }
 

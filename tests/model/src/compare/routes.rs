@@ -36,10 +36,7 @@ impl Pair {
             let mut model: Vec<_> = all.iter().map(|e| shown(e)).collect();
             model.sort_by(|one, other| one.1.cmp(&other.1));
             let core = self.core.exchanges(namespace, None).map(|view| {
-                let settings = ExchangeSettings {
-                    kind: view.kind,
-                    alternate_exchange: view.alternate_exchange.map(str::to_owned),
-                };
+                let settings = view.settings();
                 let name = view.name.to_owned();
                 (view.id, name, settings, view.bindings, view.created_at)
             });

@@ -18,7 +18,8 @@ impl Pair {
         equal("lease time", &model.lease_now, &core.lease_now())?;
         equal("wall time", &model.wall_now, &core.wall_now())?;
         equal("unroutable", &model.unroutable, &core.unroutable())?;
-        let knows_requests = model.version >= 3 && !model.requests.is_empty();
+        let mut requests = model.requests.iter();
+        let knows_requests = model.version >= 3 && requests.any(|r| model.wall_now < r.ends);
         equal("requests", &knows_requests, &core.knows_requests())?;
         let nodes = core
             .nodes()
@@ -94,8 +95,7 @@ impl Pair {
             .first_failing
             .map(|m| (m.offset, m.message_id, Some(m.failures())));
         equal_in(|| of("first failing"), &model, &core)?;
-        let consumers = self.model.sessions.values();
-        let consumers = consumers.filter(|s| s.queue == queue.id).count() as u64;
+        let consumers = self.model.consumers(queue.id).len() as u64;
         equal_in(|| of("consumers"), &consumers, &view.consumers)?;
         equal_in(|| of("next offset"), &queue.end(), &view.next_offset)?;
         let bytes = u64::try_from(queue.bytes()).unwrap_or(u64::MAX);
@@ -119,7 +119,8 @@ impl Pair {
             &queue.exclusive.is_some(),
             &view.exclusive,
         )?;
-        equal_in(|| of("end"), &queue.unused_at(), &view.unused_at)?;
+        equal_in(|| of("owner"), &queue.exclusive, &view.owner)?;
+        equal_in(|| of("end"), &self.model.unused_at(queue), &view.unused_at)?;
         equal_in(
             || of("time of creation"),
             &queue.created_at,
@@ -139,6 +140,7 @@ impl Pair {
             held: self.model.queues[&session.queue].held_by(*id).len() as u64,
             client: session.client,
             user: session.user,
+            mode: session.mode,
         });
         let model: Vec<SessionView> = model.collect();
         let core: Vec<SessionView> = self.core.sessions().collect();

@@ -42,6 +42,7 @@ impl Generator {
                 namespace,
                 exchange,
                 with_bindings: self.dice.one_in(2),
+                with_sources: false,
             }),
             1 | 2 => Command::UpdateExchange(UpdateExchange {
                 namespace,
@@ -63,6 +64,7 @@ impl Generator {
                 settings: ExchangeSettings {
                     kind: *self.dice.pick(ExchangeType::ALL),
                     alternate_exchange,
+                    ..ExchangeSettings::default()
                 },
             }),
         }
@@ -172,6 +174,9 @@ impl Generator {
 
     /// The same for an exchange by its name, if there is one.
     pub(super) fn key_for(&mut self, model: &Model, exchange: &str) -> String {
+        if exchange.is_empty() {
+            return self.some_queue(model).1;
+        }
         let exchange = model.exchanges.iter().find(|e| e.name == exchange);
         match exchange {
             Some(exchange) => self.key_of(exchange),

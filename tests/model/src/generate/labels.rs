@@ -71,7 +71,7 @@ fn update(dice: &mut Dice, model: &Model) -> Command {
 }
 
 /// Two large texts are more than one thing may have.
-fn labels(dice: &mut Dice, may_be_large: bool) -> Labels {
+pub(super) fn labels(dice: &mut Dice, may_be_large: bool) -> Labels {
     let large = "x".repeat(limits::LABELS_BYTES_MAX / 2);
     let label = |dice: &mut Dice| {
         let key = match dice.one_in(60) {

@@ -7,7 +7,7 @@ use ticketrail_core::command::{
     SessionsLost, SetPrefetch, Settle, SettleKind, SettleRange,
 };
 use ticketrail_core::{
-    BootId, DiskId, Fence, NodeId, Offset, Owner, QueueId, SessionId, UserId, limits,
+    BootId, DiskId, Fence, NodeId, Offset, Owner, QueueId, SessionId, SessionMode, UserId, limits,
 };
 
 use super::super::state::{Model, Queue};
@@ -141,11 +141,14 @@ impl Generator {
             consumer_name: String::new(),
             key_prefetch: 1,
             user: UserId::ANONYMOUS,
+            mode: SessionMode::default(),
+            declaration: None,
+            queue_owner: None,
         })
     }
 
     /// A session and who serves it, or who believes so.
-    fn served(&mut self, model: &Model) -> (SessionId, Owner) {
+    pub(super) fn served(&mut self, model: &Model) -> (SessionId, Owner) {
         let session = self.session();
         match model.sessions.get(&session) {
             Some(known) if !self.wrong() => (session, known.owner),
@@ -161,6 +164,7 @@ impl Generator {
             owner,
             prefetch,
             prefetch_bytes: self.prefetch_bytes(),
+            passive: false,
         })
     }
 

@@ -197,7 +197,7 @@ impl Generator {
         }
     }
 
-    fn forward(&mut self, model: &Model) -> Command {
+    pub(super) fn forward(&mut self, model: &Model) -> Command {
         let waiting = model.forwarding();
         let (exchange, places) = match waiting.last() {
             Some(id) => {

@@ -130,7 +130,7 @@ impl Generator {
         for (setting, bounds) in Setting::scalars_after(RELEASE_0_3_0) {
             if !setting.applies_to(role) || model.version < setting.descriptor().since {
                 settings.set_number(setting, None);
-            } else if self.dice.one_in(5) {
+            } else if self.dice.one_in(20) {
                 let above_min = *self.dice.pick(&[0, 1, 4, 700, 5_000, u64::MAX]);
                 let number = bounds.min.saturating_add(above_min).min(bounds.max);
                 settings.set_number(setting, Some(number));

@@ -9,12 +9,15 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::{
     BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
-    QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, UserId, WallTime,
-    join_group, limits,
+    QueueId, QueueKind, QueueSettings, RetryBackoff, STATE_VERSION, SessionId, SessionMode, UserId,
+    WallTime, join_group, limits,
 };
 
 use super::super::dice::Dice;
-use super::{tls, wild_keys, wild_labels, wild_letters, wild_routing, wild_streams, wild_users};
+use super::{
+    tls, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_routing, wild_streams,
+    wild_users,
+};
 
 /// An entry in which every field is drawn for itself.
 pub fn entry(dice: &mut Dice, version: u32) -> Entry {
@@ -25,6 +28,11 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
     };
     let mut commands: Vec<Command> = (0..dice.below(4)).map(|_| command(dice)).collect();
     commands.retain(|command| version >= 2 || !wild_letters::is_new(command));
+    if version >= ticketrail_core::version::RABBITMQ_RULES {
+        for command in &mut commands {
+            wild_rabbitmq::change(dice, command);
+        }
+    }
     if version >= ticketrail_core::version::LABELS {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));
         commands = labelled.collect();
@@ -129,6 +137,9 @@ pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
         on_key_failure: dice.maybe(4, wild_keys::on_key_failure).unwrap_or_default(),
         deduplication: dice.maybe(6, wild_keys::deduplication).unwrap_or_default(),
         deduplication_window_ms: dice.maybe(10, wild_keys::window),
+        auto_delete: dice.one_in(8),
+        max_priority: dice.maybe(10, wild_rabbitmq::max_priority),
+        rabbitmq_rules: dice.one_in(4),
         ..QueueSettings::default()
     }
 }
@@ -161,6 +172,9 @@ fn changes(dice: &mut Dice) -> QueueChanges {
         on_key_failure: dice.maybe(6, wild_keys::on_key_failure),
         deduplication: dice.maybe(6, wild_keys::deduplication),
         deduplication_window_ms: dice.maybe(8, |dice| dice.maybe(2, wild_keys::window)),
+        auto_delete: dice.maybe(8, coin),
+        max_priority: dice.maybe(8, |dice| dice.maybe(2, wild_rabbitmq::max_priority)),
+        rabbitmq_rules: dice.maybe(8, coin),
         ..QueueChanges::default()
     }
 }
@@ -284,6 +298,8 @@ fn command(dice: &mut Dice) -> Command {
             namespace: name(dice),
             queue: name(dice),
             if_empty: !dice.one_in(5),
+            if_unused: false,
+            ignores_leased: false,
         }),
         8 => Command::PurgeQueue(PurgeQueue {
             namespace: name(dice),
@@ -330,12 +346,16 @@ fn command(dice: &mut Dice) -> Command {
             consumer_name: name(dice),
             key_prefetch: wild_keys::key_prefetch(dice),
             user: UserId::ANONYMOUS,
+            mode: SessionMode::default(),
+            declaration: None,
+            queue_owner: None,
         }),
         14 => Command::SetPrefetch(SetPrefetch {
             session: SessionId(u128::from(number(dice))),
             owner: owner(dice),
             prefetch: small(dice),
             prefetch_bytes: dice.maybe(2, number),
+            passive: false,
         }),
         15 => Command::DetachConsumer(DetachConsumer {
             session: SessionId(u128::from(number(dice))),

@@ -30,7 +30,7 @@ pub(super) fn perhaps(dice: &mut Dice, command: Command) -> Command {
     }
 }
 
-fn labels(dice: &mut Dice) -> Labels {
+pub(super) fn labels(dice: &mut Dice) -> Labels {
     let all: Vec<_> = (0..dice.below(3))
         .map(|_| (name(dice), name(dice)))
         .collect();

@@ -19,6 +19,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             settings: ExchangeSettings {
                 kind: kind(dice),
                 alternate_exchange: dice.maybe(4, name),
+                ..ExchangeSettings::default()
             },
         }),
         2 => Command::UpdateExchange(UpdateExchange {
@@ -30,6 +31,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             namespace: name(dice),
             exchange: name(dice),
             with_bindings: coin(dice),
+            with_sources: false,
         }),
         4 => Command::DeleteBinding(DeleteBinding {
             namespace: name(dice),

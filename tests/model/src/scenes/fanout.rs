@@ -51,7 +51,7 @@ pub(super) fn exchange(name: &str, kind: ExchangeType) -> Command {
         exchange: name.to_owned(),
         settings: ExchangeSettings {
             kind,
-            alternate_exchange: None,
+            ..ExchangeSettings::default()
         },
     })
 }

@@ -35,6 +35,8 @@ pub(super) fn many_leases() -> Played {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         queue: "orders".to_owned(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     };
     assert_eq!(parts(&mut stage, &Command::DeleteQueue(delete))?, 3);
     stage.end()
@@ -98,6 +100,7 @@ pub(super) fn many_bindings() -> Played {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         exchange: "one".to_owned(),
         with_bindings: true,
+        with_sources: false,
     };
     assert_eq!(parts(&mut stage, &Command::DeleteExchange(delete))?, 2);
     for left in [1, 0] {

@@ -7,7 +7,7 @@ use ticketrail_core::command::{
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{
     DeadLetter, JobId, JobTask, LeaseTime, Offset, Owner, QueueId, QueueSettings, STATE_VERSION,
-    SessionId, UserId, WallTime, limits,
+    SessionId, SessionMode, UserId, WallTime, limits,
 };
 
 use super::super::compare::{Difference, Life, Pair, Script};
@@ -219,6 +219,9 @@ pub(super) fn attach(queue: &str, session: u128, connection: u64, prefetch: u32)
         consumer_name: String::new(),
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        mode: SessionMode::default(),
+        declaration: None,
+        queue_owner: None,
     }
 }
 

@@ -119,6 +119,8 @@ pub(super) fn deleted_in_parts() -> Played {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         queue: STREAM.to_owned(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     });
     assert_eq!(parts(&mut stage, &delete)?, 2);
     stage.end()

@@ -133,7 +133,7 @@ impl Client {
     async fn declare_graves(&mut self) -> bool {
         let settings = ExchangeSettings {
             kind: ExchangeType::Fanout,
-            alternate_exchange: None,
+            ..ExchangeSettings::default()
         };
         let told = self
             .call(|broker, deadline| async move {

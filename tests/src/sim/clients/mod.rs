@@ -1,6 +1,7 @@
 //! Clients: what users of a broker do, over a connection to one node at a time, and what they were
 //! told.
 
+pub(crate) mod connections;
 mod consumer;
 mod letters;
 mod limits;
@@ -55,6 +56,15 @@ pub(crate) fn plain_settings() -> QueueSettings {
 const PATIENCE: Duration = Duration::from_secs(2);
 /// What it waits beyond that for the answer.
 const ANSWER_WAIT: Duration = Duration::from_millis(200);
+
+/// Refusals that no trouble explains.
+const MIXED_UP: [Reason; 5] = [
+    Reason::AlreadyExists,
+    Reason::InvalidField,
+    Reason::NamespaceNotFound,
+    Reason::QueueNotFound,
+    Reason::RequestIdReused,
+];
 
 /// What became of a call.
 #[derive(Debug)]
@@ -174,6 +184,25 @@ impl Client {
                 }
                 Told::Refused(problem)
             }
+        }
+    }
+
+    /// Repeats a call until it is answered. Whoever waits for this client has the deadline.
+    async fn until_answered<T, F>(&mut self, make: impl Fn(Handle, Instant) -> F) -> T
+    where
+        T: Send + 'static,
+        F: Future<Output = Result<T, Problem>> + Send + 'static,
+    {
+        loop {
+            match self.call(&make).await {
+                Told::Done(done) => return done,
+                Told::Refused(problem) if MIXED_UP.contains(&problem.reason()) => {
+                    let told = format!("c{} is refused: {problem}", self.id);
+                    self.history.violation(told);
+                }
+                Told::Refused(_) | Told::Unknown => {}
+            }
+            self.pause(5, 100).await;
         }
     }
 

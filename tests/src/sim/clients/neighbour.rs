@@ -119,7 +119,7 @@ impl Neighbour {
         self.insist(|broker, by| async move {
             let fanout = ExchangeSettings {
                 kind: ExchangeType::Fanout,
-                alternate_exchange: None,
+                ..ExchangeSettings::default()
             };
             broker
                 .create_exchange(

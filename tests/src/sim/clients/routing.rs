@@ -85,7 +85,7 @@ impl Client {
     pub(super) async fn declare(&mut self, exchange: &'static SteadyExchange) -> bool {
         let settings = ExchangeSettings {
             kind: exchange.kind,
-            alternate_exchange: None,
+            ..ExchangeSettings::default()
         };
         let told = self
             .call(|broker, deadline| async move {
@@ -133,6 +133,7 @@ impl Client {
         let settings = ExchangeSettings {
             kind: *self.dice.pick(ExchangeType::ALL),
             alternate_exchange: self.some_alternate(),
+            ..ExchangeSettings::default()
         };
         let told = self
             .call(|broker, deadline| async move {

@@ -281,7 +281,7 @@ mod tests {
             exchange: name.to_owned(),
             settings: ExchangeSettings {
                 kind: ExchangeType::Fanout,
-                alternate_exchange: None,
+                ..ExchangeSettings::default()
             },
         })
     }
@@ -333,6 +333,8 @@ mod tests {
             namespace: DEFAULT_NAMESPACE.to_owned(),
             queue: "deleted".to_owned(),
             if_empty: false,
+            if_unused: false,
+            ignores_leased: false,
         });
         replayed.entry(vec![publish.clone()]);
         assert_eq!(replayed.replay.take_gone(), Gone::default());

@@ -1,5 +1,5 @@
 //! What was confirmed is stored, once, as it was sent; what was refused is not stored; ids are given
-//! once. Bodies are unique, so a body tells which attempt it was.
+//! once; pipelined messages keep their order. Bodies are unique, so a body tells which attempt it was.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +14,8 @@ pub struct Writes {
     stored: BTreeMap<MessageId, Bytes>,
     id_of: BTreeMap<Bytes, MessageId>,
     tried: BTreeSet<Bytes>,
+    /// The message that must be stored before each of these.
+    predecessors: BTreeMap<Bytes, Bytes>,
     confirmed: BTreeMap<MessageId, Bytes>,
     refused: BTreeSet<Bytes>,
 }
@@ -24,16 +26,25 @@ impl Writes {
         self.tried.insert(message);
     }
 
+    /// A client publishes `message` behind `previous` on one stream.
+    pub fn follows(&mut self, message: Bytes, previous: Bytes) {
+        self.predecessors.insert(message, previous);
+    }
+
     /// The log stores a message.
     ///
     /// # Errors
-    /// Its id or its bytes are there already, or nobody published it.
+    /// Its id or its bytes are there already, nobody published it, or its predecessor is missing.
     pub fn stored(&mut self, id: MessageId, message: Bytes) -> Result<(), Violation> {
         if let Some(other) = self.id_of.insert(message.clone(), id) {
             return Err(format!("one message is stored twice, as {other} and {id}"));
         }
         if !self.tried.contains(&message) {
             return Err(format!("message {id} was published by nobody"));
+        }
+        let previous = self.predecessors.get(&message);
+        if previous.is_some_and(|previous| !self.id_of.contains_key(previous)) {
+            return Err(format!("message {id} overtook the one sent before it"));
         }
         if self.stored.insert(id, message).is_some() {
             return Err(format!("message id {id} was given twice"));
@@ -107,6 +118,13 @@ mod tests {
         writes.tried(ONE);
         writes.tried(TWO);
         writes
+    }
+
+    #[test]
+    fn a_message_that_overtakes_is_told() {
+        let mut writes = writes();
+        writes.follows(TWO, ONE);
+        assert!(writes.stored(MessageId(1), TWO).is_err());
     }
 
     #[test]

@@ -71,6 +71,7 @@ fn header(n: usize) -> v1::Header {
     v1::Header {
         key: format!("k{n}"),
         value: Some(v1::HeaderValue { value: Some(value) }),
+        ..Default::default()
     }
 }
 
@@ -79,7 +80,7 @@ async fn bad_publishes_are_refused_and_store_nothing() {
     let cluster = cluster().await;
     let mut publisher = cluster.publisher(0);
     let mut with_headers = item("orders", "");
-    with_headers.message.as_mut().unwrap().headers = (0..65).map(header).collect();
+    with_headers.message.as_mut().unwrap().headers = (0..1_025).map(header).collect();
     let bad_name = v1::PublishRequest {
         namespace: "a\nb".to_owned(),
         ..batch(vec![item("orders", "")])

@@ -247,7 +247,7 @@ async fn letters_go_through_the_exchange_of_their_own_namespace() {
         side.queue("mail", target()).await;
         side.queue("sorted", None).await;
     }
-    let v1::Header { key, value } = text("region", "eu");
+    let v1::Header { key, value, .. } = text("region", "eu");
     two.bind(v1::Binding {
         headers: vec![v1::HeaderMatch { key, value }],
         ..binding("graves", "sorted", "")

@@ -14,8 +14,7 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{SinkExt, StreamExt};
 use ticketrail_broker::{
-    CallBudgets, CallKind, ClientInfo, ConsumerEnd, ConsumerEvent, Credentials, Problem,
-    PublishBatch, Trace,
+    CallBudgets, CallKind, ConsumerEnd, ConsumerEvent, Credentials, Problem, PublishBatch, Trace,
 };
 use ticketrail_gateway::listen::{Accepted, Connection, Incoming, Opening};
 use ticketrail_gateway::{Admitted, Call, Gateway, Protocol};
@@ -132,10 +131,7 @@ impl Session {
             queue: queue.to_owned(),
             ..Default::default()
         };
-        let client = ClientInfo {
-            address: self.connection.from,
-            program: String::new(),
-        };
+        let client = self.connection.client_info();
         let opened = admitted.broker.consumer(open, client, self.gateway.clone());
         let mut consumer = opened.await?.consumer;
         self.write("OK").await;

@@ -99,6 +99,7 @@ fn exchange(name: &str, alternate: &str) -> v1::CreateExchangeRequest {
         settings: Some(v1::ExchangeSettings {
             r#type: v1::ExchangeType::Fanout as i32,
             alternate_exchange: alternate.to_owned(),
+            ..Default::default()
         }),
         ..Default::default()
     }

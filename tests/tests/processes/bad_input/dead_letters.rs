@@ -112,6 +112,7 @@ async fn filters(watched: &Watched<'_>, node: &mut Clients) {
     let header = Header {
         key: "k".to_owned(),
         value: Some(HeaderValue::default()),
+        ..Default::default()
     };
     #[rustfmt::skip]
     let rows: Vec<(&str, MessageFilter, &str)> = vec![

@@ -19,6 +19,7 @@ fn header(key: &str, bytes: usize) -> Header {
     Header {
         key: key.to_owned(),
         value: Some(HeaderValue { value: Some(value) }),
+        ..Default::default()
     }
 }
 
@@ -59,6 +60,7 @@ pub(super) async fn publishing(cluster: &Cluster) {
     let no_value = Header {
         key: "k".into(),
         value: Some(HeaderValue::default()),
+        ..Default::default()
     };
     let (at_once, long) = (Some(duration(secs(0))), Some(duration(TWO_YEARS)));
     let second = Some(duration(secs(1)));
@@ -67,11 +69,10 @@ pub(super) async fn publishing(cluster: &Cluster) {
     let rows: Vec<(&str, PublishItem, Expected<'_>)> = vec![
         ("body one byte over", item("orders", over), invalid("items[0].message.body")),
         ("no message", PublishItem { message: None, ..item("orders", "") }, invalid("items[0].message")),
-        ("65 headers", many_headers(65, 1), invalid("items[0].message.headers")),
-        ("headers of over 32 KiB", many_headers(9, 4_096), invalid("items[0].message.headers")),
-        ("a header over 4 KiB", many_headers(1, 4_097), invalid("items[0].message.headers[0].value")),
+        ("1,025 headers", many_headers(1_025, 1), invalid("items[0].message.headers")),
+        ("headers of over 1 MiB and 32 KiB", many_headers(264, 4_096), invalid("items[0].message.headers")),
         ("a header without kind", headers(vec![no_value]), invalid("items[0].message.headers[0].value")),
-        ("a header key of 129 bytes", headers(vec![header(&"k".repeat(129), 1)]), invalid("items[0].message.headers[0].key")),
+        ("a header key of 256 bytes", headers(vec![header(&"k".repeat(256), 1)]), invalid("items[0].message.headers[0].key")),
         ("a header twice", headers(vec![header("k", 1), header("k", 2)]), invalid("items[0].message.headers[1].key")),
         ("a long content type", properties(Properties { content_type: "x".repeat(256), ..none() }), invalid("items[0].message.properties.content_type")),
         ("a priority above 31", properties(Properties { priority: Some(32), ..none() }), invalid("items[0].message.properties.priority")),

@@ -234,6 +234,7 @@ async fn the_map_shows_all_ways_and_what_is_lost(browser: &Browser, client: &Cli
         let settings = ExchangeSettings {
             r#type: ExchangeType::Topic.into(),
             alternate_exchange: alternate.to_owned(),
+            ..Default::default()
         };
         client.create_exchange(name, settings).await.unwrap();
     }

@@ -117,6 +117,7 @@ fn customer() -> Header {
         value: Some(HeaderValue {
             value: Some(Value::Integer(12)),
         }),
+        ..Default::default()
     }
 }
 

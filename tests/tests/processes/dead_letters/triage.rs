@@ -84,6 +84,7 @@ fn customer_is(value: Value) -> Header {
     Header {
         key: "customer".to_owned(),
         value: Some(HeaderValue { value: Some(value) }),
+        ..Default::default()
     }
 }
 

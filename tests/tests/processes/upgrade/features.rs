@@ -195,6 +195,7 @@ impl Asking {
     async fn messages(&mut self) {
         let mut publisher = self.clients.publisher.clone();
         let hour = duration(secs(3_600));
+        let extra = with!(ExtraProperties { app_id: "shop" });
         for (since, field, properties) in [
             (
                 1,
@@ -204,6 +205,13 @@ impl Asking {
                 }),
             ),
             (2, "priority", with!(Properties { priority: 9 })),
+            (
+                4,
+                "extra",
+                with!(Properties {
+                    extra: Box::new(extra)
+                }),
+            ),
             (2, "ttl", with!(Properties { ttl: hour })),
             (2, "delay", with!(Properties { delay: hour })),
             (

@@ -744,6 +744,7 @@ class Client(google.protobuf.message.Message):
     DESTINATIONS_FIELD_NUMBER: builtins.int
     ENCRYPTED_FIELD_NUMBER: builtins.int
     USER_FIELD_NUMBER: builtins.int
+    PROTOCOL_FIELD_NUMBER: builtins.int
     address: builtins.str
     """The client's address as the node sees it, `host:port`."""
     program: builtins.str
@@ -756,6 +757,8 @@ class Client(google.protobuf.message.Message):
     """The connection uses TLS."""
     user: builtins.str
     """The user of its last call. Since release 0.3.0."""
+    protocol: builtins.str
+    """The protocol that it speaks: `grpc`, `amqp` or `amqp-management`. Since release 0.4.0."""
     @property
     def connected_for(self) -> google.protobuf.duration_pb2.Duration:
         """The age of the connection."""
@@ -782,9 +785,10 @@ class Client(google.protobuf.message.Message):
         destinations: collections.abc.Iterable[global___ClientDestination] | None = ...,
         encrypted: builtins.bool = ...,
         user: builtins.str = ...,
+        protocol: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["connected_for", b"connected_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["address", b"address", "calls", b"calls", "connected_for", b"connected_for", "consumers", b"consumers", "destinations", b"destinations", "encrypted", b"encrypted", "program", b"program", "publishes", b"publishes", "user", b"user"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["address", b"address", "calls", b"calls", "connected_for", b"connected_for", "consumers", b"consumers", "destinations", b"destinations", "encrypted", b"encrypted", "program", b"program", "protocol", b"protocol", "publishes", b"publishes", "user", b"user"]) -> None: ...
 
 global___Client = Client
 

@@ -288,6 +288,8 @@ class Delivery(google.protobuf.message.Message):
     REDELIVERED_TO_SESSION_FIELD_NUMBER: builtins.int
     CORRECTED_FROM_FIELD_NUMBER: builtins.int
     FAILURES_FIELD_NUMBER: builtins.int
+    DELIVERED_BEFORE_FIELD_NUMBER: builtins.int
+    ARRIVED_BY_FIELD_NUMBER: builtins.int
     delivery_id: builtins.int
     """On a subscription, the number of this delivery, counted from 1. A delivery that is sent again
     gets a new id. 0 in responses of Receive.
@@ -310,6 +312,8 @@ class Delivery(google.protobuf.message.Message):
     """This session got the same lease before, on an earlier subscription. The delivery is sent again
     with the same receipt and the same `delivery_count`.
     """
+    delivered_before: builtins.bool
+    """This queue has leased the message before, even if that lease was released. Since release 0.4.0."""
     @property
     def lease_remaining(self) -> google.protobuf.duration_pb2.Duration:
         """The time until the lease expires unless it is renewed, in replicated time. Extend the lease before then. Network and node lag
@@ -340,6 +344,10 @@ class Delivery(google.protobuf.message.Message):
     def failures(self) -> ticketrail.v1.message_pb2.Failures:
         """For a dead letter, the failed deliveries that made it one. Absent for other messages. Since release 0.3.0."""
 
+    @property
+    def arrived_by(self) -> ticketrail.v1.message_pb2.Route:
+        """The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -358,9 +366,11 @@ class Delivery(google.protobuf.message.Message):
         redelivered_to_session: builtins.bool = ...,
         corrected_from: ticketrail.v1.message_pb2.CorrectedFrom | None = ...,
         failures: ticketrail.v1.message_pb2.Failures | None = ...,
+        delivered_before: builtins.bool = ...,
+        arrived_by: ticketrail.v1.message_pb2.Route | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["corrected_from", b"corrected_from", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "position", b"position", "published_at", b"published_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["corrected_from", b"corrected_from", "deaths", b"deaths", "delivery_count", b"delivery_count", "delivery_id", b"delivery_id", "exchange", b"exchange", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "receipt", b"receipt", "redelivered_to_session", b"redelivered_to_session", "routing_key", b"routing_key"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "position", b"position", "published_at", b"published_at"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivered_before", b"delivered_before", "delivery_count", b"delivery_count", "delivery_id", b"delivery_id", "exchange", b"exchange", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "receipt", b"receipt", "redelivered_to_session", b"redelivered_to_session", "routing_key", b"routing_key"]) -> None: ...
 
 global___Delivery = Delivery
 
@@ -1359,6 +1369,7 @@ class PeekedMessage(google.protobuf.message.Message):
     REDRIVEN_BY_FIELD_NUMBER: builtins.int
     CORRECTED_FROM_FIELD_NUMBER: builtins.int
     FAILURES_FIELD_NUMBER: builtins.int
+    ARRIVED_BY_FIELD_NUMBER: builtins.int
     state: global___MessageState.ValueType
     """Its state."""
     message_id: builtins.int
@@ -1413,6 +1424,10 @@ class PeekedMessage(google.protobuf.message.Message):
     def failures(self) -> ticketrail.v1.message_pb2.Failures:
         """Its failed deliveries. Absent if there were none. Since release 0.3.0."""
 
+    @property
+    def arrived_by(self) -> ticketrail.v1.message_pb2.Route:
+        """The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -1432,9 +1447,10 @@ class PeekedMessage(google.protobuf.message.Message):
         redriven_by: builtins.int = ...,
         corrected_from: ticketrail.v1.message_pb2.CorrectedFrom | None = ...,
         failures: ticketrail.v1.message_pb2.Failures | None = ...,
+        arrived_by: ticketrail.v1.message_pb2.Route | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["corrected_from", b"corrected_from", "expires_at", b"expires_at", "failures", b"failures", "message", b"message", "position", b"position", "published_at", b"published_at", "time_remaining", b"time_remaining"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["body_bytes", b"body_bytes", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivery_count", b"delivery_count", "exchange", b"exchange", "expires_at", b"expires_at", "failures", b"failures", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "redriven_by", b"redriven_by", "routing_key", b"routing_key", "state", b"state", "time_remaining", b"time_remaining"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "expires_at", b"expires_at", "failures", b"failures", "message", b"message", "position", b"position", "published_at", b"published_at", "time_remaining", b"time_remaining"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "body_bytes", b"body_bytes", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivery_count", b"delivery_count", "exchange", b"exchange", "expires_at", b"expires_at", "failures", b"failures", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "redriven_by", b"redriven_by", "routing_key", b"routing_key", "state", b"state", "time_remaining", b"time_remaining"]) -> None: ...
 
 global___PeekedMessage = PeekedMessage
 
@@ -1587,6 +1603,7 @@ class QueueConsumer(google.protobuf.message.Message):
     DELIVERED_PER_SECOND_FIELD_NUMBER: builtins.int
     IN_FLIGHT_FIELD_NUMBER: builtins.int
     PREFETCH_FIELD_NUMBER: builtins.int
+    PROTOCOL_FIELD_NUMBER: builtins.int
     name: builtins.str
     """Its `consumer_name`. May be empty."""
     program: builtins.str
@@ -1605,6 +1622,8 @@ class QueueConsumer(google.protobuf.message.Message):
     """The number of messages that it has leased now."""
     prefetch: builtins.int
     """The credit of a subscription; 0 for a program that calls Receive."""
+    protocol: builtins.str
+    """The protocol that it speaks: `grpc` or `amqp`. Empty if its node did not report it. Since release 0.4.0."""
     @property
     def since(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time at which it opened its subscription, or made its first call (replicated UTC)."""
@@ -1627,8 +1646,9 @@ class QueueConsumer(google.protobuf.message.Message):
         delivered_per_second: builtins.float = ...,
         in_flight: builtins.int = ...,
         prefetch: builtins.int = ...,
+        protocol: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["since", b"since", "until", b"until"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["client", b"client", "delivered", b"delivered", "delivered_per_second", b"delivered_per_second", "in_flight", b"in_flight", "name", b"name", "node_id", b"node_id", "prefetch", b"prefetch", "program", b"program", "session_id", b"session_id", "since", b"since", "until", b"until"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client", b"client", "delivered", b"delivered", "delivered_per_second", b"delivered_per_second", "in_flight", b"in_flight", "name", b"name", "node_id", b"node_id", "prefetch", b"prefetch", "program", b"program", "protocol", b"protocol", "session_id", b"session_id", "since", b"since", "until", b"until"]) -> None: ...
 
 global___QueueConsumer = QueueConsumer

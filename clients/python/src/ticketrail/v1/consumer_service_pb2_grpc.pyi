@@ -64,6 +64,7 @@ class ConsumerServiceStub:
       without `session_id`.
     * ABORTED SESSION_MOVED: another subscription took over the session.
     * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+    * FAILED_PRECONDITION QUEUE_IN_USE: an AMQP client is the queue's exclusive consumer.
     * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
     * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
     * UNAVAILABLE.
@@ -153,6 +154,7 @@ class ConsumerServiceAsyncStub:
       without `session_id`.
     * ABORTED SESSION_MOVED: another subscription took over the session.
     * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+    * FAILED_PRECONDITION QUEUE_IN_USE: an AMQP client is the queue's exclusive consumer.
     * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
     * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
     * UNAVAILABLE.
@@ -244,6 +246,7 @@ class ConsumerServiceServicer(metaclass=abc.ABCMeta):
           without `session_id`.
         * ABORTED SESSION_MOVED: another subscription took over the session.
         * FAILED_PRECONDITION QUEUE_IS_EXCLUSIVE: the queue belongs to another consumer.
+        * FAILED_PRECONDITION QUEUE_IN_USE: an AMQP client is the queue's exclusive consumer.
         * ALREADY_EXISTS ALREADY_EXISTS: only with `exclusive`.
         * RESOURCE_EXHAUSTED TOO_MANY_SESSIONS: 100,000 sessions are attached.
         * UNAVAILABLE.

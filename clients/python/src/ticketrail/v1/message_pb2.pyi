@@ -138,7 +138,7 @@ class Message(google.protobuf.message.Message):
     """The payload, which may be empty. Up to 1 MiB by default; a server can be configured for up to 16 MiB."""
     @property
     def headers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Header]:
-        """Up to 64 headers, with 32 KiB of keys and values in total. Their order is kept. A key may appear only once."""
+        """Up to 1,024 headers. Their order is kept. A key may appear only once. Their bytes beyond 32 KiB count towards the body's limit."""
 
     @property
     def properties(self) -> global___Properties:
@@ -164,8 +164,14 @@ class Header(google.protobuf.message.Message):
 
     KEY_FIELD_NUMBER: builtins.int
     VALUE_FIELD_NUMBER: builtins.int
+    TYPE_LABEL_FIELD_NUMBER: builtins.int
     key: builtins.str
-    """1..128 bytes of UTF-8. Unique within a message."""
+    """1..255 bytes of UTF-8. Unique within a message."""
+    type_label: builtins.str
+    """The value's exact type in the publisher's protocol, if its kind does not tell: up to 255 bytes, passed through. For AMQP it is
+    the type's letter, such as `I` for a 32-bit integer. An array (`A`), table (`F`), decimal (`D`) or null (`V`) is `bytes` in AMQP's
+    encoding. Bindings and filters compare only the value. Since release 0.4.0.
+    """
     @property
     def value(self) -> global___HeaderValue:
         """The value. Required."""
@@ -175,15 +181,16 @@ class Header(google.protobuf.message.Message):
         *,
         key: builtins.str = ...,
         value: global___HeaderValue | None = ...,
+        type_label: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["value", b"value"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["key", b"key", "value", b"value"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["key", b"key", "type_label", b"type_label", "value", b"value"]) -> None: ...
 
 global___Header = Header
 
 @typing.final
 class HeaderValue(google.protobuf.message.Message):
-    """The typed value of a header: up to 4 KiB."""
+    """The typed value of a header."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -238,6 +245,7 @@ class Properties(google.protobuf.message.Message):
     CONTENT_TYPE_FIELD_NUMBER: builtins.int
     CORRELATION_ID_FIELD_NUMBER: builtins.int
     REPLY_TO_FIELD_NUMBER: builtins.int
+    EXTRA_FIELD_NUMBER: builtins.int
     priority: builtins.int
     """0..31; default 4. Higher priorities are delivered first. Messages of equal priority are first
     in, first out, also when one is redelivered.
@@ -270,6 +278,7 @@ class Properties(google.protobuf.message.Message):
     def ttl(self) -> google.protobuf.duration_pb2.Duration:
         """The time to live: 1 ms..1 year, counted from when the message is first ready. The queue's `message_ttl` applies instead if it
         is shorter. An expired message is never delivered, but a consumer that has leased it may still settle it.
+        A message with `extra.amqp` may have up to 100 years.
         """
 
     @property
@@ -284,6 +293,10 @@ class Properties(google.protobuf.message.Message):
         `delay`.
         """
 
+    @property
+    def extra(self) -> global___ExtraProperties:
+        """Further properties, which mostly AMQP clients set. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -296,12 +309,85 @@ class Properties(google.protobuf.message.Message):
         content_type: builtins.str = ...,
         correlation_id: builtins.str = ...,
         reply_to: builtins.str = ...,
+        extra: global___ExtraProperties | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_priority", b"_priority", "delay", b"delay", "deliver_at", b"deliver_at", "priority", b"priority", "ttl", b"ttl"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_priority", b"_priority", "content_type", b"content_type", "correlation_id", b"correlation_id", "deduplication_id", b"deduplication_id", "delay", b"delay", "deliver_at", b"deliver_at", "group_key", b"group_key", "priority", b"priority", "reply_to", b"reply_to", "ttl", b"ttl"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_priority", b"_priority", "delay", b"delay", "deliver_at", b"deliver_at", "extra", b"extra", "priority", b"priority", "ttl", b"ttl"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_priority", b"_priority", "content_type", b"content_type", "correlation_id", b"correlation_id", "deduplication_id", b"deduplication_id", "delay", b"delay", "deliver_at", b"deliver_at", "extra", b"extra", "group_key", b"group_key", "priority", b"priority", "reply_to", b"reply_to", "ttl", b"ttl"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_priority", b"_priority"]) -> typing.Literal["priority"] | None: ...
 
 global___Properties = Properties
+
+@typing.final
+class ExtraProperties(google.protobuf.message.Message):
+    """Properties that the broker passes through. Each text has up to 255 bytes."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    CONTENT_ENCODING_FIELD_NUMBER: builtins.int
+    MESSAGE_ID_FIELD_NUMBER: builtins.int
+    TYPE_FIELD_NUMBER: builtins.int
+    APP_ID_FIELD_NUMBER: builtins.int
+    USER_ID_FIELD_NUMBER: builtins.int
+    TIMESTAMP_FIELD_NUMBER: builtins.int
+    TRANSIENT_FIELD_NUMBER: builtins.int
+    AMQP_FIELD_NUMBER: builtins.int
+    content_encoding: builtins.str
+    """The encoding of the body, such as `gzip`."""
+    message_id: builtins.str
+    """The publisher's id for the message. It is unrelated to the cluster's message id, and deduplicates nothing."""
+    type: builtins.str
+    """The kind of message, such as `order.created`."""
+    app_id: builtins.str
+    """The program that published it."""
+    user_id: builtins.str
+    """The user who published it. Consumers rely on it, so only an administrator may name another user, else INVALID_FIELD."""
+    timestamp: builtins.int
+    """The publisher's time. AMQP specifies seconds since 1970, but some programs use other units."""
+    transient: builtins.bool
+    """An AMQP publisher did not ask for persistence. The message is stored like any other."""
+    amqp: builtins.bytes
+    """The AMQP properties that no other field holds exactly, such as an empty or binary `correlation_id`: opaque, up to 4 KiB.
+    Copy it with the message. A property that you change takes precedence over it.
+    """
+    def __init__(
+        self,
+        *,
+        content_encoding: builtins.str = ...,
+        message_id: builtins.str = ...,
+        type: builtins.str = ...,
+        app_id: builtins.str = ...,
+        user_id: builtins.str = ...,
+        timestamp: builtins.int | None = ...,
+        transient: builtins.bool = ...,
+        amqp: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "timestamp", b"timestamp"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "amqp", b"amqp", "app_id", b"app_id", "content_encoding", b"content_encoding", "message_id", b"message_id", "timestamp", b"timestamp", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_timestamp", b"_timestamp"]) -> typing.Literal["timestamp"] | None: ...
+
+global___ExtraProperties = ExtraProperties
+
+@typing.final
+class Route(google.protobuf.message.Message):
+    """An exchange, and the routing key with which a message was sent to it."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    EXCHANGE_FIELD_NUMBER: builtins.int
+    ROUTING_KEY_FIELD_NUMBER: builtins.int
+    exchange: builtins.str
+    """Empty means the default exchange."""
+    routing_key: builtins.str
+    """The routing key."""
+    def __init__(
+        self,
+        *,
+        exchange: builtins.str = ...,
+        routing_key: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["exchange", b"exchange", "routing_key", b"routing_key"]) -> None: ...
+
+global___Route = Route
 
 @typing.final
 class CommitPosition(google.protobuf.message.Message):
@@ -496,6 +582,7 @@ class DeathRecord(google.protobuf.message.Message):
     ORIGINAL_ROUTING_KEY_FIELD_NUMBER: builtins.int
     IS_LAST_FIELD_NUMBER: builtins.int
     GROUP_FIELD_NUMBER: builtins.int
+    ARRIVED_BY_FIELD_NUMBER: builtins.int
     queue: builtins.str
     """The queue that dead-lettered the message."""
     reason: global___DeathReason.ValueType
@@ -518,6 +605,10 @@ class DeathRecord(google.protobuf.message.Message):
     def last_time(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time of the last of these deaths (replicated UTC, milliseconds)."""
 
+    @property
+    def arrived_by(self) -> global___Route:
+        """The route by which the message had come to `queue` as a dead letter. Absent if it came as it was published. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -530,9 +621,10 @@ class DeathRecord(google.protobuf.message.Message):
         original_routing_key: builtins.str = ...,
         is_last: builtins.bool = ...,
         group: builtins.str = ...,
+        arrived_by: global___Route | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["first_time", b"first_time", "last_time", b"last_time"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["count", b"count", "first_time", b"first_time", "group", b"group", "is_last", b"is_last", "last_time", b"last_time", "original_exchange", b"original_exchange", "original_routing_key", b"original_routing_key", "queue", b"queue", "reason", b"reason"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "first_time", b"first_time", "last_time", b"last_time"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "count", b"count", "first_time", b"first_time", "group", b"group", "is_last", b"is_last", "last_time", b"last_time", "original_exchange", b"original_exchange", "original_routing_key", b"original_routing_key", "queue", b"queue", "reason", b"reason"]) -> None: ...
 
 global___DeathRecord = DeathRecord
 

@@ -471,6 +471,9 @@ class QueueSettings(google.protobuf.message.Message):
     KEEP_FOREVER_FIELD_NUMBER: builtins.int
     DEDUPLICATION_FIELD_NUMBER: builtins.int
     ON_KEY_FAILURE_FIELD_NUMBER: builtins.int
+    AUTO_DELETE_FIELD_NUMBER: builtins.int
+    MAX_PRIORITY_FIELD_NUMBER: builtins.int
+    RABBITMQ_RULES_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -515,6 +518,23 @@ class QueueSettings(google.protobuf.message.Message):
     on_key_failure: global___KeyFailurePolicy.ValueType
     """The policy for an ordering key whose message fails permanently: see Properties.group_key.
     Default GO_ON. For work queues and consumer groups. Since release 0.3.0.
+    """
+    auto_delete: builtins.bool
+    """The queue is deleted, with its messages, when its last consumer leaves. It stays until it has had a consumer. Only for work
+    queues. A declaration without it fits a queue that has it. Since release 0.4.0.
+    """
+    max_priority: builtins.int
+    """The highest priority: 4..31; by default no limit. A message that arrives with a higher priority counts as this one, and one
+    below 4 counts as 4. Only for work queues. A declaration without it fits a queue that has it. Since release 0.4.0.
+    """
+    rabbitmq_rules: builtins.bool
+    """The queue follows RabbitMQ's rules, as each one does that an AMQP client declares. Only for work queues. A declaration
+    without it fits a queue that has it. Since release 0.4.0.
+
+    * By default, priorities have no effect, deliveries have no limit, and a retry does not wait.
+    * `max_messages` and `max_bytes` count only ready messages, and may be 0.
+    * `message_ttl` and `idle_expiry` may be 1 ms..100 years.
+    * Without `dead_letter.routing_key`, a dead letter keeps the key by which it came to this queue, also on the default exchange.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -586,15 +606,20 @@ class QueueSettings(google.protobuf.message.Message):
         keep_forever: builtins.bool = ...,
         deduplication: global___DeduplicationMode.ValueType = ...,
         on_key_failure: global___KeyFailurePolicy.ValueType = ...,
+        auto_delete: builtins.bool = ...,
+        max_priority: builtins.int | None = ...,
+        rabbitmq_rules: builtins.bool = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_deliveries", b"_max_deliveries"]) -> typing.Literal["max_deliveries"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_messages", b"_max_messages"]) -> typing.Literal["max_messages"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_max_priority", b"_max_priority"]) -> typing.Literal["max_priority"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_messages_per_second", b"_messages_per_second"]) -> typing.Literal["messages_per_second"] | None: ...
 
@@ -1464,19 +1489,35 @@ class ExchangeSettings(google.protobuf.message.Message):
 
     TYPE_FIELD_NUMBER: builtins.int
     ALTERNATE_EXCHANGE_FIELD_NUMBER: builtins.int
+    AUTO_DELETE_FIELD_NUMBER: builtins.int
+    RABBITMQ_RULES_FIELD_NUMBER: builtins.int
     type: global___ExchangeType.ValueType
     """Required. Cannot be changed later."""
     alternate_exchange: builtins.str
     """The exchange that gets the messages that match no binding. It must exist. Empty means none. It does not get a message that
     matched a binding to another exchange and found no queue there: give that exchange an alternate, too.
     """
+    auto_delete: builtins.bool
+    """The exchange is deleted when its last binding is. It stays until it has had a binding. Cannot be changed later. A declaration
+    without it fits an exchange that has it. Since release 0.4.0.
+    """
+    rabbitmq_rules: builtins.bool
+    """The exchange follows RabbitMQ's rules, as each one does that an AMQP client declares. Cannot be changed later. A declaration
+    without it fits an exchange that has it. Since release 0.4.0.
+
+    * Its alternate exchange need not exist.
+    * Any text is a pattern. A word such as `order*` matches only itself.
+    * A binding of a headers exchange may have no headers, or more than 16.
+    """
     def __init__(
         self,
         *,
         type: global___ExchangeType.ValueType = ...,
         alternate_exchange: builtins.str = ...,
+        auto_delete: builtins.bool = ...,
+        rabbitmq_rules: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["alternate_exchange", b"alternate_exchange", "type", b"type"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["alternate_exchange", b"alternate_exchange", "auto_delete", b"auto_delete", "rabbitmq_rules", b"rabbitmq_rules", "type", b"type"]) -> None: ...
 
 global___ExchangeSettings = ExchangeSettings
 
@@ -1625,7 +1666,7 @@ class HeaderMatch(google.protobuf.message.Message):
     KEY_FIELD_NUMBER: builtins.int
     VALUE_FIELD_NUMBER: builtins.int
     key: builtins.str
-    """Its key, 1..128 bytes."""
+    """Its key, 1..255 bytes."""
     @property
     def value(self) -> ticketrail.v1.message_pb2.HeaderValue:
         """The value, which must match in type, too: up to 4 KiB, and not NaN, which equals nothing. If absent, any value matches."""

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use ticketrail_core::command::AttachConsumer;
+use ticketrail_core::command::{AttachConsumer, QueueDeclaration};
 use ticketrail_core::limits::PREFETCH_MAX;
 use ticketrail_core::{Command, Fence, Outcome, Owner, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
@@ -36,10 +36,20 @@ impl Deliverer {
         let session = request.session.unwrap_or_else(|| deliverer.fresh_session());
         let owner = deliverer.connect();
         let worker = Worker {
-            session: Some(session),
+            // A passive session is listed like a program that calls `Receive`.
+            session: (!request.options.mode.passive).then_some(session),
             prefetch: request.credit.messages,
             ..deliverer.new_worker(&request.consumer_name, &request.client)
         };
+        let options = request.options;
+        // A session that only owns its queue does no work.
+        let worker = (!(request.exclusive && options.mode.passive)).then_some(worker);
+        let declaration = options
+            .declaration
+            .map(|(settings, labels)| QueueDeclaration {
+                settings: settings.0,
+                labels: labels.0,
+            });
         let attach = AttachConsumer {
             namespace: namespace_or_default(&request.namespace).to_owned(),
             queue: request.queue,
@@ -54,6 +64,9 @@ impl Deliverer {
             exclusive: request.exclusive,
             consumer_name: request.consumer_name,
             user: right.caller.user(),
+            mode: options.mode,
+            queue_owner: options.queue_owner,
+            declaration: declaration.map(Box::new),
         };
         // Subscribe first, since the entry that attaches the consumer also carries its first grants. The capacity covers the largest
         // credit, which the client may ask for later; unused capacity takes no memory.
@@ -94,7 +107,8 @@ impl Deliverer {
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
         drop(guard);
         Ok(Attachment {
-            entered: StreamGuard::new(&deliverer, queue, owner.connection, worker),
+            entered: worker
+                .map(|worker| StreamGuard::new(&deliverer, queue, owner.connection, worker)),
             handle: AttachmentHandle {
                 deliverer,
                 session,

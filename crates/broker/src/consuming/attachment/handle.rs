@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use ticketrail_core::command::{DetachConsumer, SetPrefetch, SettleRange};
-use ticketrail_core::{Command, Owner, QueueId, SessionId, State};
+use ticketrail_core::command::{DetachConsumer, Fetch, SetPrefetch, SettleRange};
+use ticketrail_core::{Command, Outcome, Owner, QueueId, SessionId, State};
 use ticketrail_proto::error::Problem;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -12,7 +12,7 @@ use crate::consuming::Deliverer;
 use crate::consuming::reasons::FailureReasons;
 use crate::consuming::settle::Settled;
 use crate::log::route::Urgency;
-use crate::log::submit::{not_proposed, stopped};
+use crate::log::submit::{not_proposed, stopped, unexpected};
 
 /// Settles for a consumer, changes its prefetch, and closes it.
 #[derive(Clone)]
@@ -105,8 +105,42 @@ impl AttachmentHandle {
             owner,
             prefetch,
             prefetch_bytes,
+            passive: false,
         });
         self.steer(command, deadline).await
+    }
+
+    /// Stops deliveries for good. The session keeps its leases, and no longer counts as a consumer.
+    pub(crate) async fn make_passive(&self, deadline: Instant) -> Result<(), Problem> {
+        let command = Command::SetPrefetch(SetPrefetch {
+            session: self.session,
+            owner: self.owner,
+            prefetch: 0,
+            prefetch_bytes: None,
+            passive: true,
+        });
+        self.steer(command, deadline).await
+    }
+
+    /// Has one message granted, if there is one. Returns how many are ready after that.
+    pub(crate) async fn fetch(&self, deadline: Instant) -> Result<u64, Problem> {
+        let (log, session, owner) = (&self.deliverer.log, self.session, self.owner);
+        // Programs poll empty queues in tight loops. That writes nothing, unless it keeps the queue from expiring.
+        let has_no_effect = |state: &State| {
+            let queue = state.queue_by_id(self.queue);
+            queue.is_some_and(|queue| queue.ready == 0 && queue.settings.idle_expiry_ms.is_none())
+        };
+        if log.replica.with_state(has_no_effect) {
+            log.read_barrier(deadline).await?;
+            if log.replica.with_state(has_no_effect) {
+                return Ok(0);
+            }
+        }
+        let command = Command::Fetch(Fetch { session, owner });
+        match log.submit(&command, deadline).await?.1 {
+            Outcome::Fetched { ready, .. } => Ok(ready),
+            other => Err(unexpected(&other)),
+        }
     }
 
     /// Ends the session, and releases its leases at once without counting a delivery.

@@ -74,7 +74,8 @@ pub struct Attachment {
     pub resumed: bool,
     /// Commit position of the attachment.
     pub position: Position,
-    entered: StreamGuard,
+    /// The entry in the list of workers.
+    entered: Option<StreamGuard>,
     events: mpsc::Receiver<SessionEvent>,
     grants: VecDeque<(Grant, Seen, bool)>,
     attached_at: u64,
@@ -101,8 +102,10 @@ impl Attachment {
     /// Returns the next event. Cancel safe: the next call resumes any unfinished work.
     pub async fn next(&mut self) -> AttachmentEvent {
         let event = self.next_event().await;
-        if let AttachmentEvent::Deliveries(batch) = &event {
-            self.entered.got(batch);
+        if let AttachmentEvent::Deliveries(batch) = &event
+            && let Some(entered) = &self.entered
+        {
+            entered.got(batch);
         }
         event
     }
@@ -180,6 +183,16 @@ impl Attachment {
         self.left_in_order = true;
     }
 
+    /// Removes the consumer from the list of workers.
+    pub(crate) fn unlist(&mut self) {
+        self.entered = None;
+    }
+
+    /// Records that the session is closed, so that dropping the attachment writes nothing to the log.
+    pub(crate) fn mark_closed(&mut self) {
+        self.ended = true;
+    }
+
     /// Whether a batch is being auto-acked, after which [`Self::next`] will deliver it.
     pub(crate) fn is_acknowledging(&self) -> bool {
         self.acknowledging.is_some()
@@ -187,7 +200,8 @@ impl Attachment {
 
     /// Whether [`Self::next`] is waiting for an auto-ack, the disk or the throttle, and may still deliver messages already granted.
     pub(crate) fn is_preparing(&self) -> bool {
-        self.is_acknowledging() || self.wait.is_some()
+        // Tokio withholds events from a task that has used up its budget.
+        self.is_acknowledging() || self.wait.is_some() || !self.events.is_empty()
     }
 
     /// Whether leases from an earlier connection have yet to be resent. The client may be working on them.

@@ -13,7 +13,15 @@ use crate::consuming::requests::ClientInfo;
 /// Marks a consumer stream as open in the roster until dropped.
 pub(crate) struct StreamGuard {
     deliverer: Arc<Deliverer>,
-    key: StreamKey,
+    listed: Listed,
+}
+
+enum Listed {
+    Stream(StreamKey),
+    /// A client that fetches its messages one by one counts as one long call of `Receive`.
+    Call(QueueId, Identity),
+    /// The roster was full.
+    Nowhere,
 }
 
 /// Marks a `Receive` call as active in the roster until dropped.
@@ -31,6 +39,7 @@ impl Deliverer {
         Worker {
             name: name.into(),
             program: client.program.as_str().into(),
+            protocol: client.protocol.into(),
             client: client.address,
             node: self.log.node(),
             since: Some(now),
@@ -41,7 +50,7 @@ impl Deliverer {
 }
 
 impl StreamGuard {
-    /// Registers an attached consumer in the roster.
+    /// Registers an attached consumer in the roster. A worker without a session is one that only fetches.
     pub(crate) fn new(
         deliverer: &Arc<Deliverer>,
         queue: QueueId,
@@ -49,21 +58,37 @@ impl StreamGuard {
         worker: Worker,
     ) -> Self {
         let key = (queue, connection);
-        deliverer.roster().stream_opened(key, worker);
+        let listed = if worker.session.is_some() {
+            deliverer.roster().stream_opened(key, worker);
+            Listed::Stream(key)
+        } else {
+            let identity = deliverer.roster().call_began(queue, worker);
+            identity.map_or(Listed::Nowhere, |identity| Listed::Call(queue, identity))
+        };
         let deliverer = Arc::clone(deliverer);
-        Self { deliverer, key }
+        Self { deliverer, listed }
     }
 
     /// Adds a delivered batch to the stream's message count.
     pub(crate) fn got(&self, batch: &[Delivery]) {
-        self.deliverer.roster().stream_got(self.key, batch.len());
+        let mut roster = self.deliverer.roster();
+        match &self.listed {
+            Listed::Stream(key) => roster.stream_got(*key, batch.len()),
+            Listed::Call(queue, identity) => roster.call_got(*queue, identity, batch),
+            Listed::Nowhere => {}
+        }
     }
 }
 
 impl Drop for StreamGuard {
     fn drop(&mut self) {
         let now = self.deliverer.log.wall_now();
-        self.deliverer.roster().stream_ended(self.key, now);
+        let mut roster = self.deliverer.roster();
+        match &self.listed {
+            Listed::Stream(key) => roster.stream_ended(*key, now),
+            Listed::Call(queue, identity) => roster.call_ended(*queue, identity, now),
+            Listed::Nowhere => {}
+        }
     }
 }
 

@@ -9,7 +9,9 @@ use tokio::time::sleep;
 
 use super::report::BETWEEN_PARTS;
 use super::roster::ROWS_PER_QUEUE;
-use super::{Identity, QueueWorkers, ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope};
+use super::{
+    Identity, QueueWorkers, ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope, consumes,
+};
 use crate::consuming::Deliverer;
 use crate::input::names::QueueName;
 
@@ -134,12 +136,12 @@ impl Merged {
                     ..worker.clone()
                 });
             };
-            let session = state.session(id)?;
+            let session = state.session(id).filter(consumes)?;
             let is_current = session.owner.node == worker.node && sessions.insert(id);
             is_current.then(|| with_session(&session, worker.clone()))
         };
         let mut listed: Vec<_> = self.workers.iter().filter_map(current).take(most).collect();
-        let all = state.sessions_of(queue.id);
+        let all = state.sessions_of(queue.id).filter(consumes);
         let unreported = all.filter(|session| !sessions.contains(&session.session));
         let unreported = unreported.take(most - listed.len());
         listed.extend(unreported.map(|session| with_session(&session, Worker::default())));

@@ -14,11 +14,12 @@ mod tally;
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use ticketrail_core::{NodeId, QueueId, SessionId, WallTime};
+use ticketrail_core::{NodeId, QueueId, SessionId, SessionView, WallTime};
 
 use crate::input::names::QueueName;
 
@@ -29,6 +30,8 @@ pub struct Worker {
     pub name: Arc<str>,
     /// The client program's name, as reported by the protocol; may be empty.
     pub program: Arc<str>,
+    /// The protocol that the worker speaks; empty if its node did not report it.
+    pub protocol: Cow<'static, str>,
     /// The address of the worker's latest connection.
     pub client: Option<SocketAddr>,
     /// The node that the worker called most recently.
@@ -57,6 +60,11 @@ impl Worker {
         let host = self.client.map(|client| client.ip());
         (Arc::clone(&self.name), Arc::clone(&self.program), host)
     }
+}
+
+/// Whether a session is that of a consumer with a stream.
+fn consumes(session: &SessionView) -> bool {
+    !session.mode.passive
 }
 
 /// The queues whose workers a query lists.

@@ -13,7 +13,7 @@ use ticketrail_core::{Fence, Offset, Owner, QueueId, State, WallTime};
 use tokio::time::Instant;
 
 use super::tally::Tally;
-use super::{Identity, ServedQueue, Worker, WorkerCounts};
+use super::{Identity, ServedQueue, Worker, WorkerCounts, consumes};
 use crate::consuming::deliver::Delivery;
 
 /// A program that calls `Receive` and holds nothing counts as gone this long after its last call.
@@ -158,7 +158,7 @@ impl Roster {
         }
     }
 
-    /// Removes ended streams whose sessions have ended or moved to another connection. A move does not count as a departure.
+    /// Removes ended streams whose sessions have ended, turned passive or moved to another connection. A move does not count as a departure.
     /// `me` is this process. Returns the key to continue at, if any.
     pub(super) fn check_streams(
         &mut self,
@@ -171,7 +171,7 @@ impl Roster {
         let next = ended.next();
         for key @ (queue, connection) in part {
             let session = self.stream(key).and_then(|stream| stream.worker.session);
-            let owner = session.and_then(|id| Some(state.session(id)?.owner));
+            let owner = session.and_then(|id| Some(state.session(id).filter(consumes)?.owner));
             if owner == Some(Owner { connection, ..me }) {
                 continue;
             }

@@ -72,6 +72,9 @@ impl Node {
             exclusive: false,
             consumer_name: String::new(),
             key_prefetch: 1,
+            mode: Default::default(),
+            queue_owner: None,
+            declaration: None,
             user: UserId::ANONYMOUS,
         }));
     }
@@ -175,6 +178,8 @@ fn a_flood_of_names_hides_no_worker_of_another_queue_and_goes_with_its_own() {
         namespace: "default".to_owned(),
         queue: "1".to_owned(),
         if_empty: false,
+        if_unused: false,
+        ignores_leased: false,
     }));
     node.check();
     let known: Vec<_> = node.roster.queues(QueueId(0)..=QueueId(9)).collect();

@@ -15,6 +15,7 @@ fn header(key: &str, value: Value) -> v1::Header {
     v1::Header {
         key: key.to_owned(),
         value: Some(value.into()),
+        ..Default::default()
     }
 }
 
@@ -27,6 +28,7 @@ fn any(key: &str) -> v1::Header {
     v1::Header {
         key: key.to_owned(),
         value: None,
+        ..Default::default()
     }
 }
 
@@ -34,12 +36,15 @@ fn of_no_kind(key: &str) -> v1::Header {
     v1::Header {
         key: key.to_owned(),
         value: Some(v1::HeaderValue::default()),
+        ..Default::default()
     }
 }
 
 /// Message 7, which was first rejected in `orders` and then expired in `jobs` at 2 s.
 fn letter() -> Peeked {
     let death = |queue: &str, reason, at| Death {
+        arrived_by: None,
+        left_by: None,
         offset: None,
         queue: queue.to_owned(),
         reason,

@@ -56,6 +56,7 @@ fn read_all(wire: &v1::QueueSettings, kind: QueueKind) -> Checked<QueueSettings>
     )?;
     let mut settings = QueueSettings {
         kind,
+        rabbitmq_rules: wire.rabbitmq_rules,
         ..QueueSettings::default()
     };
     for &setting in Setting::ALL {

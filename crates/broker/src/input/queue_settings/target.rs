@@ -8,6 +8,20 @@ use ticketrail_proto::v1;
 use super::Checked;
 use crate::input::check::{at_most, name};
 
+/// Validates a queue's dead-letter target. Under RabbitMQ's rules it may be the default exchange with each message's own key.
+pub(super) fn dead_letter(
+    wire: &v1::DeadLetterTarget,
+    rabbitmq_rules: bool,
+) -> Checked<DeadLetter> {
+    if rabbitmq_rules && *wire == v1::DeadLetterTarget::default() {
+        return Ok(DeadLetter {
+            exchange: String::new(),
+            routing_key: None,
+        });
+    }
+    target(wire, "settings.dead_letter")
+}
+
 /// Validates a dead-letter or redrive target. `field` is its path in errors.
 pub(crate) fn target(wire: &v1::DeadLetterTarget, field: &str) -> Checked<DeadLetter> {
     let key_field = format!("{field}.routing_key");

@@ -12,7 +12,7 @@ use ticketrail_proto::{public, v1};
 use super::Checked;
 use super::backoff::backoff;
 use super::roles::{RETENTION, check_no_kind, check_retention, check_role, kind};
-use super::target::target;
+use super::target::dead_letter;
 use super::values::{check_window, read};
 
 /// What an update changes.
@@ -32,11 +32,14 @@ pub struct Update {
     /// The kind that the client expects the queue to have.
     kind: Option<QueueKind>,
     keep_forever: bool,
+    /// The error for the first value that is valid only under `rabbitmq_rules`.
+    needs_rabbitmq_rules: Option<Problem>,
 }
 
 impl Update {
     /// Computes the changes that this update makes to a queue whose current settings are `now`.
     pub(crate) fn of(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+        self.check_values(now)?;
         if self.kind.is_some_and(|kind| kind != now.kind) {
             let must =
                 "the kind that the queue has, or absent: for another kind create another queue";
@@ -59,9 +62,21 @@ impl Update {
 
     /// Computes the changes that this update makes to a consumer group whose current settings are `now`.
     pub(crate) fn of_group(&self, now: &QueueSettings) -> Checked<QueueChanges> {
+        self.check_values(now)?;
         check_no_kind(self.kind)?;
         check_role(Role::Group, self.named.iter().map(String::as_str))?;
         self.of_deliveries(now)
+    }
+
+    fn check_values(&self, now: &QueueSettings) -> Checked<()> {
+        match &self.needs_rabbitmq_rules {
+            Some(problem) if !self.has_rabbitmq_rules(now) => Err(problem.clone()),
+            _ => Ok(()),
+        }
+    }
+
+    fn has_rabbitmq_rules(&self, now: &QueueSettings) -> bool {
+        self.whole.rabbitmq_rules.unwrap_or(now.rabbitmq_rules)
     }
 
     /// Computes the changes to a stream. `keep_forever` removes all retention limits; without it, at least one limit must remain.
@@ -106,7 +121,7 @@ impl Update {
                 exchange: self.exchange.clone().unwrap_or(there.exchange),
                 routing_key: self.routing_key.clone().unwrap_or(there.routing_key),
             };
-            changes.dead_letter = Some(Some(target(&wire, "settings.dead_letter")?));
+            changes.dead_letter = Some(Some(dead_letter(&wire, self.has_rabbitmq_rules(now))?));
         }
         Ok(changes)
     }
@@ -183,7 +198,11 @@ pub fn update(wire: Option<&v1::QueueSettings>, paths: &[String]) -> Checked<Upd
         match (whole, path.as_str()) {
             (Some(setting), _) => {
                 let mut values = QueueSettings::default();
-                read(wire, setting, &mut values)?;
+                if let Err(problem) = read(wire, setting, &mut values) {
+                    values.rabbitmq_rules = true;
+                    read(wire, setting, &mut values).map_err(|_| problem.clone())?;
+                    change.needs_rabbitmq_rules.get_or_insert(problem);
+                }
                 change.whole.insert(setting, &values);
             }
             (None, "keep_forever") => change.keep_forever = wire.keep_forever,
@@ -378,6 +397,23 @@ mod tests {
             let named = format!("`{field}` must be");
             assert!(problem.message().starts_with(&named), "{field}: {problem}");
         }
+    }
+
+    #[test]
+    fn a_limit_of_zero_needs_rabbitmq_rules() {
+        let wire = v1::QueueSettings {
+            max_messages: Some(0),
+            ..v1::QueueSettings::default()
+        };
+        let change = update(Some(&wire), &["max_messages".to_owned()]).unwrap();
+        let of = |rabbitmq_rules| {
+            change.of(&QueueSettings {
+                rabbitmq_rules,
+                ..QueueSettings::default()
+            })
+        };
+        assert_eq!(of(true).unwrap().max_messages, Some(Some(0)));
+        assert!(of(false).unwrap_err().message().contains("1 or more"));
     }
 
     #[test]

@@ -10,16 +10,16 @@ use ticketrail_proto::v1::{self, DeduplicationMode, KeyFailurePolicy};
 use super::Checked;
 use super::backoff::backoff;
 use super::rate::rate;
-use super::target::target;
+use super::target::dead_letter;
 use crate::input::check::millis;
 
-/// Checks one setting, and writes it to `into`. An absent one gets its default.
+/// Checks one setting, and writes it to `into`. An absent one gets its default. `into.rabbitmq_rules` widens what is valid.
 pub(super) fn read(
     wire: &v1::QueueSettings,
     setting: Setting,
     into: &mut QueueSettings,
 ) -> Checked<()> {
-    let path = setting.descriptor().public_path;
+    let (path, rabbitmq_rules) = (setting.descriptor().public_path, into.rabbitmq_rules);
     match setting {
         Setting::MaxDeliveries => into.max_deliveries = wire.max_deliveries,
         Setting::RetryBackoff => {
@@ -27,22 +27,28 @@ pub(super) fn read(
         }
         Setting::DeadLetter => {
             let given = wire.dead_letter.as_ref();
-            into.dead_letter = given.map(|given| target(given, path)).transpose()?;
+            into.dead_letter = given
+                .map(|given| dead_letter(given, rabbitmq_rules))
+                .transpose()?;
         }
         Setting::OnReject => into.on_reject = on_reject(wire)?,
         Setting::Overflow => into.overflow = overflow(wire)?,
         Setting::Rate => into.rate = rate(wire.messages_per_second, path)?,
         Setting::OnKeyFailure => into.on_key_failure = on_key_failure(wire)?,
         Setting::Deduplication => into.deduplication = deduplication(wire)?,
-        _ => into.set_number(setting, number(wire, setting)?),
+        _ => into.set_number(setting, number(wire, setting, rabbitmq_rules)?),
     }
     Ok(())
 }
 
-/// Reads a numeric setting, and checks it against the bounds in its descriptor.
-fn number(wire: &v1::QueueSettings, setting: Setting) -> Checked<Option<u64>> {
+/// Reads a numeric setting, and checks it against its bounds.
+fn number(
+    wire: &v1::QueueSettings,
+    setting: Setting,
+    rabbitmq_rules: bool,
+) -> Checked<Option<u64>> {
     let row = setting.descriptor();
-    let Some((given, bounds)) = scalar(wire, setting).zip(row.form.bounds()) else {
+    let Some((given, bounds)) = scalar(wire, setting).zip(setting.bounds(rabbitmq_rules)) else {
         return Ok(None);
     };
     match given {

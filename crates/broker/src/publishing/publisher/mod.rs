@@ -26,7 +26,7 @@ pub use self::flow::Pause;
 use self::sequence::NextSequence;
 use super::pipeline::Pipeline;
 use super::publish::{Producer, Published};
-use super::targets::StreamRights;
+use super::targets::{OpenTo, StreamRights};
 use crate::broker::AuthorizedBroker;
 use crate::input::batch::{BatchPart, MessageLimits};
 use crate::input::check;
@@ -100,9 +100,31 @@ impl AuthorizedBroker {
         waiting: Option<watch::Receiver<Option<Instant>>>,
         host: Arc<dyn Host>,
     ) -> BoxFuture<'a, Result<Publisher, Problem>> {
+        self.publisher_for(OpenTo::Publishers, open, waiting, host)
+    }
+
+    /// Like [`Self::publisher`], but `consume` somewhere in the namespace is enough, since it allows replies. Each message is still checked.
+    ///
+    /// # Errors
+    /// Those of [`Self::publisher`].
+    pub fn replying_publisher<'a>(
+        &'a self,
+        open: &'a v1::PublishOpen,
+        host: Arc<dyn Host>,
+    ) -> BoxFuture<'a, Result<Publisher, Problem>> {
+        self.publisher_for(OpenTo::Repliers, open, None, host)
+    }
+
+    fn publisher_for<'a>(
+        &'a self,
+        open_to: OpenTo,
+        open: &'a v1::PublishOpen,
+        waiting: Option<watch::Receiver<Option<Instant>>>,
+        host: Arc<dyn Host>,
+    ) -> BoxFuture<'a, Result<Publisher, Problem>> {
         Box::pin(async move {
             let producer = producer_of(open).map_err(|problem| problem.inside("open"))?;
-            let pipeline = Pipeline::open(self, &open.namespace, producer).await?;
+            let pipeline = Pipeline::open_to(open_to, self, &open.namespace, producer).await?;
             Ok(Publisher {
                 sequence: NextSequence::read(self, &open.namespace, producer).await?,
                 rights: StreamRights::new(self.caller(), &open.namespace),

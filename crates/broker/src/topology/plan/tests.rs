@@ -25,6 +25,7 @@ fn exchange(name: &str, kind: ExchangeType, alternate: Option<&str>) -> (String,
     let settings = ExchangeSettings {
         kind,
         alternate_exchange: alternate.map(str::to_owned),
+        ..ExchangeSettings::default()
     };
     (name.to_owned(), settings)
 }
@@ -284,6 +285,22 @@ fn another_type_is_refused_with_the_way_out() {
     let message = problem.message();
     assert!(message.starts_with("`topology.exchanges[0].settings.type` must be DIRECT"));
     assert!(message.contains("delete the exchange"), "{problem}");
+}
+
+#[test]
+fn a_plain_file_keeps_what_amqp_set_and_cannot_add_it_to_an_exchange() {
+    let mut by_amqp = logs();
+    by_amqp.queues[0].1.auto_delete = true;
+    by_amqp.queues[0].1.rabbitmq_rules = true;
+    by_amqp.exchanges[0].1.rabbitmq_rules = true;
+    assert!(
+        tried_plan(&logs(), &known(&by_amqp, 0), true)
+            .unwrap()
+            .is_empty()
+    );
+    let problem = tried_plan(&by_amqp, &known(&logs(), 0), false).unwrap_err();
+    let named = "`topology.exchanges[0].settings.rabbitmq_rules` must be false";
+    assert!(problem.message().starts_with(named), "{problem}");
 }
 
 #[test]

@@ -25,7 +25,7 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::{DeduplicationHash, KeyHash, Position, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, RefusedItem, Rejection};
-use crate::data::version::{DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES};
+use crate::data::version::{DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES, RABBITMQ_RULES};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -45,7 +45,7 @@ impl State {
         command: &Publish,
         headers: &dyn MessageHeaders,
     ) -> Answer {
-        let count = count_messages(command)?;
+        let count = count_messages(command, self.version())?;
         let namespace = self.find_namespace(&command.namespace)?;
         let now = self.context.wall_now;
         let request = command.request.filter(|_| self.has(LASTING_NAMES));
@@ -144,7 +144,7 @@ impl State {
 }
 
 /// Counts the messages of a publish, or rejects it as malformed.
-pub(super) fn count_messages(command: &Publish) -> Result<u32, Rejection> {
+pub(super) fn count_messages(command: &Publish, version: u32) -> Result<u32, Rejection> {
     let runs = &command.runs;
     let total: u64 = runs.iter().map(|run| u64::from(run.count)).sum();
     check(
@@ -162,12 +162,15 @@ pub(super) fn count_messages(command: &Publish) -> Result<u32, Rejection> {
         "runs.priority",
         "be 0 to 31",
     )?;
-    let ttl = 1..=limits::TTL_MS_MAX;
+    let (ttl, must) = match version >= RABBITMQ_RULES {
+        true => (1..=limits::LONG_TTL_MS_MAX, "be 1 ms to 100 years"),
+        false => (1..=limits::TTL_MS_MAX, "be 1 ms to 1 year"),
+    };
     check(
         runs.iter()
             .all(|run| run.timing.ttl_ms.is_none_or(|ms| ttl.contains(&ms))),
         "runs.timing.ttl_ms",
-        "be 1 ms to 1 year",
+        must,
     )?;
     check(
         runs.iter().all(|run| {

@@ -8,7 +8,7 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::{Position, QueueId};
 use crate::data::limits;
 use crate::data::outcome::Rejection;
-use crate::exchanges::{LazyHeaders, route};
+use crate::exchanges::LazyHeaders;
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -86,14 +86,9 @@ impl Router<'_> {
         let read = || self.headers.headers(self.at.place, item);
         let mut headers = LazyHeaders::new(&read);
         let left = self.hops_left;
-        let routed = route(
-            &self.state.exchanges,
-            exchange,
-            &run.routing_key,
-            &mut headers,
-            left,
-            |_, _| {},
-        );
+        let routed =
+            self.state
+                .route_from(exchange, &run.routing_key, &mut headers, left, |_, _| {});
         let Some(routed) = routed else {
             // Routing failed because it ran out of hops, so none are left for later messages.
             self.hops_left = 0;

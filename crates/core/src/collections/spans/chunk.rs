@@ -29,16 +29,6 @@ impl Value for () {
     }
 }
 
-impl Value for u8 {
-    fn word(self) -> u64 {
-        u64::from(self)
-    }
-
-    fn of(word: u64) -> Option<Self> {
-        u8::try_from(word).ok()
-    }
-}
-
 impl Value for u32 {
     fn word(self) -> u64 {
         u64::from(self)

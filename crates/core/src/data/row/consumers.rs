@@ -6,6 +6,7 @@ use core::net::SocketAddr;
 use crate::data::id::{
     Fence, LeaseTime, Offset, Owner, QueueId, SessionId, UserId, saturating_u32,
 };
+use crate::data::session_mode::SessionMode;
 
 /// A consumer's session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,8 @@ pub struct SessionRow {
     pub left_in_order: bool,
     /// The user to whom it belongs.
     pub user: UserId,
+    /// How the session differs from an ordinary consumer.
+    pub mode: SessionMode,
 }
 
 /// An extension of all leases of a session that were granted after a given lease.
@@ -85,6 +88,8 @@ pub struct LeaseRow {
     pub deadline: LeaseTime,
     /// How many times the messages have been delivered, including this delivery.
     pub delivery_count: u32,
+    /// Whether the messages were leased before, although `delivery_count` is 1.
+    pub was_released: bool,
     /// When it began; 0 where that was not recorded.
     pub granted_at: LeaseTime,
 }
@@ -116,6 +121,11 @@ pub struct AttemptRange {
 }
 
 impl LeaseRow {
+    /// See [`crate::Grant::delivered_before`].
+    pub(crate) fn delivered_before(&self) -> bool {
+        self.delivery_count > 1 || self.was_released
+    }
+
     /// The fence of the last message.
     pub(crate) fn last_fence(&self) -> Fence {
         let further = u64::from(self.count.saturating_sub(1));

@@ -41,10 +41,13 @@ pub struct QueueRow {
     pub allowance: Option<Allowance>,
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
-    /// For an exclusive queue, the owning session, which is the only one that gets messages.
+    /// For an exclusive queue, the owning session.
     pub exclusive: Option<SessionId>,
     /// When the queue is deleted unless it is used first. A time in the past means that the deletion is in progress.
     pub unused_at: Option<LeaseTime>,
+    /// When the queue lost its owning session or, with `auto_delete`, its last consumer. Recorded from version 4 on, and moved
+    /// forward when the wait for its dead letters starts again.
+    pub abandoned_at: Option<LeaseTime>,
     /// The range of retained messages, if the queue is a stream.
     pub stream: Option<StreamRow>,
     /// The read position, if the queue is a consumer group.
@@ -79,6 +82,7 @@ impl QueueRow {
             created_at,
             exclusive: None,
             unused_at: None,
+            abandoned_at: None,
             cursor: None,
         }
     }

@@ -5,6 +5,7 @@ mod table;
 
 use alloc::{string::String, vec::Vec};
 
+use self::descriptor::within;
 pub use self::descriptor::{Bounds, Descriptor, Form, Role};
 pub use self::table::{QueueChanges, QueueSettings, Setting};
 use crate::data::limits;
@@ -70,6 +71,20 @@ impl Setting {
         newer.filter_map(|setting| Some((*setting, setting.descriptor().form.bounds()?)))
     }
 
+    /// The bounds of a scalar, in a queue with or without `rabbitmq_rules`.
+    #[must_use]
+    pub fn bounds(self, rabbitmq_rules: bool) -> Option<Bounds> {
+        match self {
+            Self::MessageTtl | Self::IdleExpiry if rabbitmq_rules => {
+                Some(within(1, limits::LONG_TTL_MS_MAX, "be 1 ms to 100 years"))
+            }
+            Self::MaxMessages | Self::MaxBytes if rabbitmq_rules => {
+                Some(within(0, u64::MAX, "be at least 0"))
+            }
+            _ => self.descriptor().form.bounds(),
+        }
+    }
+
     /// Whether a queue of this role may have the setting.
     #[must_use]
     pub fn applies_to(self, role: Role) -> bool {
@@ -94,8 +109,8 @@ impl QueueSettings {
     #[must_use]
     pub fn deliveries_max(&self) -> u32 {
         let default = match self.dead_letter {
-            Some(_) => limits::MAX_DELIVERIES_DEFAULT,
-            None => 0,
+            Some(_) if !self.rabbitmq_rules => limits::MAX_DELIVERIES_DEFAULT,
+            _ => 0,
         };
         self.max_deliveries.unwrap_or(default)
     }
@@ -103,7 +118,19 @@ impl QueueSettings {
     /// The backoff in force.
     #[must_use]
     pub fn backoff(&self) -> RetryBackoff {
-        self.retry_backoff.unwrap_or(RetryBackoff::DEFAULT)
+        self.retry_backoff.unwrap_or(match self.rabbitmq_rules {
+            true => RetryBackoff::NO_WAIT,
+            false => RetryBackoff::DEFAULT,
+        })
+    }
+
+    /// The priority by which the queue orders a message that arrives with `priority`.
+    pub(crate) fn clamp_priority(&self, priority: u8) -> u8 {
+        match self.max_priority {
+            Some(max) => priority.min(max as u8).max(limits::PRIORITY_DEFAULT),
+            None if self.rabbitmq_rules => limits::PRIORITY_DEFAULT,
+            None => priority,
+        }
     }
 
     /// The deduplication window in force, in ms; none with [`Deduplication::UntilDone`].
@@ -133,6 +160,7 @@ impl QueueSettings {
     }
 
     /// The settings in which `wanted` differs from `self`. A setting left unset in `wanted` matches the default of any release.
+    /// An unset `auto_delete`, `max_priority` or `rabbitmq_rules` matches any value. So does `max_deliveries`, if `self` has `rabbitmq_rules`.
     pub fn differing(&self, wanted: &Self) -> impl Iterator<Item = Setting> {
         let all = Setting::ALL.iter().copied();
         all.filter(|setting| !self.satisfies(*setting, wanted))
@@ -142,6 +170,7 @@ impl QueueSettings {
         match setting {
             Setting::MaxDeliveries => match wanted.max_deliveries {
                 Some(max) => self.deliveries_max() == max,
+                None if self.rabbitmq_rules => true,
                 None => matches!(
                     self.max_deliveries,
                     None | Some(limits::MAX_DELIVERIES_DEFAULT)
@@ -155,6 +184,9 @@ impl QueueSettings {
                 let default = limits::DEDUPLICATION_WINDOW_MS_DEFAULT;
                 self.deduplication_window_ms.unwrap_or(default)
                     == wanted.deduplication_window_ms.unwrap_or(default)
+            }
+            Setting::AutoDelete | Setting::MaxPriority | Setting::RabbitmqRules => {
+                !wanted.is_set(setting) || self.has_same(setting, wanted)
             }
             _ => self.has_same(setting, wanted),
         }

@@ -99,4 +99,29 @@ queue_settings! {
     DeduplicationWindow(deduplication_window_ms: Option<u64> = None),
     public_name: "deduplication_window", roles: [WorkQueue, Stream], since: version::DEDUPLICATION,
     form: Duration(within(limits::DEDUPLICATION_WINDOW_MS_MIN, limits::DEDUPLICATION_WINDOW_MS_MAX, "be 20 s to 7 days"));
+
+    /// Whether the queue is deleted when its last consumer ends or turns passive. The rules are in [`crate::command`].
+    AutoDelete(auto_delete: bool = false),
+    public_name: "auto_delete", roles: [WorkQueue], since: version::AUTO_DELETE,
+    form: Flag;
+
+    /// If set, a message that arrives is ordered by its priority clamped to [`limits::PRIORITY_DEFAULT`]`..=max_priority`. A change applies to
+    /// messages that arrive afterwards. A message that moves on to another queue arrives there with the priority that it was published with.
+    MaxPriority(max_priority: Option<u64> = None),
+    public_name: "max_priority", roles: [WorkQueue], since: version::RABBITMQ_RULES,
+    form: Count(within(limits::PRIORITY_DEFAULT as u64, limits::PRIORITY_MAX as u64, "be 4 to 31"));
+
+    /// Whether the queue follows RabbitMQ's rules.
+    ///
+    /// * If unset, `max_priority` is [`limits::PRIORITY_DEFAULT`], `max_deliveries` is never, and `retry_backoff` is no wait.
+    /// * Limits and times have wider bounds: see [`Setting::bounds`].
+    /// * Limits count only ready messages, and the queue may evict its last one. A delayed message always fits. The messages that a publish
+    ///   has had accepted so far all count as ready; those that its transaction requeues do not. `LimitTooLow` still counts all messages.
+    /// * With [`Overflow::DeadLetterHead`], fewer than [`limits::PARKED_WHILE_EVICTING_MAX`] parked messages never make the queue full
+    ///   while their size is below [`limits::PARKED_BYTES_WHILE_EVICTING_MAX`].
+    /// * If `dead_letter` has no routing key, a letter goes by the key of its [`crate::Route`]. Such a target may be the default exchange,
+    ///   which is then treated like any other exchange: the letter is parked until it is forwarded.
+    RabbitmqRules(rabbitmq_rules: bool = false),
+    public_name: "rabbitmq_rules", roles: [WorkQueue], since: version::RABBITMQ_RULES,
+    form: Flag;
 }

@@ -51,6 +51,7 @@ impl Generator {
                 settings: ExchangeSettings {
                     kind: self.exchange_type(),
                     alternate_exchange: self.random.one_in(4).then(|| self.exchange()),
+                    ..ExchangeSettings::default()
                 },
             }),
             3 => Command::UpdateExchange(UpdateExchange {
@@ -62,6 +63,7 @@ impl Generator {
                 namespace: self.namespace(),
                 exchange: self.exchange(),
                 with_bindings: self.random.one_in(3),
+                with_sources: false,
             }),
             5..=6 => Command::DeleteBinding(DeleteBinding {
                 namespace: self.namespace(),

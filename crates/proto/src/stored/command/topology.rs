@@ -4,7 +4,7 @@ use ticketrail_core::command::{
     CreateBinding, CreateExchange, CreateLabelled, CreateNamespace, CreateQueue, Creation,
     UpdateLabels,
 };
-use ticketrail_core::{ExchangeSettings, Labelled};
+use ticketrail_core::{ExchangeSettings, Labelled, Labels};
 
 use crate::store::{self, create_labelled, update_labels::Subject};
 use crate::stored::error::{DecodeError, required};
@@ -45,6 +45,8 @@ pub(super) fn create_exchange(c: &CreateExchange) -> store::CreateExchange {
         exchange: c.exchange.clone(),
         r#type: exchange_type(c.settings.kind) as i32,
         alternate_exchange: c.settings.alternate_exchange.clone(),
+        auto_delete: c.settings.auto_delete,
+        rabbitmq_rules: c.settings.rabbitmq_rules,
     }
 }
 
@@ -57,6 +59,8 @@ pub(super) fn create_exchange_from(
         settings: ExchangeSettings {
             kind: exchange_type_from(c.r#type)?,
             alternate_exchange: c.alternate_exchange,
+            auto_delete: c.auto_delete,
+            rabbitmq_rules: c.rabbitmq_rules,
         },
     })
 }
@@ -75,9 +79,9 @@ pub(super) fn create_binding_from(c: store::CreateBinding) -> Result<CreateBindi
     })
 }
 
-pub(super) fn create_labelled(c: &CreateLabelled) -> store::CreateLabelled {
+pub(super) fn create_labelled(creation: &Creation, its_labels: &Labels) -> store::CreateLabelled {
     use create_labelled::Creation as Stored;
-    let creation = match &c.creation {
+    let creation = match creation {
         Creation::Namespace(c) => Stored::Namespace(create_namespace(c)),
         Creation::Queue(c) => Stored::Queue(create_queue(c)),
         Creation::Exchange(c) => Stored::Exchange(create_exchange(c)),
@@ -85,7 +89,7 @@ pub(super) fn create_labelled(c: &CreateLabelled) -> store::CreateLabelled {
     };
     store::CreateLabelled {
         creation: Some(creation),
-        labels: labels(&c.labels),
+        labels: labels(its_labels),
     }
 }
 

@@ -6,7 +6,7 @@ use ticketrail_core::command::*;
 use ticketrail_core::*;
 
 use super::settings::settings;
-use super::{binding, exchange_type, name};
+use super::{binding, exchange_settings, name};
 
 pub(super) fn labels() -> impl Strategy<Value = Labels> {
     vec((name(), name()), 0..4)
@@ -21,11 +21,7 @@ fn creation() -> BoxedStrategy<Creation> {
             settings,
         })
     };
-    let exchange = |(namespace, exchange, kind, alternate_exchange)| {
-        let settings = ExchangeSettings {
-            kind,
-            alternate_exchange,
-        };
+    let exchange = |(namespace, exchange, settings)| {
         Creation::Exchange(CreateExchange {
             namespace,
             exchange,
@@ -36,13 +32,7 @@ fn creation() -> BoxedStrategy<Creation> {
     prop_oneof![
         name().prop_map(|namespace| Creation::Namespace(CreateNamespace { namespace })),
         (name(), name(), settings()).prop_map(queue).boxed(),
-        (
-            name(),
-            name(),
-            exchange_type(),
-            proptest::option::of(name())
-        )
-            .prop_map(exchange),
+        (name(), name(), exchange_settings()).prop_map(exchange),
         (name(), binding()).prop_map(bound).boxed(),
     ]
     .boxed()
@@ -50,6 +40,7 @@ fn creation() -> BoxedStrategy<Creation> {
 
 pub(super) fn command() -> impl Strategy<Value = Command> {
     let create = |(creation, labels)| Command::CreateLabelled(CreateLabelled { creation, labels });
+    let declare = |(creation, labels)| Command::Declare(Declare { creation, labels });
     let update = |(of, set, remove): (Creation, _, _)| {
         let (namespace, subject) = of.subject();
         let namespace = namespace.to_owned();
@@ -62,6 +53,7 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
     };
     prop_oneof![
         (creation(), labels()).prop_map(create),
+        (creation(), labels()).prop_map(declare),
         (creation(), labels(), vec(name(), 0..3)).prop_map(update),
     ]
 }

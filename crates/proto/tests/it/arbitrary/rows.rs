@@ -7,8 +7,8 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::{
-    client, exchange_type, labels, letters, name, owner, repeats, rule, settings, streams, tls,
-    users,
+    client, exchange_settings, labels, letters, mode, name, owner, repeats, rule, settings,
+    streams, tls, users,
 };
 
 /// Any key of a row.
@@ -103,12 +103,15 @@ fn exchange_row() -> impl Strategy<Value = Row> {
         any::<u64>().prop_map(|id| RouteTarget::Exchange(ExchangeId(id))),
     ];
     prop_oneof![
-        (name(), name(), exchange_type(), numbers).prop_map(
-            |(namespace, name, kind, (alternate, next_binding, created_at))| {
+        (name(), name(), exchange_settings(), numbers).prop_map(
+            |(namespace, name, settings, (alternate, next_binding, created_at))| {
                 Row::Exchange(ExchangeRow {
                     namespace,
                     name,
-                    kind,
+                    kind: settings.kind,
+                    alternate_name: settings.alternate_exchange,
+                    auto_delete: settings.auto_delete,
+                    rabbitmq_rules: settings.rabbitmq_rules,
                     alternate: alternate.map(ExchangeId),
                     next_binding,
                     unroutable: next_binding / 3,
@@ -234,12 +237,13 @@ fn queue_row() -> impl Strategy<Value = Row> {
                 }))
             }
         ),
-        (session, owner(), standing(), client()).prop_map(
+        (session, owner(), standing(), client(), mode()).prop_map(
             |(
                 (queue, prefetch, lease_ms, turn, grace, (prefetch_bytes, priority, left_in_order)),
                 owner,
                 (renewal, lapse, alone),
                 client,
+                mode,
             )| {
                 Row::Session(SessionRow {
                     queue: QueueId(queue),
@@ -257,6 +261,7 @@ fn queue_row() -> impl Strategy<Value = Row> {
                     left_in_order,
                     key_prefetch: prefetch % 3,
                     user: UserId(queue / 3),
+                    mode,
                 })
             }
         ),
@@ -308,6 +313,7 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22])
         next_fence: Fence(n[13]),
         next_turn: n[14],
         next_attempt: n[15],
+        abandoned_at: Some(LeaseTime(n[16])).filter(|time| time.0.is_multiple_of(3)),
         alone_next: n[1].is_multiple_of(2),
         is_handing_out: n[1].is_multiple_of(3),
         kept_free_until: Some(LeaseTime(n[2])).filter(|time| time.0.is_multiple_of(3)),
@@ -362,14 +368,23 @@ fn runs() -> impl Strategy<Value = Row> {
 
 fn message_row() -> impl Strategy<Value = Row> {
     let lease = any::<(u32, u64, Option<u128>, (u64, u64), u32)>();
+    let route = || {
+        (name(), name()).prop_map(|(exchange, routing_key)| {
+            Box::new(Route {
+                exchange,
+                routing_key,
+            })
+        })
+    };
     let death = (
         name(),
         reason(),
         name(),
         any::<(u64, u64, u64, Option<u64>)>(),
+        (of(route()), of(route())).boxed(),
     )
         .prop_map(
-            |(queue, reason, routing_key, (count, first, last, offset))| Death {
+            |(queue, reason, routing_key, (count, first, last, offset), routes)| Death {
                 queue,
                 reason,
                 count,
@@ -377,6 +392,8 @@ fn message_row() -> impl Strategy<Value = Row> {
                 last_time: WallTime(last),
                 routing_key,
                 offset: offset.map(Offset),
+                arrived_by: routes.0,
+                left_by: routes.1,
             },
         );
     prop_oneof![
@@ -393,6 +410,7 @@ fn message_row() -> impl Strategy<Value = Row> {
                 session: session.map(SessionId),
                 deadline: LeaseTime(deadline),
                 delivery_count,
+                was_released: fence.is_multiple_of(2),
                 granted_at: LeaseTime(granted_at),
             })
         }),

@@ -501,7 +501,13 @@ fn reporting_workers() {
         delivered_per_second: 17.5,
         in_flight: 4,
         prefetch: 100,
+        protocol: String::new(),
     };
+    let of_amqp = Worker {
+        protocol: "amqp".to_owned(),
+        ..worker.clone()
+    };
+    golden("peer/worker_with_protocol", &of_amqp);
     let queue = ServedQueue {
         queue_id: 7,
         workers: vec![worker.clone()],

@@ -80,8 +80,11 @@ fn delivery() -> Delivery {
             original_routing_key: "orders".to_owned(),
             group: String::new(),
             is_last: false,
+            arrived_by: None,
         }],
         redelivered_to_session: true,
+        delivered_before: false,
+        arrived_by: None,
     }
 }
 

@@ -47,6 +47,9 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         consumer_name: String::new(),
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
+        declaration: None,
+        queue_owner: None,
     };
     let attach_alone = AttachConsumer {
         exclusive: true,

@@ -87,6 +87,9 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         consumer_name: String::new(),
         key_prefetch: 1_000,
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
+        declaration: None,
+        queue_owner: None,
     });
     vec![
         (

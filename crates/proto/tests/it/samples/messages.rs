@@ -91,6 +91,9 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         consumer_name: "packer".to_owned(),
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
+        declaration: None,
+        queue_owner: None,
     });
     vec![
         ("remove_messages", remove(None), vec![]),

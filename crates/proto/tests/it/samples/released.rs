@@ -144,6 +144,8 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 namespace: namespace(),
                 queue: queue(),
                 if_empty: true,
+                if_unused: false,
+                ignores_leased: false,
             }),
         ),
         (
@@ -196,6 +198,9 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 consumer_name: String::new(),
                 key_prefetch: 1,
                 user: UserId::ANONYMOUS,
+                mode: Default::default(),
+                declaration: None,
+                queue_owner: None,
             }),
         ),
         (
@@ -205,6 +210,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 owner: owner(),
                 prefetch: 50,
                 prefetch_bytes: None,
+                passive: false,
             }),
         ),
         (

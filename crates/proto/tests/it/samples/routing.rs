@@ -17,6 +17,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         settings: ExchangeSettings {
             kind: ExchangeType::Topic,
             alternate_exchange: alternate_exchange(),
+            auto_delete: false,
+            rabbitmq_rules: false,
         },
     };
     let update = UpdateExchange {
@@ -28,6 +30,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         namespace: namespace(),
         exchange: exchange(),
         with_bindings: true,
+        with_sources: false,
     };
     let bind = CreateBinding {
         namespace: namespace(),
@@ -59,12 +62,16 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         consumer_name: String::new(),
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
+        declaration: None,
+        queue_owner: None,
     };
     let prefetch = SetPrefetch {
         session: SessionId(ID),
         owner: owner(),
         prefetch: 50,
         prefetch_bytes: Some(1 << 19),
+        passive: false,
     };
     let alone = UpdateQueue {
         namespace: namespace(),

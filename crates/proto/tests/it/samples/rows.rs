@@ -4,7 +4,7 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::routing::rule;
-use super::{ID, holders, labels, letters, owner, producers, settings, times};
+use super::{ID, holders, labels, letters, owner, producers, rabbitmq, settings, times};
 
 /// A publish, and then fifty that are alike.
 pub(super) fn series() -> Vec<RunSeries> {
@@ -233,6 +233,9 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
                 next_binding: 1,
                 unroutable: 300,
                 created_at: None,
+                alternate_name: None,
+                auto_delete: false,
+                rabbitmq_rules: false,
             }),
         ),
         (
@@ -246,6 +249,9 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
                 next_binding: 8,
                 unroutable: 0,
                 created_at: Some(WallTime(1_800_000_000_000)),
+                alternate_name: None,
+                auto_delete: false,
+                rabbitmq_rules: false,
             }),
         ),
         (
@@ -260,6 +266,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(times::rows());
     all.extend(letters::rows());
     all.extend(holders::rows());
+    all.extend(rabbitmq::rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
     all.extend(super::messages::rows());
@@ -354,6 +361,7 @@ pub(super) fn queue_row() -> QueueRow {
         stream: None,
         cursor: None,
         declarations: Vec::new(),
+        abandoned_at: None,
     }
 }
 
@@ -365,6 +373,7 @@ pub(super) fn lease() -> LeaseRow {
         deadline: LeaseTime(153_456),
         delivery_count: 2,
         granted_at: LeaseTime(0),
+        was_released: false,
     }
 }
 
@@ -385,6 +394,7 @@ pub(super) fn session() -> SessionRow {
         left_in_order: false,
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
+        mode: Default::default(),
     }
 }
 
@@ -397,6 +407,8 @@ pub(super) fn death(reason: DeathReason) -> Death {
         last_time: WallTime(1_800_000_000_004),
         routing_key: "orders".to_owned(),
         offset: None,
+        arrived_by: None,
+        left_by: None,
     }
 }
 

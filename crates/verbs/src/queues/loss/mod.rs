@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{Group, Queue};
 use ticketrail_client::{Error, QueueStats, Reason};
 use ticketrail_views::advice::retention::{Count, Precision, unfinished};
-use ticketrail_views::text::units::{count_of, plural, show_count, show_duration};
+use ticketrail_views::text::units::{count_of, plural, show_count};
 
 use super::source::Source;
 use crate::args::Consent;
@@ -38,8 +38,8 @@ pub(crate) struct Loss {
     groups: Vec<(String, Count)>,
     /// The number of groups that the user has no right to watch.
     hidden_groups: usize,
-    /// If set, the messages are deleted only after `source` has been unused for this long.
-    idle_expiry: Option<std::time::Duration>,
+    /// If set, the messages are deleted only once this holds, such as `it is unused for 1h`.
+    condition: Option<String>,
 }
 
 /// Shows a dry run, or asks the person who typed the command. Returns whether to carry it out.
@@ -175,7 +175,7 @@ impl Contents {
             messages,
             hidden_groups: (all as usize).saturating_sub(groups.len()),
             groups,
-            idle_expiry: None,
+            condition: None,
         }
     }
 }
@@ -200,7 +200,7 @@ impl Loss {
             messages: Count::exact(messages),
             groups: Vec::new(),
             hidden_groups: 0,
-            idle_expiry: None,
+            condition: None,
         }
     }
 
@@ -212,11 +212,10 @@ impl Loss {
             "unfinished "
         };
         let messages = format!("{} {kind}message{}", shown(count), plural(count.0));
-        let mut lines = vec![match (self.idle_expiry, is_done) {
-            (Some(time), _) => format!(
-                "{source} {} be deleted with its {messages} once it is unused for {}",
+        let mut lines = vec![match (&self.condition, is_done) {
+            (Some(condition), _) => format!(
+                "{source} {} be deleted with its {messages} once {condition}",
                 if is_done { "will" } else { "would" },
-                show_duration(time)
             ),
             (None, true) => format!("{messages} deleted from {source}"),
             (None, false) => format!("{messages} would be deleted from {source}"),
@@ -263,7 +262,7 @@ impl Loss {
             "exact": self.messages.1 == Precision::Exact,
             "groups": groups.collect::<Value>(),
             "hidden_groups": self.hidden_groups,
-            "when_unused": self.idle_expiry.is_some(),
+            "when_unused": self.condition.is_some(),
         })
     }
 }

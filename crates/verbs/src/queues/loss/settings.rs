@@ -1,13 +1,13 @@
-//! New settings that delete messages: a lower retention, or a shorter idle expiry.
+//! New settings that delete messages: a lower retention, a shorter idle expiry, or auto-delete.
 //!
 //! No other setting does. A work queue refuses a limit below what it holds, and a new time to live is only for new messages.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use ticketrail_client::QueueSettings;
 use ticketrail_client::proto::{Group, Right};
 use ticketrail_views::advice::retention::{self, Count, Limits, Precision, lower};
+use ticketrail_views::text::units::show_duration;
 
 use super::{Contents, Loss, confirm, needs_forecast};
 use crate::args::Consent;
@@ -27,7 +27,8 @@ pub(crate) struct Change {
 #[derive(Debug)]
 enum Lowered {
     Retention(Limits),
-    IdleExpiry(Duration),
+    /// The queue or group is deleted once this condition holds.
+    Lifetime(String),
 }
 
 impl Change {
@@ -40,7 +41,8 @@ impl Change {
         let mut lowered = Vec::new();
         for (source, new) in wanted {
             let may_delete = new.max_age.or(new.idle_expiry).is_some()
-                || new.max_bytes.or(new.max_messages).is_some();
+                || new.max_bytes.or(new.max_messages).is_some()
+                || new.auto_delete;
             // A dry run always looks the queue up, so that it fails if the queue is missing.
             if (may_delete || consent.dry_run)
                 && let Some(contents) = Contents::before(context, source, consent).await?
@@ -72,7 +74,7 @@ impl Change {
                         retention::forecast(client, queue, groups, limits, may_peek).await?;
                     contents.loss(cut, unfinished)
                 }
-                Lowered::IdleExpiry(time) => when_unused(contents, *time),
+                Lowered::Lifetime(condition) => deleted_once(contents, condition),
             });
         }
         Ok(losses)
@@ -92,7 +94,7 @@ impl Change {
             if after.queue.settings != before.queue.settings {
                 losses.push(match lowered {
                     Lowered::Retention(_) => cut_between(before, &after),
-                    Lowered::IdleExpiry(time) => when_unused(&after, *time),
+                    Lowered::Lifetime(condition) => deleted_once(&after, condition),
                 });
             }
         }
@@ -104,16 +106,20 @@ impl Lowered {
     fn of(contents: &Contents, new: &QueueSettings) -> Option<Self> {
         let old = contents.queue.settings.as_ref()?;
         let time = |span: Option<prost_types::Duration>| show::duration(span.as_ref());
+        if new.auto_delete && !old.auto_delete {
+            return Some(Self::Lifetime("its last consumer leaves".to_owned()));
+        }
         if contents.queue.stream.is_none() {
-            return lower(time(old.idle_expiry), time(new.idle_expiry)).map(Self::IdleExpiry);
+            let expiry = show_duration(lower(time(old.idle_expiry), time(new.idle_expiry))?);
+            return Some(Self::Lifetime(format!("it is unused for {expiry}")));
         }
         Limits::lowered(old, new).map(Self::Retention)
     }
 }
 
-fn when_unused(contents: &Contents, time: Duration) -> Loss {
+fn deleted_once(contents: &Contents, condition: &str) -> Loss {
     Loss {
-        idle_expiry: Some(time),
+        condition: Some(condition.to_owned()),
         ..contents.deleted()
     }
 }

@@ -10,15 +10,17 @@ use ticketrail_views::text::units::{count_of, show_count};
 
 use crate::failure::Result;
 use crate::invocation::Context;
+use crate::show::consumer::is_other_protocol;
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, about, duration, hex, name, only_if, or_dash};
 
 /// The timeout for querying one node.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
-const TITLES: [&str; 9] = [
+const TITLES: [&str; 10] = [
     "#NODE",
     "CLIENT",
+    "PROTOCOL",
     "USER",
     "TLS",
     "#FOR",
@@ -27,6 +29,17 @@ const TITLES: [&str; 9] = [
     "PUBLISHES",
     "CONSUMES",
 ];
+
+/// The optional columns that the table has.
+#[derive(Clone, Copy)]
+struct Columns {
+    /// A client speaks something else than gRPC.
+    protocol: bool,
+    /// A client has logged in.
+    user: bool,
+    /// A node has a certificate.
+    tls: bool,
+}
 
 pub(super) async fn run(
     context: &Context,
@@ -67,16 +80,21 @@ pub(super) async fn run(
     }
     if !rows.is_empty() {
         let namespace = &context.global.namespace;
-        let has_users = rows
-            .iter()
-            .any(|(_, client)| !["", ANONYMOUS].contains(&&*client.user));
+        let clients = || rows.iter().map(|(_, client)| client);
+        let columns = Columns {
+            protocol: clients().any(|client| is_other_protocol(&client.protocol)),
+            user: clients().any(|client| !["", ANONYMOUS].contains(&&*client.user)),
+            tls: has_tls,
+        };
         let rows = rows
             .iter()
-            .map(|(node, client)| cells(*node, client, namespace, has_tls, has_users));
+            .map(|(node, client)| cells(*node, client, namespace, columns));
         let rows: Vec<_> = rows.collect();
-        context
-            .show
-            .line(&show::table_of(&TITLES, &rows, &["USER", "TLS"]))?;
+        context.show.line(&show::table_of(
+            &TITLES,
+            &rows,
+            &["PROTOCOL", "USER", "TLS"],
+        ))?;
     }
     let count = rows.len() as u64;
     let more = match others {
@@ -96,15 +114,8 @@ pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClient
     context.client_of(endpoint, NODE_TIMEOUT)?.clients().await
 }
 
-/// Builds a client's table row. `namespace` is this command's namespace, which the row leaves out. `has_tls` says whether any node has
-/// a certificate, and `has_users` whether any client has logged in.
-fn cells(
-    node: u64,
-    client: &Client,
-    namespace: &str,
-    has_tls: bool,
-    has_users: bool,
-) -> [String; 9] {
+/// Builds a client's table row. `namespace` is this command's namespace, which the row leaves out.
+fn cells(node: u64, client: &Client, namespace: &str, columns: Columns) -> [String; 10] {
     let consumes: Vec<String> = client.consumers.iter().map(consumer).collect();
     let destinations = client.destinations.iter();
     let publishes: Vec<String> = destinations
@@ -113,8 +124,9 @@ fn cells(
     [
         node.to_string(),
         client.address.clone(),
-        only_if(has_users, || or_dash(name(&client.user))),
-        match (has_tls, client.encrypted) {
+        only_if(columns.protocol, || or_dash(name(&client.protocol))),
+        only_if(columns.user, || or_dash(name(&client.user))),
+        match (columns.tls, client.encrypted) {
             (false, _) => String::new(),
             (true, true) => "yes".to_owned(),
             (true, false) => "plain".to_owned(),
@@ -182,6 +194,7 @@ fn object(node: u64, client: &Client) -> Value {
     json!({
         "node_id": node,
         "address": client.address,
+        "protocol": (!client.protocol.is_empty()).then_some(&client.protocol),
         "user": (!client.user.is_empty()).then_some(&client.user),
         "connected_for_seconds": connected_for.map(|time| time.as_secs_f64()),
         "program": client.program,

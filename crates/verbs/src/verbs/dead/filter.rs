@@ -72,6 +72,7 @@ fn header((key, value): &(String, Option<String>)) -> Header {
     Header {
         key: key.clone(),
         value: value.as_ref().map(text),
+        ..Default::default()
     }
 }
 

@@ -11,18 +11,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use futures::future::{join, join_all};
-use ticketrail_broker::{JobRequest, MessageFilter, NewMessage, Problem, Valid};
+use ticketrail_broker::{JobRequest, MessageFilter, NewMessage, Valid};
 use ticketrail_core::{JobTask, MessageId, Offset, OnKeyFailure, QueueSettings, State};
-use ticketrail_proto::error::Reason;
 use ticketrail_proto::stored::decode_message;
 use ticketrail_proto::v1;
-use tokio::time::Instant;
 
 use super::super::history::ids;
 use super::super::invariants::{Order, Violation, invoiced_once_in_order};
 use super::messages::{batch_of, to_queue};
-use super::{Client, Told, plain_settings};
-use crate::sim::handle::Handle;
+use super::{Client, plain_settings};
 use crate::sim::names;
 
 /// Theirs alone.
@@ -33,15 +30,6 @@ const INVOICES: &str = "invoices";
 const CUSTOMERS: usize = 3;
 /// More orders than this that are not done, and the shop waits.
 const BACKLOG_MAX: u64 = 12;
-
-/// Refusals that no trouble explains.
-const MIXED_UP: [Reason; 5] = [
-    Reason::AlreadyExists,
-    Reason::InvalidField,
-    Reason::NamespaceNotFound,
-    Reason::QueueNotFound,
-    Reason::RequestIdReused,
-];
 
 /// Works until the clients are told to stop, the cluster knows keys, and each order has its invoice.
 pub(crate) fn run(client: &mut dyn FnMut() -> Client) -> impl Future<Output = ()> + Send + use<> {
@@ -189,25 +177,6 @@ impl Client {
             .await;
         }
         others + parked
-    }
-
-    /// Repeats a call until it is answered. Whoever waits for these clients has the deadline.
-    async fn until_answered<T, F>(&mut self, make: impl Fn(Handle, Instant) -> F) -> T
-    where
-        T: Send + 'static,
-        F: Future<Output = Result<T, Problem>> + Send + 'static,
-    {
-        loop {
-            match self.call(&make).await {
-                Told::Done(done) => return done,
-                Told::Refused(problem) if MIXED_UP.contains(&problem.reason()) => {
-                    let told = format!("c{} is refused in `{NAMESPACE}`: {problem}", self.id);
-                    self.history.violation(told);
-                }
-                Told::Refused(_) | Told::Unknown => {}
-            }
-            self.pause(5, 100).await;
-        }
     }
 }
 

@@ -13,9 +13,10 @@ use ticketrail_proto::v1::SettleKind;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use super::super::Told;
 use super::super::consumer::{News, ON_THE_WAY_MAX, pump};
 use super::super::messages::span;
-use super::{Client, INVOICES, NAMESPACE, ORDERS, Order, Told, message, order_in};
+use super::{Client, INVOICES, NAMESPACE, ORDERS, Order, message, order_in};
 use crate::sim::handle::Handle;
 
 pub(super) async fn run(mut client: Client, is_over: Arc<AtomicBool>) {

@@ -1,0 +1,269 @@
+//! Calls for protocols that compare declarations by their own rules: they look a thing up, and create it only if it is missing.
+
+use std::collections::BTreeMap;
+
+use ticketrail_core::command::{
+    CreateBinding, CreateExchange, CreateNamespace, CreateQueue, Creation, Declare,
+};
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::{
+    Binding, Command, ExchangeSettings, Labels, Outcome, Owner, QueueSettings, Right, SessionId,
+    State,
+};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::{public, v1};
+use tokio::time::Instant;
+
+use super::describe;
+use crate::access::Resource;
+use crate::broker::authorized::AuthorizedBroker;
+pub use crate::input::names::ServerName;
+use crate::input::names::{Name, Namespace, is_server_named};
+use crate::input::valid::Valid;
+
+/// Marks a binding whose rule its exchange accepts only from AMQP, so that an exported topology can create it again.
+const LENIENT_LABEL: (&str, &str) = ("tr.amqp.lenient", "true");
+
+/// Each right on a queue that is more than `watch`. `operate` includes the last two.
+const RIGHTS_TO_RENEW: [Right; 6] = [
+    Right::Publish,
+    Right::Consume,
+    Right::Peek,
+    Right::Configure,
+    Right::Redrive,
+    Right::Pause,
+];
+
+/// A queue or a stream, with all that a protocol needs to answer a declaration.
+#[derive(Clone, Debug)]
+pub struct FoundQueue {
+    /// Its settings.
+    pub settings: v1::QueueSettings,
+    /// The settings with which it was declared before an operator changed them.
+    pub earlier_settings: Vec<v1::QueueSettings>,
+    /// Its labels.
+    pub labels: BTreeMap<String, String>,
+    /// Its counts.
+    pub stats: v1::QueueStats,
+    /// Whether it will be deleted unless it is used.
+    pub is_expiring: bool,
+    /// Whether it is about to be deleted because its owner or its last consumer has left.
+    pub is_abandoned: bool,
+    /// The session that owns it, if it is exclusive.
+    pub owner: Option<SessionId>,
+    /// When the process that serves the owner was last known to run. `None` if the owner is not connected.
+    pub owner_seen_at: Option<Instant>,
+}
+
+impl AuthorizedBroker {
+    /// Checks that the caller can use these calls in a namespace.
+    ///
+    /// # Errors
+    /// The caller has no right there; no such namespace; the cluster is being upgraded; no leader in time.
+    pub async fn enter_namespace(
+        &self,
+        Namespace(namespace): Namespace<'_>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        self.read_namespace(namespace, deadline, |_, _| ()).await?;
+        let namespace = namespace.to_owned();
+        let sample = declare(
+            Creation::Namespace(CreateNamespace { namespace }),
+            Labels::default(),
+        );
+        self.log().await_version(&sample, deadline).await
+    }
+
+    /// Reads a queue linearizably. Any right in the namespace will do for an exclusive queue that a node has named.
+    ///
+    /// # Errors
+    /// The caller may not watch it; no leader in time.
+    pub async fn find_queue(
+        &self,
+        queue: Name<'_>,
+        deadline: Instant,
+    ) -> Result<Option<FoundQueue>, Problem> {
+        let (namespace, name) = queue.parts();
+        self.require_to_find(namespace, name).await?;
+        let now = self.log().wall_now();
+        let look = |state: &State| {
+            let view = state.queue(namespace, name)?;
+            let session = view.owner.and_then(|owner| state.session(owner));
+            let connected = session.filter(|session| session.connected);
+            Some(FoundQueue {
+                settings: public::queue_settings(view.settings),
+                earlier_settings: view
+                    .declarations
+                    .iter()
+                    .map(public::queue_settings)
+                    .collect(),
+                labels: public::labels(&state.labels(&LabelsOf::Queue(view.id)), ""),
+                stats: describe::stats(state, view, now),
+                is_expiring: view.consumers == 0 && view.unused_at.is_some(),
+                is_abandoned: view.abandoned_at.is_some(),
+                owner: view.owner,
+                owner_seen_at: connected.and_then(|session| self.seen_at(session.owner)),
+            })
+        };
+        let found = self.broker().read(deadline, look).await?;
+        if is_server_named(name) && found.as_ref().is_some_and(|found| found.owner.is_none()) {
+            self.require(Right::Watch, namespace, name).await?;
+        }
+        Ok(found)
+    }
+
+    /// Counts a use of a queue, which postpones its expiry. Returns `false` if that finds the queue gone.
+    /// A caller that may only watch the queue changes nothing, unless its connection `is_owner` of it.
+    ///
+    /// # Errors
+    /// Those of [`Self::find_queue`].
+    pub async fn renew_queue(
+        &self,
+        queue: Name<'_>,
+        is_owner: bool,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        let (namespace, name) = queue.parts();
+        self.require_to_find(namespace, name).await?;
+        let may = |right| self.caller().may(right, Resource::name(namespace, name));
+        if !is_owner && !RIGHTS_TO_RENEW.into_iter().any(may) {
+            return Ok(true);
+        }
+        // No work queue can have these settings, so the command cannot bring back a queue that was just deleted.
+        let impossible = QueueSettings {
+            max_age_ms: Some(1),
+            ..QueueSettings::default()
+        };
+        let command = declare(queue_creation(queue, impossible), Labels::default());
+        match self
+            .write_checked(namespace, None, &command, deadline, created)
+            .await
+        {
+            Err(problem) if problem.reason() == Reason::InvalidField => Ok(false),
+            renewed => renewed.map(|_| true),
+        }
+    }
+
+    /// Creates a queue unless one has its name, and returns whether it is new.
+    ///
+    /// # Errors
+    /// The caller may not create it; no such namespace; too many queues.
+    pub async fn declare_queue(
+        &self,
+        queue: Name<'_>,
+        Valid(settings): Valid<QueueSettings>,
+        Valid(labels): Valid<Labels>,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        let command = declare(queue_creation(queue, settings), labels);
+        let declared = self.perform(queue.parts().0, &command, deadline, created);
+        Ok(declared.await?.value)
+    }
+
+    /// Creates an exchange unless one has its name, and returns whether it is new. An exchange that `is_built_in` always exists in the
+    /// eyes of the protocol's clients, so any right on it will do. Its name and settings must not come from the client.
+    ///
+    /// # Errors
+    /// The caller may not create it; no such namespace; too many exchanges.
+    pub async fn declare_exchange(
+        &self,
+        exchange: Name<'_>,
+        Valid(settings): Valid<ExchangeSettings>,
+        Valid(labels): Valid<Labels>,
+        is_built_in: bool,
+        deadline: Instant,
+    ) -> Result<bool, Problem> {
+        let (namespace, name) = exchange.parts();
+        let creation = CreateExchange {
+            namespace: namespace.to_owned(),
+            exchange: name.to_owned(),
+            settings,
+        };
+        let command = declare(Creation::Exchange(creation), labels);
+        match is_built_in {
+            true => self.require(Right::Watch, namespace, name).await?,
+            false => self.require_all(&self.rights_for(&command)).await?,
+        }
+        let declared = self.write_checked(
+            namespace,
+            self.act_of(&command),
+            &command,
+            deadline,
+            created,
+        );
+        Ok(declared.await?.value)
+    }
+
+    /// Adds a binding with any rule that RabbitMQ accepts. Writes nothing if it exists.
+    ///
+    /// # Errors
+    /// Those of [`Self::create_binding`].
+    pub async fn declare_binding(
+        &self,
+        Namespace(namespace): Namespace<'_>,
+        Valid(binding): Valid<Binding>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let creation = Creation::Binding(CreateBinding {
+            namespace: namespace.to_owned(),
+            binding,
+        });
+        match self
+            .declare(creation.clone(), Labels::default(), deadline)
+            .await
+        {
+            Err(problem) if problem.reason() == Reason::InvalidField => {
+                let command = declare(creation, Labels::from_iter([LENIENT_LABEL]));
+                self.perform(namespace, &command, deadline, created)
+                    .await
+                    .map(drop)
+            }
+            declared => declared.map(drop),
+        }
+    }
+
+    async fn require_to_find(&self, namespace: &str, queue: &str) -> Result<(), Problem> {
+        match is_server_named(queue) {
+            true => {
+                self.caller()
+                    .require_somewhere(Right::Watch, namespace)
+                    .await
+            }
+            false => self.require(Right::Watch, namespace, queue).await,
+        }
+    }
+
+    fn seen_at(&self, process: Owner) -> Option<Instant> {
+        let (own, now) = (self.log().hub.owner(), Instant::now());
+        if (process.node, process.boot) == (own.node, own.boot) {
+            return Some(now);
+        }
+        let (boot, silence) = self.log().peers.silence(process.node)?;
+        now.checked_sub(silence).filter(|_| boot == process.boot)
+    }
+}
+
+/// Whether a binding with these labels may have any rule that RabbitMQ accepts.
+pub(super) fn is_lenient(labels: &Labels) -> bool {
+    labels.iter().any(|label| label == LENIENT_LABEL)
+}
+
+fn declare(creation: Creation, labels: Labels) -> Command {
+    Command::Declare(Declare { creation, labels })
+}
+
+fn queue_creation(queue: Name<'_>, settings: QueueSettings) -> Creation {
+    let (namespace, queue) = queue.parts();
+    Creation::Queue(CreateQueue {
+        namespace: namespace.to_owned(),
+        queue: queue.to_owned(),
+        settings,
+    })
+}
+
+fn created(outcome: &Outcome) -> Option<bool> {
+    match *outcome {
+        Outcome::Queue { created, .. } | Outcome::Declared { created } => Some(created),
+        _ => None,
+    }
+}

@@ -1,0 +1,152 @@
+//! What RabbitMQ's clients need: modes of sessions, declarations, things that delete themselves, and the routes of dead letters.
+
+use bytes::Bytes;
+use ticketrail_core::command::*;
+use ticketrail_core::row::*;
+use ticketrail_core::*;
+
+use super::rows::{death, lease, queue_row, session};
+use super::{ID, owner, settings};
+
+const MODE: SessionMode = SessionMode {
+    bound: true,
+    plain_turns: true,
+    sole: true,
+    passive: true,
+};
+
+pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
+    let (session, owner) = (SessionId(ID), owner());
+    let labels = || Labels::from_iter([("tr.amqp.durable", "false")]);
+    let attach = AttachConsumer {
+        namespace: "shop".to_owned(),
+        queue: "answers".to_owned(),
+        session,
+        owner,
+        prefetch: 0,
+        prefetch_bytes: None,
+        lease_ms: None,
+        priority: 0,
+        client: None,
+        exclusive: true,
+        consumer_name: String::new(),
+        key_prefetch: 1,
+        user: UserId::ANONYMOUS,
+        mode: MODE,
+        declaration: Some(Box::new(QueueDeclaration {
+            settings: settings(),
+            labels: labels(),
+        })),
+        queue_owner: Some(SessionId(ID + 1)),
+    };
+    let cancel = SetPrefetch {
+        session,
+        owner,
+        prefetch: 0,
+        prefetch_bytes: None,
+        passive: true,
+    };
+    let declare = Declare {
+        creation: Creation::Exchange(CreateExchange {
+            namespace: "shop".to_owned(),
+            exchange: "events".to_owned(),
+            settings: ExchangeSettings {
+                auto_delete: true,
+                rabbitmq_rules: true,
+                ..ExchangeSettings::default()
+            },
+        }),
+        labels: labels(),
+    };
+    let unused = DeleteQueue {
+        namespace: "shop".to_owned(),
+        queue: "orders".to_owned(),
+        if_empty: false,
+        if_unused: true,
+        ignores_leased: true,
+    };
+    let bound = DeleteExchange {
+        namespace: "shop".to_owned(),
+        exchange: "events".to_owned(),
+        with_bindings: true,
+        with_sources: true,
+    };
+    let all = [
+        ("attach_with_a_mode", Command::AttachConsumer(attach)),
+        ("set_prefetch_passive", Command::SetPrefetch(cancel)),
+        ("fetch", Command::Fetch(Fetch { session, owner })),
+        ("declare", Command::Declare(declare)),
+        ("delete_queue_if_unused", Command::DeleteQueue(unused)),
+        (
+            "delete_exchange_with_sources",
+            Command::DeleteExchange(bound),
+        ),
+    ];
+    all.map(|(name, command)| (name, command, vec![])).into()
+}
+
+pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
+    let queue = QueueId(90);
+    let route = |exchange: &str| {
+        Some(Box::new(Route {
+            exchange: exchange.to_owned(),
+            routing_key: "paid".to_owned(),
+        }))
+    };
+    vec![
+        (
+            "session_with_a_mode",
+            RowKey::Session(SessionId(ID + 90)),
+            Row::Session(SessionRow {
+                mode: MODE,
+                ..session()
+            }),
+        ),
+        (
+            "queue_abandoned",
+            RowKey::Queue(queue),
+            Row::Queue(Box::new(QueueRow {
+                unused_at: Some(LeaseTime(123_556)),
+                abandoned_at: Some(LeaseTime(123_456)),
+                ..queue_row()
+            })),
+        ),
+        (
+            "lease_after_a_release",
+            RowKey::Lease(queue, Offset(7)),
+            Row::Lease(LeaseRow {
+                delivery_count: 1,
+                was_released: true,
+                ..lease()
+            }),
+        ),
+        (
+            "deaths_with_routes",
+            RowKey::Deaths(queue, Offset(7)),
+            Row::Deaths(History {
+                deaths: vec![Death {
+                    arrived_by: route("retry"),
+                    left_by: route("events"),
+                    ..death(DeathReason::Expired)
+                }],
+                ..History::default()
+            }),
+        ),
+        (
+            "exchange_with_rabbitmq_rules",
+            RowKey::Exchange(ExchangeId(90)),
+            Row::Exchange(ExchangeRow {
+                namespace: "shop".to_owned(),
+                name: "events".to_owned(),
+                kind: ExchangeType::Topic,
+                alternate: None,
+                alternate_name: Some("rest".to_owned()),
+                auto_delete: true,
+                rabbitmq_rules: true,
+                next_binding: 1,
+                unroutable: 0,
+                created_at: None,
+            }),
+        ),
+    ]
+}
