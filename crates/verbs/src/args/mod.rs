@@ -78,7 +78,7 @@ pub(crate) use route::{Explain, Route};
 pub(crate) use single::{Message, Search, WhichMessages};
 pub(crate) use stream::{Group, GroupName, InGroup, Read, Seek, Stream};
 pub(crate) use top::{SortBy, Top};
-pub(crate) use topology::{ApplyFile, Topology};
+pub(crate) use topology::{ApplyFile, ImportFile, Topology};
 pub(crate) use transact::Transact;
 pub(crate) use user::{CreateUser, Permissions, Rights, Rotate, User, parse_right};
 

@@ -10,6 +10,22 @@ pub(crate) enum Topology {
     /// Print the queues, exchanges and bindings of the namespace as a file for `apply`
     #[command(after_help = "Example:\n  ticketrail topology export > shop.toml")]
     Export,
+    Import(ImportFile),
+}
+
+/// Create the virtual hosts, queues, exchanges and bindings that RabbitMQ has exported
+///
+/// Each virtual host becomes a namespace, and `/` is `default`. Only the export of a single virtual host goes to --namespace. Policies
+/// become settings of the queues and exchanges that they match. The command lists what it leaves out, such as users. It changes
+/// nothing that exists, so you can repeat it.
+#[derive(Debug, Clone, Args)]
+#[command(after_help = "Example:\n  ticketrail topology import definitions.json --dry-run")]
+pub(crate) struct ImportFile {
+    /// The file from `rabbitmqctl export_definitions` or the management plugin. `-` is standard input
+    pub(crate) file: PathBuf,
+    /// Show what would be created and left out, without creating anything
+    #[arg(long)]
+    pub(crate) dry_run: bool,
 }
 
 /// Help text with an example of the file that `topology apply` reads.

@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod completeness;
+mod import;
 
 use std::path::Path;
 
@@ -26,6 +27,7 @@ pub(super) async fn run(context: &Context, verb: Topology) -> Result {
     match verb {
         Topology::Apply(args) => apply(context, &args).await,
         Topology::Export => export(context).await,
+        Topology::Import(args) => import::run(context, &args).await,
     }
 }
 
@@ -193,6 +195,10 @@ fn declared(path: &Path) -> Result<Declared> {
     let wrong = |cause: &dyn std::fmt::Display| Failure::local(input_name(path), cause);
     let text = open_input(path).and_then(read_text);
     let text = text.map_err(|error| wrong(&error))?;
+    if text.trim_start().starts_with('{') {
+        let why = "this file must be TOML, not JSON: for RabbitMQ's definitions, use `ticketrail topology import`";
+        return Err(wrong(&why));
+    }
     Declared::read(&text).map_err(|mistake| wrong(&mistake))
 }
 

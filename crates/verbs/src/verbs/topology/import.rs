@@ -1,0 +1,267 @@
+//! `ticketrail topology import`: creates what an export of RabbitMQ's definitions describes.
+//!
+//! It only adds. So it can be repeated, never deletes a message, and never undoes an operator's change.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{StreamExt, stream};
+use serde_json::json;
+use ticketrail_client::proto::topology_change::Subject;
+use ticketrail_client::proto::{
+    Binding, ChangeKind, DeclaredExchange, DeclaredQueue, Topology, TopologyChange,
+};
+use ticketrail_client::{Client, Error, Reason};
+use ticketrail_rabbitmq::{Exchange, Import, ImportedHost, LeftOut, Queue};
+use ticketrail_views::json;
+use ticketrail_views::text::read_text;
+
+use crate::args::ImportFile;
+use crate::failure::{Failure, Result};
+use crate::invocation::Context;
+use crate::records::{input_name, open_input};
+use crate::show::{self, change};
+
+const CALLS_AT_ONCE: usize = 32;
+
+/// The refusals that concern one object. Any other error ends the import.
+const LEAVES_OUT: [Reason; 5] = [
+    Reason::InvalidField,
+    Reason::AlreadyExists,
+    Reason::RoutingCycle,
+    Reason::QueueNotFound,
+    Reason::ExchangeNotFound,
+];
+
+#[allow(
+    clippy::large_enum_variant,
+    reason = "most objects of an export are queues"
+)]
+enum Object {
+    Queue(DeclaredQueue),
+    Exchange(DeclaredExchange),
+    Binding(Binding),
+}
+
+/// What the import did in one namespace, or would do.
+struct Outcome {
+    created: Vec<TopologyChange>,
+    left_out: Vec<LeftOut>,
+}
+
+pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
+    let wrong = |cause: &dyn std::fmt::Display| Failure::local(input_name(&args.file), cause);
+    let text = open_input(&args.file)
+        .and_then(read_text)
+        .map_err(|error| wrong(&error))?;
+    let import = Import::read(&text, &context.global.namespace).map_err(|error| wrong(&error))?;
+    let mut names = import.hosts.iter().map(|host| host.namespace.as_str());
+    let has_others = names.any(|name| name != context.global.namespace);
+    let (mut created, mut namespaces) = (Vec::new(), Vec::new());
+    for ImportedHost {
+        namespace,
+        topology,
+        left_out,
+    } in import.hosts
+    {
+        let client = context.client.with_namespace(&namespace);
+        let mut outcome = Outcome {
+            created: Vec::new(),
+            left_out,
+        };
+        let imported = outcome.import(&client, topology, args.dry_run).await;
+        print(context, outcome.lines(&namespace))?;
+        let changes = Vec::from_iter(outcome.created.iter().map(change::json));
+        namespaces.push(
+            json!({ "namespace": namespace, "changes": changes, "left_out": outcome.left_out }),
+        );
+        created.extend(outcome.created);
+        imported.map_err(|error| match args.dry_run || created.is_empty() {
+            true => Failure::from(error),
+            false => Failure::from(error).hint(format!(
+                "{}; run the same command again for the rest",
+                change::summary(&created)
+            )),
+        })?;
+    }
+    print(context, import.left_out.iter().map(left_out_line).collect())?;
+    let sentence = match (created.is_empty(), args.dry_run) {
+        (true, _) => "nothing to create".to_owned(),
+        (false, true) => format!(
+            "nothing was changed; would be {}",
+            change::summary(&created)
+        ),
+        (false, false) => change::summary(&created),
+    };
+    let applied = !args.dry_run && !created.is_empty();
+    let object =
+        json!({ "namespaces": namespaces, "left_out": import.left_out, "applied": applied });
+    context.done(&sentence, &object)?;
+    if applied && has_others {
+        let hint = "to see another namespace: `ticketrail queue list --namespace NAME`";
+        context.show.note(hint);
+    }
+    Ok(())
+}
+
+impl Outcome {
+    async fn import(
+        &mut self,
+        client: &Client,
+        mut topology: Topology,
+        dry_run: bool,
+    ) -> Result<(), Error> {
+        let identity = |binding: &Binding| json::binding::json(binding).to_string();
+        let mut bound = BTreeSet::new();
+        match client.list_bindings(None).await {
+            Err(error) if error.is(Reason::NamespaceNotFound) => {
+                if !dry_run {
+                    client.create_namespace(client.namespace()).await?;
+                }
+                self.add(Subject::NamespaceItself(true));
+            }
+            bindings => {
+                bound.extend(bindings?.iter().map(identity));
+                self.remove_existing(client, &mut topology).await?;
+            }
+        }
+        topology
+            .bindings
+            .retain(|binding| bound.insert(identity(binding)));
+        let steps: [Vec<Object>; 3] = [
+            topology
+                .exchanges
+                .into_iter()
+                .map(Object::Exchange)
+                .collect(),
+            topology.queues.into_iter().map(Object::Queue).collect(),
+            topology.bindings.into_iter().map(Object::Binding).collect(),
+        ];
+        for objects in steps {
+            let calls = stream::iter(objects).map(|object| async move {
+                (
+                    object.described(),
+                    if dry_run {
+                        Ok(())
+                    } else {
+                        object.create(client).await
+                    },
+                )
+            });
+            let mut answers = calls.buffered(CALLS_AT_ONCE);
+            while let Some(((subject, what), answer)) = answers.next().await {
+                match answer {
+                    Ok(()) => self.add(subject),
+                    Err(error) if LEAVES_OUT.iter().any(|reason| error.is(*reason)) => {
+                        self.left_out.push(LeftOut::new(what, error.message()));
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Takes the queues and exchanges that exist out of `topology`, and names those that differ from it.
+    async fn remove_existing(
+        &mut self,
+        client: &Client,
+        topology: &mut Topology,
+    ) -> Result<(), Error> {
+        let mut differs = |kind: &str, name: &str, setting: Option<&str>| {
+            self.left_out.extend(setting.map(|setting| {
+                let why = format!("it exists with another `{setting}`, and stays as it is");
+                LeftOut::new(format!("{kind} `{name}`"), why)
+            }));
+        };
+        let queues = client.list_queues().await?;
+        let queues = BTreeMap::from_iter(queues.iter().map(|queue| (queue.name.as_str(), queue)));
+        topology.queues.retain(|wanted| {
+            let there = queues.get(wanted.name.as_str());
+            differs(
+                "queue",
+                &wanted.name,
+                there.and_then(|there| Queue::difference(wanted, there)),
+            );
+            there.is_none()
+        });
+        let exchanges = client.list_exchanges().await?;
+        let exchanges = BTreeMap::from_iter(exchanges.iter().map(|one| (one.name.as_str(), one)));
+        topology.exchanges.retain(|wanted| {
+            let there = exchanges.get(wanted.name.as_str());
+            differs(
+                "exchange",
+                &wanted.name,
+                there.and_then(|there| Exchange::difference(wanted, there)),
+            );
+            there.is_none()
+        });
+        Ok(())
+    }
+
+    fn add(&mut self, subject: Subject) {
+        self.created.push(TopologyChange {
+            kind: ChangeKind::Create.into(),
+            subject: Some(subject),
+            ..TopologyChange::default()
+        });
+    }
+
+    fn lines(&self, namespace: &str) -> Vec<String> {
+        let lines = self
+            .created
+            .iter()
+            .map(change::line)
+            .chain(self.left_out.iter().map(left_out_line));
+        let mut lines = Vec::from_iter(lines.map(|line| format!("  {line}")));
+        if !lines.is_empty() {
+            lines.insert(0, format!("namespace {}", show::name(namespace)));
+        }
+        lines
+    }
+}
+
+impl Object {
+    fn described(&self) -> (Subject, String) {
+        match self {
+            Self::Queue(DeclaredQueue { name, .. }) => {
+                (Subject::Queue(name.clone()), format!("queue `{name}`"))
+            }
+            Self::Exchange(DeclaredExchange { name, .. }) => (
+                Subject::Exchange(name.clone()),
+                format!("exchange `{name}`"),
+            ),
+            Self::Binding(binding) => (
+                Subject::Binding(binding.clone()),
+                format!("binding {}", show::binding::text(binding)),
+            ),
+        }
+    }
+
+    async fn create(self, client: &Client) -> Result<(), Error> {
+        match self {
+            Self::Queue(queue) => {
+                let settings = queue.settings.unwrap_or_default();
+                let call = client.create_queue_with_labels(queue.name, settings, queue.labels);
+                call.await.map(drop)
+            }
+            Self::Exchange(exchange) => {
+                let settings = exchange.settings.unwrap_or_default();
+                let call =
+                    client.create_exchange_with_labels(exchange.name, settings, exchange.labels);
+                call.await.map(drop)
+            }
+            Self::Binding(binding) => client.create_binding(binding).await.map(drop),
+        }
+    }
+}
+
+fn left_out_line(LeftOut { what, why }: &LeftOut) -> String {
+    show::name(&format!("left out: {what}: {why}"))
+}
+
+fn print(context: &Context, lines: Vec<String>) -> Result {
+    if !context.show.is_json() && !lines.is_empty() {
+        context.show.line(&lines.join("\n"))?;
+    }
+    Ok(())
+}
