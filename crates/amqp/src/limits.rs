@@ -1,10 +1,62 @@
 //! The bounds of this crate.
 
+use std::time::Duration;
+
 /// The smallest frame size that peers may agree on, and the size that applies before they have agreed.
 pub(crate) const FRAME_BYTES_MIN: u32 = 4_096;
 /// The frame size that a node offers, as RabbitMQ does.
 pub(crate) const FRAME_BYTES_MAX: u32 = 128 << 10;
 /// How deeply tables and arrays may be nested. It bounds the stack that checking them takes.
 pub(crate) const NESTING_MAX: usize = 64;
+
+/// The channels of a connection, and the heartbeat in seconds, that a node offers, as RabbitMQ does.
+pub(crate) const CHANNELS_MAX: u16 = 2_047;
+pub(crate) const HEARTBEAT_SECONDS: u16 = 60;
+
+/// How long a client may take for each step of opening a connection.
+pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// How long a login waits for a busy node. It ends before clients give up, so that they show the cause.
+pub(crate) const LOGIN_WAIT_MAX: Duration = Duration::from_secs(3);
+/// How long a request waits for a leader or for capacity, and the pause between its attempts.
+pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(30);
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// How long a declaration waits for the end of an exclusive queue whose owner may be dead, and how often it looks.
+pub(crate) const DEAD_OWNER_WAIT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How long the node waits for the answer to its `connection.close`.
+pub(crate) const GOODBYE_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a client may take for a large body, for which the node has reserved memory.
+pub(crate) const BODY_WAIT_MAX: Duration = Duration::from_secs(60);
+
+/// The sizes of a connection's read buffer. It grows while reads fill it.
+pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
+pub(crate) const READ_BYTES_MAX: usize = 128 << 10;
+/// The bytes of a connection's requests that may wait for their channels, unless publishes are blocked.
+pub(crate) const BACKLOG_BYTES_MAX: usize = 512 << 10;
+/// The memory of a decoded request, beside its bytes.
+pub(crate) const REQUEST_OVERHEAD_BYTES: usize = 1 << 10;
+/// Deliveries pause while this much waits to be written.
+pub(crate) const DELIVERY_BYTES_MAX: usize = 64 << 10;
+/// Reading pauses while this much waits to be written, beside one body. Deliveries alone stay below it, so a client that is busy
+/// writing is never stuck.
+pub(crate) const OUTPUT_BYTES_MAX: usize = 5 << 20;
+/// The large bodies that a node receives at a time.
+pub(crate) const UNFINISHED_BYTES_MAX: u32 = 128 << 20;
+/// The messages in all uncommitted transactions of a node.
+pub(crate) const TRANSACTIONS_BYTES_MAX: u32 = 128 << 20;
+
+/// The prefetch of a consumer that sends no acks.
+pub(crate) const NO_ACK_PREFETCH: u32 = 1_000;
+/// How many queues a channel keeps a session for between calls of `basic.get`.
+pub(crate) const IDLE_GETTERS_MAX: usize = 16;
+/// How often a channel's prefetch is divided anew among its consumers.
+pub(crate) const PREFETCH_SHARING_EVERY: Duration = Duration::from_millis(25);
+/// After this many requeues of redelivered messages in a second, a channel's requeues are delayed: each round is written to the log.
+pub(crate) const REQUEUES_PER_SECOND: u32 = 100;
+pub(crate) const REQUEUE_DELAY: Duration = Duration::from_millis(10);
+
+/// After this many different notices, the log gets none for a while.
+pub(crate) const NOTICES_MAX: usize = 1_000;
+pub(crate) const NOTICES_PAUSE: Duration = Duration::from_secs(3_600);
 
 const _: () = assert!(FRAME_BYTES_MIN <= FRAME_BYTES_MAX);

@@ -5,12 +5,14 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use rustix::fs::{Access, access};
+use ticketrail_amqp::{Amqp, Management};
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_gateway::listen::files::has_files_to_spare;
 use ticketrail_grpc::Grpc;
 use ticketrail_server::{
-    ConfigError, RawConfig, RawConsole, RawLog, RawMetrics, RawTls, ServerConfig, standard_error,
+    ConfigError, Listeners, RawAmqp, RawConfig, RawConsole, RawLog, RawMetrics, RawTls, RunError,
+    ServerConfig, standard_error,
 };
 use ticketrail_verbs::args::Serve;
 use ticketrail_verbs::failure::{Failure, Result};
@@ -42,10 +44,10 @@ async fn serve(args: Serve) -> Result {
     let console = console(&config).await?;
     let stop = signals::to_stop_node(|| standard_error::end(&[]));
     let data_dir = config.data_dir.clone();
-    let grpc = Grpc {
-        reflection: config.reflection,
+    let running = async move {
+        let listeners = listeners(&config).await?;
+        ticketrail_server::run_on(config, listeners, stop).await
     };
-    let running = ticketrail_server::run(config, grpc, stop);
     let pages = async {
         if let Some(console) = console
             && let Err(error) = console.serve(pending()).await
@@ -61,6 +63,23 @@ async fn serve(args: Serve) -> Result {
         }),
         () = pages => Ok(()),
     }
+}
+
+/// Binds the node's ports, each with its protocol.
+async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
+    let grpc = Grpc {
+        reflection: config.reflection,
+    };
+    let mut listeners = Listeners::bind(config, grpc).await?;
+    // Clones share their budget for open transactions.
+    let amqp = Amqp::default();
+    for address in &config.amqp.listen {
+        listeners.add(address, amqp.clone()).await?;
+    }
+    for address in &config.amqp.management_listen {
+        listeners.add(address, Management::default()).await?;
+    }
+    Ok(listeners)
 }
 
 /// A hint for when a systemd service cannot write to `data_dir`. Our unit allows only one writable folder, which the OS error does not say.
@@ -166,6 +185,10 @@ fn written(args: Serve) -> RawConfig {
             ca: args.tls_ca,
             require: args.tls_require.then_some(true),
             ..RawTls::default()
+        },
+        amqp: RawAmqp {
+            listen: args.amqp_listen,
+            management_listen: args.amqp_management_listen,
         },
         console: RawConsole {
             listen: args.console_listen,

@@ -23,7 +23,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("broker", &["core", "proto", "raft", "hints"]),
     ("gateway", &["core", "proto", "raft", "broker", "tls"]),
     ("grpc", &["core", "proto", "broker", "gateway"]),
-    ("amqp", &[]),
+    ("rabbitmq", &["api"]),
+    ("amqp", &["core", "proto", "broker", "gateway", "rabbitmq"]),
     (
         "server",
         &[
@@ -33,17 +34,20 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("client", &["api", "tls"]),
     ("views", &["client", "tls", "hints"]),
     ("console", &["client", "views", "tls"]),
-    ("verbs", &["client", "views", "console", "tls", "hints"]),
+    (
+        "verbs",
+        &["client", "views", "console", "tls", "hints", "rabbitmq"],
+    ),
     (
         "cli",
         &[
-            "client", "views", "console", "verbs", "gateway", "grpc", "server", "hints",
+            "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "server", "hints",
         ],
     ),
 ];
 
 /// The crates that each serve one protocol to clients.
-const PROTOCOLS: &[&str] = &["grpc"];
+const PROTOCOLS: &[&str] = &["grpc", "amqp"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];
@@ -52,7 +56,10 @@ const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];
 const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("openraft", &["raft"]),
     ("sled", &["storage"]),
-    ("tonic", &["api", "proto", "grpc", "server", "client"]),
+    (
+        "tonic",
+        &["api", "proto", "grpc", "amqp", "server", "client"],
+    ),
     ("clap", &["views", "verbs", "cli"]),
     ("axum", &["console"]),
     ("rustls", &["tls"]),

@@ -33,17 +33,3 @@ pub enum WireError {
     #[error("a name is not valid UTF-8")]
     NotUtf8,
 }
-
-impl WireError {
-    /// The code of the `connection.close` that reports this error.
-    pub fn reply_code(&self) -> u16 {
-        const FRAME_ERROR: u16 = 501;
-        const UNEXPECTED_FRAME: u16 = 505;
-        const NOT_IMPLEMENTED: u16 = 540;
-        match self {
-            Self::WrongContentHeader { .. } | Self::HeartbeatOnChannel(_) => UNEXPECTED_FRAME,
-            Self::UnknownMethod { .. } => NOT_IMPLEMENTED,
-            _ => FRAME_ERROR,
-        }
-    }
-}

@@ -19,6 +19,18 @@ impl ShortString {
         (bytes.len() <= Self::BYTES_MAX).then_some(Self(bytes))
     }
 
+    /// A copy of as many characters of `text` as fit.
+    pub fn truncated(text: &str) -> Self {
+        let ends = 0..=text.len().min(Self::BYTES_MAX);
+        let end = ends.rev().find(|end| text.is_char_boundary(*end));
+        Self(Bytes::copy_from_slice(&text.as_bytes()[..end.unwrap_or(0)]))
+    }
+
+    /// A copy that does not keep the read buffer alive.
+    pub fn detached(&self) -> Self {
+        Self(Bytes::copy_from_slice(&self.0))
+    }
+
     /// The bytes, without their length.
     pub fn bytes(&self) -> &Bytes {
         &self.0

@@ -38,6 +38,8 @@ impl FrameSize {
     pub const MIN: Self = Self(FRAME_BYTES_MIN);
     /// The size that `connection.tune` offers.
     pub const MAX: Self = Self(FRAME_BYTES_MAX);
+    /// No bound, for frames that cannot be split.
+    pub const UNLIMITED: Self = Self(u32::MAX);
 
     /// Returns `None` outside of [`MIN`](Self::MIN) and [`MAX`](Self::MAX).
     pub fn new(bytes: u32) -> Option<Self> {

@@ -18,3 +18,9 @@ pub use frame::{Frame, FrameSize, PROTOCOL_HEADER, Payload, is_protocol_header};
 pub use method::Method;
 pub use properties::Properties;
 pub use table::{Array, Table, Value};
+
+/// Reads a table that has no length before it, as in the response of `AMQPLAIN`.
+pub(crate) fn read_bare_table(entries: &[u8]) -> Result<Table, WireError> {
+    let length = (entries.len() as u32).to_be_bytes();
+    field::Reader::new([&length, entries].concat().into()).read()
+}

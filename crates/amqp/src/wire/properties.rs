@@ -1,5 +1,7 @@
 //! The properties of a message.
 
+use bytes::{Bytes, BytesMut};
+
 use super::error::WireError;
 use super::field::{Field, Reader, ShortString, Writer};
 use super::table::Table;
@@ -47,4 +49,17 @@ properties! {
     4 user_id: ShortString,
     3 app_id: ShortString,
     2 cluster_id: ShortString,
+}
+
+impl Properties {
+    /// The flags and values, as in a content header.
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = BytesMut::new();
+        Writer::new(&mut out).write(self);
+        out.freeze()
+    }
+
+    pub(crate) fn decode(bytes: Bytes) -> Result<Self, WireError> {
+        Reader::new(bytes).read()
+    }
 }

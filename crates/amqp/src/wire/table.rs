@@ -52,11 +52,43 @@ const CHECKED: &str = "it was checked when it was read";
 impl Table {
     /// The entries, in order.
     pub fn iter(&self) -> impl Iterator<Item = (ShortString, Value)> + use<> {
+        self.with_letters().map(|(key, _, value)| (key, value))
+    }
+
+    /// Like [`Self::iter`], with the letter of each value's type. `l` and `L` are the same [`Value`], but py-amqp reads only `L` as signed.
+    pub(crate) fn with_letters(&self) -> impl Iterator<Item = (ShortString, u8, Value)> + use<> {
         items(self.0.clone(), read_entry).map(|entry| entry.expect(CHECKED))
     }
 
+    /// The reverse of [`Self::with_letters`]. The letter only chooses between `l` and `L`.
+    pub(crate) fn from_letters(
+        entries: impl Iterator<Item = (ShortString, Option<u8>, Value)>,
+    ) -> Self {
+        let mut out = BytesMut::new();
+        let mut writer = Writer::new(&mut out);
+        for (key, letter, value) in entries {
+            writer.write(&key);
+            match (letter, value) {
+                (Some(b'L'), Value::I64(number)) => _ = writer.put(b"L").write(&number),
+                (_, value) => value.write(&mut writer),
+            }
+        }
+        Self(out.freeze())
+    }
+
+    /// The value of the first entry with this key.
+    pub fn get(&self, key: &str) -> Option<Value> {
+        let mut entries = self.iter();
+        entries.find_map(|(found, value)| (found.bytes() == key).then_some(value))
+    }
+
+    /// Whether there are no entries.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     fn check(&self, depth: usize) -> Result<(), WireError> {
-        items(self.0.clone(), read_entry).try_for_each(|entry| entry?.1.check(depth))
+        items(self.0.clone(), read_entry).try_for_each(|entry| entry?.2.check(depth))
     }
 }
 
@@ -76,14 +108,33 @@ fn items<T>(bytes: Bytes, read: fn(&mut Reader) -> T) -> impl Iterator<Item = T>
     iter::from_fn(move || (reader.remaining() > 0).then(|| read(&mut reader)))
 }
 
-fn read_entry(reader: &mut Reader) -> Result<(ShortString, Value), WireError> {
-    Ok((reader.read()?, Value::read_unchecked(reader)?))
+fn read_entry(reader: &mut Reader) -> Result<(ShortString, u8, Value), WireError> {
+    let (key, letter) = (reader.read()?, reader.read()?);
+    Ok((key, letter, Value::read_as(letter, reader)?))
 }
 
 impl Value {
+    /// The encoding that follows the letter of the value's type.
+    pub(crate) fn encode(&self) -> Bytes {
+        let mut out = BytesMut::new();
+        self.write(&mut Writer::new(&mut out));
+        out.freeze().slice(1..)
+    }
+
+    /// The reverse of [`Self::encode`], for a value of a top-level table. `None` unless `bytes` is exactly one valid value.
+    pub(crate) fn decode(letter: u8, bytes: Bytes) -> Option<Self> {
+        let mut reader = Reader::new(bytes);
+        let value = Self::read_as(letter, &mut reader).ok()?;
+        (reader.remaining() == 0 && value.check(1).is_ok()).then_some(value)
+    }
+
     /// Reads a value, without looking into a table or an array.
     fn read_unchecked(reader: &mut Reader) -> Result<Self, WireError> {
-        Ok(match reader.read()? {
+        Self::read_as(reader.read()?, reader)
+    }
+
+    fn read_as(letter: u8, reader: &mut Reader) -> Result<Self, WireError> {
+        Ok(match letter {
             b't' => Self::Bool(reader.read::<u8>()? != 0),
             b'b' => Self::I8(reader.read()?),
             b'B' => Self::U8(reader.read()?),

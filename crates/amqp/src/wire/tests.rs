@@ -129,7 +129,11 @@ fn wrong_frames_get_a_code_and_their_cause() {
     ];
     for (bytes, code, cause) in cases {
         let error = decode(bytes).unwrap_err();
-        assert_eq!(error.reply_code(), code, "{error}");
+        assert_eq!(
+            crate::exception::Exception::from(error.clone()).code as u16,
+            code,
+            "{error}"
+        );
         assert!(error.to_string().contains(cause), "{error}");
     }
 }

@@ -1,6 +1,7 @@
 //! End-to-end tests of the command line and of the client library, against real node processes.
 #![allow(clippy::unwrap_used)]
 
+mod amqp_ports;
 mod certificates;
 mod client;
 mod client_keys;

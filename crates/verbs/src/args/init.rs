@@ -25,6 +25,12 @@ pub(crate) struct Init {
     /// existing CA only if this names its directory
     #[arg(long, value_name = "DIR", requires = "secure")]
     pub(crate) ca_dir: Option<PathBuf>,
+    /// Serve RabbitMQ's clients (AMQP 0-9-1) on this port, usually 5672. Further nodes on one machine get the next ports
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
+    pub(crate) amqp: Option<u16>,
+    /// Likewise, serve the read-only part of RabbitMQ's HTTP API on this port, usually 15672
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
+    pub(crate) amqp_management: Option<u16>,
     /// The directory to write the files to
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,

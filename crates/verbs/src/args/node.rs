@@ -15,8 +15,14 @@ pub(crate) struct Dev {
     pub(crate) nodes: u16,
     /// The first port. Node i serves clients on this port + i - 1, other nodes on this port + 100 + i - 1, and metrics on this
     /// port + 200 + i - 1. The console is on this port + 90
-    #[arg(long, default_value_t = 7400, value_parser = clap::value_parser!(u16).range(1024..=65_300))]
+    #[arg(long, default_value_t = Dev::BASE_PORT, value_parser = clap::value_parser!(u16).range(1024..=65_300))]
     pub(crate) base_port: u16,
+    /// Serve RabbitMQ's clients (AMQP 0-9-1). Node i uses this port + i - 1 [default: 5672, or off with another --base-port]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
+    pub(crate) amqp: Option<u16>,
+    /// Serve the read-only part of RabbitMQ's HTTP API. Node i uses this port + i - 1 [default: 15672, or off with another --base-port]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
+    pub(crate) amqp_management: Option<u16>,
     /// The directory for the data and the logs of the nodes
     #[arg(long, value_name = "DIR", default_value = "./ticketrail-dev")]
     pub(crate) data_dir: PathBuf,
@@ -28,14 +34,19 @@ pub(crate) struct Dev {
     pub(crate) secure: bool,
 }
 
+impl Dev {
+    /// The base port at which commands find the cluster without any setting.
+    pub(crate) const BASE_PORT: u16 = 7400;
+}
+
 /// Run one node of a cluster.
 ///
 /// Each setting can also come from the environment or from the file of --config. A flag overrides the environment, and the
 /// environment overrides the file.
 ///
 /// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
-/// --tls-ca is `ca` in `[tls]`, --console-listen is `listen` in `[console]`, --metrics-listen is `listen` in `[metrics]`, and --log-format and --log-level are
-/// `format` and `filter` in `[log]`.
+/// --tls-ca is `ca` in `[tls]`, --amqp-listen is `listen` in `[amqp]`, --console-listen is `listen` in `[console]`, --metrics-listen is `listen` in
+/// `[metrics]`, and --log-format and --log-level are `format` and `filter` in `[log]`.
 #[derive(Debug, Clone, Args)]
 pub struct Serve {
     /// The id of this node, from 1. Never use an id again after its data is lost
@@ -97,7 +108,7 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub reflection: Option<bool>,
     /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
-    /// `[metrics]`, `[console]`, `[log]` and `[tracing]`
+    /// `[amqp]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
@@ -127,6 +138,12 @@ pub struct Serve {
     /// Refuse plaintext connections, until `ticketrail cluster tls` sets a policy
     #[arg(long, env = "TICKETRAIL_TLS_REQUIRE")]
     pub tls_require: bool,
+    /// The addresses to serve RabbitMQ's clients on (AMQP 0-9-1), separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_AMQP_LISTEN", value_name = "LIST")]
+    pub amqp_listen: Option<String>,
+    /// The addresses to serve the read-only part of RabbitMQ's HTTP API on [default: off]
+    #[arg(long, env = "TICKETRAIL_AMQP_MANAGEMENT_LISTEN", value_name = "LIST")]
+    pub amqp_management_listen: Option<String>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
     /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]

@@ -6,6 +6,7 @@ use ticketrail_client::parse_endpoints;
 use ticketrail_client::proto::{GetClusterResponse, NodeRole};
 use ticketrail_views::text::units::plural;
 
+use super::gateway_ports;
 use super::node::Process;
 use super::plan::Plan;
 use crate::contexts;
@@ -37,6 +38,7 @@ pub(super) fn text(
         console.to_owned(),
         String::new(),
     ];
+    lines.extend(other_protocols(plan, running));
     let is_elsewhere = |endpoints: &str| parse_endpoints(endpoints).ok() != Some(plan.endpoints());
     let context = contexts::current().filter(|(_, endpoints)| is_elsewhere(endpoints));
     let context = context.map(|(name, _)| name);
@@ -70,6 +72,28 @@ pub(super) fn text(
     }
     lines.extend([String::new(), format!("Here: {KEYS}.")]);
     lines.join("\n")
+}
+
+/// The paragraph about the ports for other brokers' clients; empty if there are none.
+fn other_protocols(plan: &Plan, running: &BTreeMap<u64, Process>) -> Vec<String> {
+    let ports: Vec<_> = running
+        .values()
+        .flat_map(|node| &node.gateway_ports)
+        .collect();
+    if ports.is_empty() {
+        return Vec::new();
+    }
+    let mut lines = gateway_ports::urls(&ports, plan.secure().is_some());
+    lines.extend(plan.secure().map(|files| {
+        let ca = files.ca();
+        format!(
+            "These need the CA in {}, the user `admin`, and its token as the password",
+            ca.display()
+        )
+    }));
+    lines.extend(running.iter().flat_map(|(id, node)| node.warnings(*id)));
+    lines.push(String::new());
+    lines
 }
 
 /// Shell lines that point later commands at this cluster. `context` is the current context's name, if it points to another cluster.

@@ -4,6 +4,7 @@
 mod banner;
 mod console;
 mod demo;
+mod gateway_ports;
 mod keys;
 mod node;
 mod plan;
@@ -136,6 +137,14 @@ impl Cluster {
             Ok(pid) => format!("node {id} started, with pid {pid}"),
             Err(why) => format!("{why}; {}", again(id)),
         })?;
+        for warning in self
+            .running
+            .get(&id)
+            .into_iter()
+            .flat_map(|node| node.warnings(id))
+        {
+            say(&warning)?;
+        }
         Ok(started.map(drop))
     }
 

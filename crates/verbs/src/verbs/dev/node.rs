@@ -9,6 +9,7 @@ use rustix::process::{Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 
+use super::gateway_ports::{GatewayPort, PROTOCOLS};
 use super::plan::Plan;
 use crate::failure::{Failure, Result};
 use crate::process::child::{pid, stop_with_parent};
@@ -19,6 +20,7 @@ const RUNNING_PROGRAM: &str = "/proc/self/exe";
 #[derive(Debug)]
 pub(super) struct Process {
     pub(super) pid: u32,
+    pub(super) gateway_ports: Vec<GatewayPort>,
     orders: mpsc::Sender<Order>,
 }
 
@@ -40,6 +42,15 @@ pub(super) struct Exit {
 }
 
 impl Process {
+    /// A line for each port that this node, whose id is `id`, had to leave closed.
+    pub(super) fn warnings(&self, id: u64) -> impl Iterator<Item = String> {
+        let reasons = self
+            .gateway_ports
+            .iter()
+            .filter_map(GatewayPort::why_closed);
+        reasons.map(move |why| format!("Warning: node {id}'s {why}"))
+    }
+
     pub(super) async fn terminate(&self) {
         // A send error means that the owning task has ended, so the process has already exited.
         let _ = self.orders.send(Order::Terminate).await;
@@ -84,6 +95,11 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
     if let Some(files) = plan.secure() {
         command.arg("--config").arg(files.settings(id));
     }
+    for protocol in &PROTOCOLS {
+        command.env_remove(protocol.variable);
+    }
+    let gateway_ports = plan.probe_gateway_ports(id);
+    command.envs(gateway_ports.iter().filter_map(GatewayPort::setting));
     stop_with_parent(&mut command);
     let child = command
         .spawn()
@@ -91,7 +107,11 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
     let pid = child.id().unwrap_or_default();
     let (orders, inbox) = mpsc::channel(4);
     tokio::spawn(own(id, child, inbox, exits));
-    Ok(Process { pid, orders })
+    Ok(Process {
+        pid,
+        gateway_ports,
+        orders,
+    })
 }
 
 /// A `Command` that runs the current executable, even if an installation has since replaced or removed its file.

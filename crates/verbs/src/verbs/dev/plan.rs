@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 use ticketrail_client::{ClientOptions, Login};
 
+use super::gateway_ports::{GatewayPort, GatewayPorts};
 use crate::args::Dev;
 use crate::failure::{Failure, Result};
 use crate::server::NewToken;
@@ -27,6 +28,7 @@ const TAIL_LINES: usize = 12;
 pub(super) struct Plan {
     nodes: u16,
     base_port: u16,
+    gateway_ports: Vec<GatewayPorts>,
     data_dir: PathBuf,
     cluster_id: String,
     /// The certificate and token files; set only with `--secure`.
@@ -39,6 +41,7 @@ impl Plan {
         let mut plan = Self {
             nodes: args.nodes,
             base_port: args.base_port,
+            gateway_ports: Vec::new(),
             data_dir: args.data_dir.clone(),
             cluster_id: String::new(),
             secure: None,
@@ -49,6 +52,7 @@ impl Plan {
             plan.check_port(plan.client_port(id) + PEER_PORTS)?;
             plan.check_port(plan.client_port(id) + METRICS_PORTS)?;
         }
+        plan.gateway_ports = GatewayPorts::plan(args)?;
         // Write a new identity only after the port checks, so that the same folder can be retried with other ports.
         plan.cluster_id = match remembered {
             Some(id) => id,
@@ -100,6 +104,15 @@ impl Plan {
         (Ipv4Addr::LOCALHOST, self.base_port + CONSOLE_PORT).into()
     }
 
+    /// A node's ports for other protocols than gRPC, each with whether it is free now.
+    pub(super) fn probe_gateway_ports(&self, id: u64) -> Vec<GatewayPort> {
+        let place = self.client_port(id) - self.base_port;
+        self.gateway_ports
+            .iter()
+            .map(|ports| ports.probe(place))
+            .collect()
+    }
+
     pub(super) fn secure(&self) -> Option<&SecureFiles> {
         self.secure.as_ref()
     }
@@ -143,7 +156,7 @@ impl Plan {
 
     /// Whether commands find this cluster at the default endpoints.
     pub(super) fn is_default(&self) -> bool {
-        self.nodes == 3 && self.base_port == 7400 && self.secure.is_none()
+        self.nodes == 3 && self.base_port == Dev::BASE_PORT && self.secure.is_none()
     }
 
     pub(super) fn bootstrap(&self) -> String {
@@ -246,6 +259,8 @@ mod tests {
         Dev {
             nodes,
             base_port,
+            amqp: None,
+            amqp_management: None,
             data_dir: data_dir.to_owned(),
             demo: false,
             secure: false,
@@ -296,6 +311,7 @@ mod tests {
         let plan = Plan {
             nodes: 2,
             base_port: 7400,
+            gateway_ports: Vec::new(),
             data_dir: PathBuf::from("d"),
             cluster_id: String::new(),
             secure: None,

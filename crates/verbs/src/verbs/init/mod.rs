@@ -1,5 +1,6 @@
 //! `ticketrail init`: writes a settings file for each new node.
 
+mod amqp;
 mod cluster;
 mod first_admin;
 pub(super) mod local;
@@ -36,8 +37,8 @@ struct Node {
     port: u16,
     /// The node that was at this address before.
     replaces: Option<u64>,
-    /// Whether another node already uses the same machine.
-    shares_machine: bool,
+    /// How many other nodes already use the same machine.
+    place_on_machine: usize,
     data_dir: PathBuf,
     file: PathBuf,
 }
@@ -80,7 +81,7 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     let admin = (args.secure && !args.join)
         .then(|| FirstAdmin::create(&args.to, server.new_token, &mut files));
     for (place, node) in nodes.iter().enumerate() {
-        let mut plain = text(node, &entrance);
+        let mut plain = text(node, &entrance) + &amqp::text(args, node);
         plain.extend(admin.as_ref().map(FirstAdmin::text));
         let (text, readers) = match &secure {
             Some(secure) => (plain + &secure.text(place, node), Readers::Owner),
@@ -155,7 +156,7 @@ fn tell_the_rest(
     ));
     for node in nodes
         .iter()
-        .filter(|node| node.shares_machine && !node.is_here())
+        .filter(|node| node.place_on_machine > 0 && !node.is_here())
     {
         show::remark(&format!(
             "warning: node {} is not the only one on {}, and the package has one service: its commands would replace the other node's \
@@ -270,7 +271,7 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
             host: host.to_owned(),
             port,
             replaces: there.map(|lost| lost.id),
-            shares_machine: *count > 1,
+            place_on_machine: *count - 1,
             data_dir,
             file: in_folder(&args.to, &format!("ticketrail-{id}.toml")),
         });
@@ -324,6 +325,8 @@ mod tests {
             join: !members.is_empty(),
             secure: false,
             ca_dir: None,
+            amqp: None,
+            amqp_management: None,
         };
         let member = |(id, &address): (u64, &&str)| Member {
             id,

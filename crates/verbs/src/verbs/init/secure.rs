@@ -255,6 +255,8 @@ mod tests {
             secure: true,
             to: folder.to_owned(),
             ca_dir: None,
+            amqp: None,
+            amqp_management: None,
             data_dir: "/data".into(),
         };
         let nodes = super::super::nodes(&args, Some(cluster)).unwrap();

@@ -80,7 +80,7 @@ mod tests {
             host: host.to_owned(),
             port: 7_400,
             replaces: None,
-            shares_machine: false,
+            place_on_machine: 0,
             data_dir: data_dir.into(),
             file: PathBuf::new(),
         };

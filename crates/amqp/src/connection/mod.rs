@@ -1,0 +1,318 @@
+//! A connection is one task. It reads frames, lets its channels work, and writes what they have to say.
+//!
+//! It sends heartbeats, but does not expect any: a worker may be busy for hours. The gateway notices a dead machine by TCP.
+
+mod channels;
+mod handshake;
+mod socket;
+mod unfinished;
+
+use std::future::{pending, poll_fn};
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use bytes::BytesMut;
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use ticketrail_broker::{Blocked, Budget, WhenWoken};
+use ticketrail_gateway::listen::{Incoming, Opening};
+use ticketrail_gateway::{Gateway, Protocol};
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+use self::channels::Channels;
+use self::handshake::Opened;
+use self::socket::{End, Socket};
+use crate::channel::COUNTED_METHODS;
+use crate::exception::{Code, Exception};
+use crate::limits;
+use crate::shared::{Output, Shared, metric_name};
+use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked, ConnectionUpdateSecretOk};
+use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortString};
+
+/// AMQP 0-9-1, for programs that were written for RabbitMQ. Clones share their budgets.
+#[derive(Clone, Debug)]
+pub struct Amqp {
+    transactions: Budget,
+    unfinished: Budget,
+}
+
+impl Default for Amqp {
+    fn default() -> Self {
+        Self {
+            transactions: Budget::new(limits::TRANSACTIONS_BYTES_MAX),
+            unfinished: Budget::new(limits::UNFINISHED_BYTES_MAX),
+        }
+    }
+}
+
+impl Protocol for Amqp {
+    fn opening(&self) -> Opening {
+        Opening {
+            always_logs_in: true,
+            tls_scheme: "amqps",
+            greeting_bytes: PROTOCOL_HEADER.len(),
+            goodbye: turn_away,
+            ..Opening::new("amqp")
+        }
+    }
+
+    fn methods(&self) -> Vec<String> {
+        COUNTED_METHODS.split(' ').map(metric_name).collect()
+    }
+
+    fn serve(&self, gateway: Arc<Gateway>, mut incoming: Incoming) -> BoxFuture<'static, ()> {
+        let budgets = self.clone();
+        Box::pin(async move {
+            while let Some(accepted) = incoming.next().await {
+                gateway.streams.spawn(serve(
+                    Socket::new(accepted),
+                    Arc::clone(&gateway),
+                    budgets.clone(),
+                ));
+            }
+        })
+    }
+}
+
+fn turn_away(why: &str) -> Vec<u8> {
+    let close = Exception::new(Code::ConnectionForced, why).connection_close();
+    let (frame, mut bytes) = (
+        Frame {
+            channel: 0,
+            payload: Payload::Method(close),
+        },
+        BytesMut::new(),
+    );
+    frame
+        .encode(&mut bytes, FrameSize::MIN)
+        .expect("a reply text is short");
+    bytes.into()
+}
+
+async fn serve(mut socket: Socket, gateway: Arc<Gateway>, budgets: Amqp) {
+    let opened = tokio::select! {
+        opened = handshake::open(&mut socket, &gateway, budgets.transactions).boxed() => opened,
+        () = gateway.stopping.drains() => Err(gateway.shutting_down().into()),
+    };
+    let opened = match opened {
+        Ok(opened) => opened,
+        Err(end) => {
+            return socket
+                .close(&Output::new(FrameSize::MIN), end)
+                .boxed()
+                .await;
+        }
+    };
+    let shared = &opened.shared;
+    let mut connection = Connection {
+        shared,
+        socket: &mut socket,
+        channels: Channels::new(shared, budgets.unfinished),
+        blocked: gateway.admission().blocked(),
+        is_anonymous: opened.caller.is_anonymous(),
+        was_told_blocked: false,
+    };
+    let mut interrupted = WhenWoken::new(watch_node(&opened));
+    let mut drains = WhenWoken::new(gateway.stopping.drains());
+    let end = poll_fn(|cx| {
+        if let Poll::Ready(exception) = interrupted.poll_unpin(cx) {
+            return Poll::Ready(exception.into());
+        }
+        match connection.poll(cx) {
+            Err(end) => Poll::Ready(end),
+            // A node that stops lets workers finish what they have.
+            Ok(()) if drains.poll_unpin(cx).is_ready() && shared.unsettled.get() == 0 => {
+                Poll::Ready(gateway.shutting_down().into())
+            }
+            Ok(()) => Poll::Pending,
+        }
+    })
+    .await;
+    drop(interrupted);
+    let end = connection.finish(end).boxed().await;
+    let Shared {
+        output, topology, ..
+    } = opened.shared;
+    drop(topology);
+    socket.close(&output, end).boxed().await;
+}
+
+/// Sends heartbeats, and wakes the connection when publishes are blocked or unblocked. Resolves when the node must close it.
+async fn watch_node(opened: &Opened) -> Exception {
+    let (shared, gateway) = (&opened.shared, &opened.shared.gateway);
+    let heartbeats = async {
+        if opened.heartbeat.is_zero() {
+            return pending().await;
+        }
+        loop {
+            sleep(opened.heartbeat / 2).await;
+            shared.output.send_heartbeat();
+        }
+    };
+    let blocks = async {
+        let mut blocked = gateway.admission().blocked();
+        while blocked.changed().await.is_ok() {}
+        pending().await
+    };
+    tokio::select! {
+        biased;
+        () = gateway.stopping.ends() => gateway.shutting_down().into(),
+        () = gateway.quorum_loss.begins() => cut_off(),
+        problem = opened.caller.shut_out() => Exception::from(problem).with_code(Code::ConnectionForced),
+        exception = shared.topology.lost() => exception,
+        never = heartbeats => never,
+        never = blocks => never,
+    }
+}
+
+fn cut_off() -> Exception {
+    let text = "this node cannot commit; connect to another one, and publish the unconfirmed messages again";
+    Exception::new(Code::ConnectionForced, text)
+}
+
+struct Connection<'a> {
+    shared: &'a Shared,
+    socket: &'a mut Socket,
+    channels: Channels<'a>,
+    blocked: watch::Receiver<Option<Blocked>>,
+    is_anonymous: bool,
+    was_told_blocked: bool,
+}
+
+impl Connection<'_> {
+    /// Does all that can be done now.
+    fn poll(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
+        loop {
+            let blocked = *self.blocked.borrow();
+            let is_full = self.read(blocked.is_some(), cx)?.is_ready();
+            self.tell_blocked(blocked);
+            _ = self.channels.poll(cx)?;
+            self.write(cx)?;
+            if !is_full || !self.has_room(blocked.is_some()) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Reads frames. Ready when there is no room for more.
+    fn read(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
+        while self.has_room(is_blocked) {
+            ready!(self.channels.poll_admitted(is_blocked, cx));
+            let Poll::Ready((frame, bytes)) = self.socket.poll_frame(cx)? else {
+                return self
+                    .channels
+                    .unfinished
+                    .poll_overdue(cx)
+                    .map(|exception| Err(exception.into()));
+            };
+            match frame.channel {
+                0 => self.take_own(&frame.payload)?,
+                _ => self.channels.take(frame, bytes)?,
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+
+    /// Acks may lie behind blocked publishes, so the connection then reads on as far as its budget allows.
+    fn has_room(&self, is_blocked: bool) -> bool {
+        let shared = self.shared;
+        let backlog_max = match is_blocked {
+            true => shared.connection.publish.max() as usize,
+            false => limits::BACKLOG_BYTES_MAX,
+        };
+        shared.backlog.get() < backlog_max
+            && shared.output.waiting_bytes()
+                < limits::OUTPUT_BYTES_MAX + shared.gateway.limits.body_bytes_max
+    }
+
+    fn tell_blocked(&mut self, blocked: Option<Blocked>) {
+        let shared = self.shared;
+        let blocked = blocked
+            .filter(|_| self.channels.has_published && shared.capabilities.understands_blocked);
+        if std::mem::replace(&mut self.was_told_blocked, blocked.is_some()) == blocked.is_some() {
+            return;
+        }
+        let problem = blocked.map(|blocked| shared.gateway.admission().blocked_problem(&blocked));
+        let method = match problem.map(|problem| ShortString::truncated(problem.message())) {
+            Some(reason) => Method::ConnectionBlocked(ConnectionBlocked { reason }),
+            None => Method::ConnectionUnblocked(ConnectionUnblocked {}),
+        };
+        shared.output.send(0, method);
+    }
+
+    fn write(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
+        match self.shared.output.poll_write(&mut self.socket.stream, cx) {
+            Poll::Ready(Err(_)) => Err(End::Broken),
+            _ => Ok(()),
+        }
+    }
+
+    /// Lets the channels commit and confirm what was read, and then deletes the exclusive queues. A client gets its `close-ok` only if
+    /// all of that has worked.
+    async fn finish(mut self, mut end: End) -> End {
+        let shared = self.shared;
+        if matches!(end, End::Broken) {
+            shared.output.mark_broken();
+        }
+        self.channels.close();
+        let mut failure = None;
+        let finishing = async {
+            while let Err(exception) = poll_fn(|cx| self.poll_closing(cx)).await {
+                failure.get_or_insert(exception);
+            }
+            shared.topology.close().await;
+        };
+        let is_finished = tokio::select! {
+            biased;
+            () = finishing => true,
+            () = shared.gateway.quorum_loss.begins() => false,
+            () = sleep(limits::CALL_WAIT_MAX) => false,
+        };
+        if let (End::Closed, Some(failure)) = (&end, failure.or((!is_finished).then(cut_off))) {
+            end = failure.into();
+        }
+        end
+    }
+
+    fn poll_closing(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Exception>> {
+        let closed = self.channels.poll(cx);
+        if !self.shared.output.is_broken() && self.write(cx).is_err() {
+            self.shared.output.mark_broken();
+        }
+        closed
+    }
+
+    /// Takes a frame of channel 0.
+    fn take_own(&self, payload: &Payload) -> Result<(), End> {
+        let exception = match payload {
+            Payload::Heartbeat => return Ok(()),
+            Payload::Method(Method::ConnectionClose(_)) => return Err(End::Closed),
+            // Any password fits such a login, so the new one does, too.
+            Payload::Method(Method::ConnectionUpdateSecret(_)) if self.is_anonymous => {
+                self.shared.output.send(
+                    0,
+                    Method::ConnectionUpdateSecretOk(ConnectionUpdateSecretOk {}),
+                );
+                return Ok(());
+            }
+            Payload::Method(method @ Method::ConnectionUpdateSecret(_)) => {
+                let text =
+                    "connection.update-secret is not supported; connect again with the new secret";
+                Exception::new(Code::NotImplemented, text).caused_by(method.ids())
+            }
+            Payload::Method(method) => {
+                let text = format!(
+                    "{} cannot be sent on channel 0 of an open connection",
+                    method.name()
+                );
+                Exception::new(Code::ChannelError, text).caused_by(method.ids())
+            }
+            Payload::ContentHeader { .. } | Payload::Body(_) => Exception::new(
+                Code::UnexpectedFrame,
+                "a message cannot be sent on channel 0",
+            ),
+        };
+        Err(exception.into())
+    }
+}

@@ -1,0 +1,356 @@
+//! A channel's consumers and gets: it opens them (`open`), sends their deliveries, and passes on what the client decides.
+
+mod arguments;
+mod ledger;
+mod open;
+mod prefetch;
+mod stream;
+mod subscription;
+mod woken;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::mem;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+use self::ledger::Ledger;
+pub(crate) use self::ledger::Unsettled;
+use self::prefetch::Prefetch;
+use self::subscription::{Event, Phase, Subscription};
+pub(crate) use self::subscription::{Name, Verdict};
+use self::woken::Woken;
+use crate::exception::Exception;
+use crate::limits::REQUEUES_PER_SECOND;
+use crate::message::{self, Outgoing};
+use crate::shared::Shared;
+use crate::wire::method::{BasicCancel, BasicDeliver, BasicGetEmpty, BasicGetOk};
+use crate::wire::{Method, ShortString};
+
+/// The number of a subscription in its channel. It is never used again, unlike a consumer tag.
+type Key = u64;
+
+/// The state of a channel's last `basic.get`.
+#[derive(Default)]
+enum Get {
+    #[default]
+    Answered,
+    Waiting,
+    /// The message waits for the count that goes with it.
+    Got(Box<v1::Delivery>),
+}
+
+pub(crate) struct Consuming<'a> {
+    shared: &'a Shared,
+    channel: u16,
+    pub(crate) ledger: Ledger<'a>,
+    subscriptions: BTreeMap<Key, Subscription>,
+    last_key: Key,
+    /// The subscriptions that may still deliver.
+    names: HashMap<Name, Key>,
+    woken: Arc<Woken>,
+    /// The subscriptions with input that is not committed yet.
+    busy: BTreeSet<Key>,
+    /// The subscriptions that wait for room in the output, in turn.
+    stalled: VecDeque<Key>,
+    prefetch: Prefetch,
+    get: Get,
+    /// The consumer of direct replies, and its queue.
+    replies: Option<(Key, ShortString)>,
+    /// The start of the current second, and the requeues of redelivered messages since then.
+    requeues: (Instant, u32),
+}
+
+impl<'a> Consuming<'a> {
+    pub(crate) fn new(shared: &'a Shared, channel: u16) -> Self {
+        Self {
+            shared,
+            channel,
+            ledger: Ledger::default(),
+            subscriptions: BTreeMap::new(),
+            last_key: 0,
+            names: HashMap::new(),
+            woken: Arc::default(),
+            busy: BTreeSet::new(),
+            stalled: VecDeque::new(),
+            prefetch: Prefetch::default(),
+            get: Get::default(),
+            replies: None,
+            requeues: (Instant::now(), 0),
+        }
+    }
+
+    /// Whether all settlements and changes so far are committed.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.busy.is_empty()
+    }
+
+    pub(crate) fn may_deliver(&self, name: &Name) -> bool {
+        self.names.contains_key(name)
+    }
+
+    pub(crate) fn is_get_answered(&self) -> bool {
+        matches!(self.get, Get::Answered)
+    }
+
+    /// The queue that takes the place of `amq.rabbitmq.reply-to` in this channel's messages.
+    pub(crate) fn reply_queue(&self) -> Option<&ShortString> {
+        self.replies.as_ref().map(|(_, queue)| queue)
+    }
+
+    /// Does nothing if the delivery's queue is gone, as in RabbitMQ.
+    pub(crate) fn settle(&mut self, delivery: &Unsettled<'_>, mut verdict: Verdict) {
+        if verdict == Verdict::Requeue
+            && delivery.redelivered
+            && self.count_requeue() > REQUEUES_PER_SECOND
+        {
+            verdict = Verdict::RequeueLater;
+        }
+        if let Some(subscription) = self.change(delivery.subscription) {
+            subscription.settle(delivery.delivery_id, verdict);
+        }
+    }
+
+    /// A settlement as a part of a transaction; `None` if the broker has no lease for it.
+    pub(crate) fn settle_item(
+        &self,
+        delivery: &Unsettled<'_>,
+        verdict: Verdict,
+    ) -> Option<v1::SettleItem> {
+        let (kind, delay) = self
+            .subscriptions
+            .get(&delivery.subscription)?
+            .settlement(verdict);
+        (!delivery.receipt.is_empty()).then(|| v1::SettleItem {
+            receipt: delivery.receipt.clone(),
+            kind,
+            delay,
+            ..Default::default()
+        })
+    }
+
+    /// Records that a transaction has settled a delivery.
+    pub(crate) fn forget(&mut self, delivery: &Unsettled<'_>) {
+        if let Some(subscription) = self.change(delivery.subscription) {
+            subscription.unsettled -= 1;
+        }
+    }
+
+    /// Begins to cancel a consumer. It is done when it no longer [may deliver](Self::may_deliver).
+    pub(crate) fn cancel(&mut self, name: &Name) {
+        let key = self.names.get(name).copied();
+        if let Some(subscription) = key.and_then(|key| self.change(key)) {
+            subscription.cancel();
+        }
+    }
+
+    /// Begins to cancel the consumers without acks. Their last messages have left their queues, and must still be sent.
+    pub(crate) fn cancel_unacknowledged(&mut self) {
+        self.change_each(|one| {
+            if one.no_ack && one.phase == Phase::Active && matches!(one.name, Name::Consumer(_)) {
+                one.cancel();
+            }
+        });
+    }
+
+    pub(crate) fn is_cancelling(&self) -> bool {
+        self.subscriptions
+            .values()
+            .any(|one| one.phase == Phase::Cancelling)
+    }
+
+    /// Begins to end all sessions, which requeues what is unsettled.
+    pub(crate) fn close(&mut self) {
+        self.ledger = Ledger::default();
+        self.change_each(Subscription::close);
+    }
+
+    /// Lets the subscriptions work. An error ends only the subscription that had it.
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Result<(), Exception> {
+        if self.subscriptions.is_empty() {
+            return Ok(());
+        }
+        if self.prefetch.is_sharing_due(cx) {
+            self.share_prefetch();
+        }
+        let mut result = Ok(());
+        while !self.stalled.is_empty()
+            && self.shared.output.has_room(self.channel, cx)
+            && let Some(key) = self.stalled.pop_front()
+        {
+            if let Some(subscription) = self.subscriptions.get_mut(&key) {
+                subscription.is_stalled = false;
+            }
+            result = result.and(self.poll_one(key, cx));
+        }
+        for key in self.woken.take(cx) {
+            result = result.and(self.poll_one(key, cx));
+        }
+        result
+    }
+
+    fn poll_one(&mut self, key: Key, cx: &Context<'_>) -> Result<(), Exception> {
+        while let Some(subscription) = self.subscriptions.get_mut(&key) {
+            let has_room = self.shared.output.has_room(self.channel, cx);
+            let waker = subscription.signal.begin_poll();
+            let Poll::Ready(event) = subscription.poll(
+                &self.shared.output,
+                has_room,
+                &mut Context::from_waker(&waker),
+            ) else {
+                if !has_room && !mem::replace(&mut subscription.is_stalled, true) {
+                    self.stalled.push_back(key);
+                }
+                match subscription.is_idle() {
+                    true => self.busy.remove(&key),
+                    false => self.busy.insert(key),
+                };
+                break;
+            };
+            let has_limit = subscription.has_delivery_limit;
+            let leased = |mut delivery: v1::Delivery| {
+                let lease = (delivery.delivery_id, mem::take(&mut delivery.receipt));
+                (lease, message::delivered(delivery, has_limit))
+            };
+            match event {
+                Event::Leased(mut one) if matches!(subscription.name, Name::Getter { .. }) => {
+                    self.get = one.pop().map(Box::new).map_or(Get::Waiting, Get::Got);
+                }
+                Event::Leased(deliveries) => {
+                    self.deliver(key, deliveries.into_iter().map(leased), 0)
+                }
+                Event::Read(messages) => {
+                    let unleased = |message| ((0, Bytes::new()), message);
+                    self.deliver(key, messages.into_iter().map(unleased), 0);
+                }
+                Event::Fetched(ready) => match mem::take(&mut self.get) {
+                    Get::Got(delivery) => self.deliver(key, [leased(*delivery)], ready),
+                    Get::Waiting | Get::Answered => {
+                        self.send(Method::BasicGetEmpty(BasicGetEmpty::default()))
+                    }
+                },
+                Event::Cancelled => self.free_name(key),
+                Event::Ended(problem) => return self.end(key, problem),
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends messages, each of which comes with its delivery id and receipt. `ready` is the count for a get.
+    fn deliver(
+        &mut self,
+        key: Key,
+        messages: impl IntoIterator<Item = ((u64, Bytes), Outgoing)>,
+        ready: u64,
+    ) {
+        let Some(subscription) = self.subscriptions.get_mut(&key) else {
+            return;
+        };
+        for ((delivery_id, receipt), message) in messages {
+            self.ledger.last_tag += 1;
+            let delivery_tag = self.ledger.last_tag;
+            let Outgoing {
+                exchange,
+                routing_key,
+                redelivered,
+                properties,
+                body,
+            } = message;
+            if !subscription.no_ack {
+                subscription.unsettled += 1;
+                self.ledger.insert(Unsettled {
+                    tag: delivery_tag,
+                    subscription: key,
+                    delivery_id,
+                    receipt,
+                    redelivered,
+                    _counted: self.shared.unsettled.add(1),
+                });
+            }
+            let method = match &subscription.name {
+                Name::Consumer(tag) => Method::BasicDeliver(BasicDeliver {
+                    consumer_tag: tag.clone(),
+                    delivery_tag,
+                    redelivered,
+                    exchange,
+                    routing_key,
+                }),
+                Name::Getter { .. } => Method::BasicGetOk(BasicGetOk {
+                    delivery_tag,
+                    redelivered,
+                    exchange,
+                    routing_key,
+                    message_count: ready.try_into().unwrap_or(u32::MAX),
+                }),
+            };
+            self.shared
+                .output
+                .send_message(self.channel, method, properties, body);
+        }
+    }
+
+    fn end(&mut self, key: Key, problem: Option<Problem>) -> Result<(), Exception> {
+        self.free_name(key);
+        self.busy.remove(&key);
+        let (Some(ended), Some(problem)) = (self.subscriptions.remove(&key), problem) else {
+            return Ok(());
+        };
+        match (problem.reason(), ended.name) {
+            (Reason::QueueNotFound, Name::Consumer(consumer_tag))
+                if ended.phase == Phase::Active && self.shared.capabilities.understands_cancel =>
+            {
+                self.send(Method::BasicCancel(BasicCancel {
+                    consumer_tag,
+                    no_wait: true,
+                }));
+            }
+            // The connection reports a stop, once all of its channels are done.
+            (Reason::QueueNotFound | Reason::ShuttingDown, _) => {}
+            _ => return Err(problem.into()),
+        }
+        Ok(())
+    }
+
+    fn free_name(&mut self, key: Key) {
+        self.replies.take_if(|(consumer, _)| *consumer == key);
+        if let Some(subscription) = self.subscriptions.get(&key)
+            && self.names.get(&subscription.name) == Some(&key)
+        {
+            self.names.remove(&subscription.name);
+        }
+    }
+
+    /// A subscription that is about to get input, which the next poll takes to the broker.
+    fn change(&mut self, key: Key) -> Option<&mut Subscription> {
+        let subscription = self.subscriptions.get_mut(&key)?;
+        subscription.signal.list();
+        // A waker on another thread may be about to list it, and the next poll would then miss it.
+        self.busy.insert(key);
+        Some(subscription)
+    }
+
+    fn change_each(&mut self, mut change: impl FnMut(&mut Subscription)) {
+        self.busy.extend(self.subscriptions.keys());
+        for subscription in self.subscriptions.values_mut() {
+            subscription.signal.list();
+            change(subscription);
+        }
+    }
+
+    fn count_requeue(&mut self) -> u32 {
+        if self.requeues.0.elapsed() >= Duration::from_secs(1) {
+            self.requeues = (Instant::now(), 0);
+        }
+        self.requeues.1 += 1;
+        self.requeues.1
+    }
+
+    fn send(&self, method: Method) {
+        self.shared.output.send(self.channel, method);
+    }
+}

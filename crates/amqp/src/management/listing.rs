@@ -1,0 +1,211 @@
+//! Builds a list with RabbitMQ's filter, order, pages and columns. It keeps only the text of the items that the answer may need.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use http::StatusCode;
+use serde_json::Value;
+use ticketrail_broker::Problem;
+use ticketrail_proto::error::Reason;
+use ticketrail_rabbitmq::{BadPattern, Pattern};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::{spawn_blocking, yield_now};
+
+use super::answer::{self, Answer};
+use super::limits::{
+    FILTER_BYTES_MAX, FILTER_TIME_MAX, LIST_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, WORK_TIME_MAX,
+};
+use super::query::{Query, field};
+
+pub(super) struct Listing {
+    query: Query,
+    filter: Filter,
+    filter_time: Duration,
+    /// The places of the requested page among the items that pass the filter.
+    page: Option<Range<usize>>,
+    is_sorted: bool,
+    total_count: usize,
+    filtered_count: usize,
+    items: Vec<Item>,
+    bytes: usize,
+    memory: OwnedSemaphorePermit,
+    yielded_at: Instant,
+}
+
+enum Filter {
+    /// In lower case.
+    Part(String),
+    Pattern(Pattern),
+}
+
+struct Item {
+    /// The field to sort by, as a number or else as text.
+    key: (f64, String),
+    json: String,
+}
+
+/// A body that counts against the memory of all lists until it has been sent.
+struct Body {
+    json: String,
+    _memory: Option<OwnedSemaphorePermit>,
+}
+
+impl Listing {
+    pub(super) async fn new(query: Query, memory: &Arc<Semaphore>) -> Result<Self, Problem> {
+        let size = query.number("page_size", PAGE_MAX)?.unwrap_or(PAGE_DEFAULT);
+        let page = query.number("page", u32::MAX as usize / PAGE_MAX)?;
+        let memory = Arc::clone(memory).acquire_many_owned(LIST_BYTES_MAX).await;
+        let memory = memory.expect("the semaphore is never closed");
+        // Compiling a regular expression can take long enough to hold up other clients.
+        let built = spawn_blocking(move || {
+            Ok(Self {
+                filter: Filter::of(&query)?,
+                filter_time: Duration::ZERO,
+                page: page.map(|number| (number - 1) * size..number * size),
+                is_sorted: query.text("sort").is_some() || query.flag("sort_reverse"),
+                query,
+                total_count: 0,
+                filtered_count: 0,
+                items: Vec::new(),
+                bytes: 0,
+                memory,
+                yielded_at: Instant::now(),
+            })
+        });
+        built
+            .await
+            .map_err(|error| Problem::invalid_field("name", format!("simpler: {error}")))?
+    }
+
+    /// Offers the next item in the default order.
+    pub(super) async fn add(
+        &mut self,
+        name: &str,
+        describe: impl FnOnce() -> Value,
+    ) -> Result<(), Problem> {
+        if self.yielded_at.elapsed() >= WORK_TIME_MAX {
+            yield_now().await;
+            self.yielded_at = Instant::now();
+        }
+        self.total_count += 1;
+        let started = Instant::now();
+        let is_accepted = self.filter.accepts(name)?;
+        self.filter_time += started.elapsed();
+        if self.filter_time > FILTER_TIME_MAX {
+            let must = format!("simpler: matching took over {FILTER_TIME_MAX:?}");
+            return Err(Problem::invalid_field("name", must));
+        }
+        if !is_accepted {
+            return Ok(());
+        }
+        let place = self.filtered_count;
+        self.filtered_count += 1;
+        if !self.is_sorted
+            && self
+                .page
+                .as_ref()
+                .is_some_and(|page| !page.contains(&place))
+        {
+            return Ok(());
+        }
+        let object = describe();
+        let key = match self
+            .query
+            .text("sort")
+            .and_then(|path| field(&object, path))
+        {
+            Some(Value::String(text)) => (0.0, text.clone()),
+            Some(Value::Bool(flag)) => (f64::from(*flag), String::new()),
+            other => (
+                other.and_then(Value::as_f64).unwrap_or_default(),
+                String::new(),
+            ),
+        };
+        let json = self.query.columns_of(object).to_string();
+        self.bytes += size_of::<Item>() + key.1.len() + json.len();
+        if self.bytes > LIST_BYTES_MAX as usize {
+            let must = format!(
+                "given, without `sort`: the whole list has over {} MiB",
+                LIST_BYTES_MAX >> 20
+            );
+            return Err(Problem::invalid_field("page", must));
+        }
+        self.items.push(Item { key, json });
+        Ok(())
+    }
+
+    pub(super) fn finish(mut self) -> Answer {
+        self.items.sort_by(|a, b| {
+            a.key
+                .0
+                .total_cmp(&b.key.0)
+                .then_with(|| a.key.1.cmp(&b.key.1))
+        });
+        if self.query.flag("sort_reverse") {
+            self.items.reverse();
+        }
+        let shown = self
+            .page
+            .clone()
+            .filter(|_| self.is_sorted)
+            .unwrap_or(0..usize::MAX);
+        let items = self.items.into_iter().take(shown.end).skip(shown.start);
+        let items = Vec::from_iter(items.map(|item| item.json));
+        let (count, filtered, total) = (items.len(), self.filtered_count, self.total_count);
+        let mut json = format!("[{}]", items.join(","));
+        if let Some(places) = self.page {
+            let size = places.len();
+            let (page, pages) = (places.end / size, filtered.div_ceil(size));
+            if page > pages.max(1) {
+                let reason = format!("there is no page {page}: the list has {filtered} items");
+                return answer::error(StatusCode::BAD_REQUEST, "page_out_of_range", &reason);
+            }
+            let counts = format!(
+                r#""item_count":{count},"filtered_count":{filtered},"total_count":{total}"#
+            );
+            json = format!(
+                r#"{{{counts},"page":{page},"page_count":{pages},"page_size":{size},"items":{json}}}"#
+            );
+        }
+        let _memory = self.memory.split(self.bytes);
+        answer::with_status(StatusCode::OK, Bytes::from_owner(Body { json, _memory }))
+    }
+}
+
+impl Filter {
+    /// Both forms ignore case, as in RabbitMQ.
+    fn of(query: &Query) -> Result<Self, Problem> {
+        let name = query.text("name").unwrap_or_default();
+        if name.len() > FILTER_BYTES_MAX {
+            return Err(Problem::invalid_field(
+                "name",
+                format!("at most {FILTER_BYTES_MAX} bytes"),
+            ));
+        }
+        match query.flag("use_regex") {
+            true => Pattern::new(&format!("(?i){name}"))
+                .map(Self::Pattern)
+                .map_err(bad_pattern),
+            false => Ok(Self::Part(name.to_lowercase())),
+        }
+    }
+
+    fn accepts(&self, name: &str) -> Result<bool, Problem> {
+        match self {
+            Self::Part(part) => Ok(name.to_lowercase().contains(part)),
+            Self::Pattern(pattern) => pattern.matches(name).map_err(bad_pattern),
+        }
+    }
+}
+
+impl AsRef<[u8]> for Body {
+    fn as_ref(&self) -> &[u8] {
+        self.json.as_bytes()
+    }
+}
+
+fn bad_pattern(why: BadPattern) -> Problem {
+    Problem::new(Reason::InvalidField, format!("`name`: {why}"))
+}

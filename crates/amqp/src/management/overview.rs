@@ -1,0 +1,94 @@
+//! `/api/overview`, `/api/vhosts` and `/api/whoami`.
+
+use serde_json::{Value, json};
+use ticketrail_broker::Problem;
+use ticketrail_proto::v1::ExchangeType;
+use ticketrail_rabbitmq::{namespace_of, virtual_host_of};
+
+use super::answer::{self, Answer};
+use super::counts::Counts;
+use super::health::protocol_name;
+use super::listing::Listing;
+use super::request::{Request, unless_deleted};
+
+const VERSION: &str = env!("CARGO_PKG_VERSION");
+
+impl Request<'_> {
+    pub(super) async fn overview(&self) -> Result<Answer, Problem> {
+        let (mut totals, mut exchanges) = (Counts::default(), 0);
+        for namespace in self.namespaces().await? {
+            totals += unless_deleted(self.totals(&namespace).await)?;
+            exchanges += unless_deleted(self.exchange_count(&namespace).await)?;
+        }
+        let (gateway, caller) = (&self.api.gateway, self.broker.caller());
+        let mut objects = json!({ "queues": totals.queues, "exchanges": exchanges, "consumers": totals.consumers });
+        if caller.is_admin() {
+            let clients = gateway.list_clients(caller).await?.clients;
+            objects["connections"] = clients
+                .iter()
+                .filter(|one| one.protocol == "amqp")
+                .count()
+                .into();
+        }
+        let types = ExchangeType::all().map(|kind| json!({ "name": kind.word(), "enabled": true }));
+        let listeners = gateway.listeners().iter().map(|(protocol, address)| {
+            json!({ "node": self.node(), "protocol": protocol_name(protocol), "ip_address": address.ip(), "port": address.port() })
+        });
+        Ok(answer::ok(&self.query.columns_of(json!({
+            "product_name": "Ticketrail",
+            "product_version": VERSION,
+            "rabbitmq_version": VERSION,
+            "management_version": VERSION,
+            "cluster_name": format!("{:032x}", gateway.cluster_id),
+            "node": self.node(),
+            "rates_mode": "basic",
+            "disable_stats": false,
+            "exchange_types": Value::from_iter(types),
+            "listeners": Value::from_iter(listeners),
+            "object_totals": objects,
+            "queue_totals": totals.with_lengths(json!({})),
+            "message_stats": totals.message_stats(),
+        }))))
+    }
+
+    pub(super) async fn virtual_hosts(&self) -> Result<Answer, Problem> {
+        let mut listing = Listing::new(self.query.clone(), &self.api.list_memory).await?;
+        for namespace in self.namespaces().await? {
+            let totals = unless_deleted(self.totals(&namespace).await)?;
+            let name = virtual_host_of(&namespace);
+            listing
+                .add(name, || self.describe_host(name, &totals))
+                .await?;
+        }
+        Ok(listing.finish())
+    }
+
+    pub(super) async fn virtual_host(&self, name: &str) -> Result<Answer, Problem> {
+        let totals = self.totals(namespace_of(name)).await?;
+        Ok(answer::ok(
+            &self.query.columns_of(self.describe_host(name, &totals)),
+        ))
+    }
+
+    pub(super) fn who_am_i(&self) -> Answer {
+        let caller = self.broker.caller();
+        let tag = if caller.is_admin() {
+            "administrator"
+        } else {
+            "management"
+        };
+        answer::ok(&json!({ "name": caller.name(), "tags": [tag] }))
+    }
+
+    fn describe_host(&self, name: &str, totals: &Counts) -> Value {
+        totals.with_lengths(json!({
+            "name": name,
+            "description": "",
+            "tags": [],
+            "default_queue_type": "classic",
+            "tracing": false,
+            "cluster_state": { (self.node()): "running" },
+            "message_stats": totals.message_stats(),
+        }))
+    }
+}

@@ -1,0 +1,68 @@
+//! `/api/queues`, `/api/queues/VHOST` and `/api/queues/VHOST/NAME`.
+
+use serde_json::{Value, json};
+use ticketrail_broker::{Name, Problem};
+use ticketrail_proto::v1;
+use ticketrail_rabbitmq::{Queue, namespace_of, virtual_host_of};
+use tokio::time::Instant;
+
+use super::answer::{self, Answer};
+use super::listing::Listing;
+use super::request::{Cursor, Request, unless_deleted};
+
+impl Request<'_> {
+    pub(super) async fn queues(&self, virtual_host: Option<&str>) -> Result<Answer, Problem> {
+        let mut listing = Listing::new(self.query.clone(), &self.api.list_memory).await?;
+        if let Some(name) = virtual_host {
+            self.list_queues(namespace_of(name), &mut listing).await?;
+        } else {
+            for namespace in self.namespaces().await? {
+                unless_deleted(self.list_queues(&namespace, &mut listing).await)?;
+            }
+        }
+        Ok(listing.finish())
+    }
+
+    pub(super) async fn queue(&self, virtual_host: &str, name: &str) -> Result<Answer, Problem> {
+        let name = Name::new(namespace_of(virtual_host), name, "name")?;
+        let mut queue = self.broker.queue(name, self.deadline).await?;
+        queue.stats = Some(self.broker.queue_stats(name.into(), self.deadline).await?);
+        Ok(answer::ok(
+            &self.query.columns_of(self.describe_queue(&queue)),
+        ))
+    }
+
+    async fn list_queues(&self, namespace: &str, listing: &mut Listing) -> Result<(), Problem> {
+        let mut cursor = Cursor::default();
+        while !cursor.is_done {
+            for queue in self.next_queues(namespace, &mut cursor).await? {
+                listing
+                    .add(&queue.name, || self.describe_queue(&queue))
+                    .await?;
+            }
+        }
+        Ok(())
+    }
+
+    fn describe_queue(&self, queue: &v1::Queue) -> Value {
+        let declared = Queue::of(queue);
+        let counts = self.api.history.counts(queue, Instant::now());
+        counts.with_lengths(json!({
+            "name": queue.name,
+            "vhost": virtual_host_of(&queue.namespace),
+            "type": declared.queue_type().word(),
+            "durable": declared.durable,
+            "exclusive": declared.exclusive,
+            "auto_delete": declared.auto_delete,
+            "arguments": declared.arguments,
+            "node": self.node(),
+            "state": "running",
+            "policy": null,
+            "operator_policy": null,
+            "effective_policy_definition": {},
+            "consumers": counts.consumers,
+            "message_bytes": queue.stats.unwrap_or_default().bytes,
+            "message_stats": counts.message_stats(),
+        }))
+    }
+}

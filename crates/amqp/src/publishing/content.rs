@@ -1,0 +1,150 @@
+//! A message as a client publishes it, and its checks.
+
+use bytes::Bytes;
+use ticketrail_broker::{AuthorizedBroker, MessageShare};
+use ticketrail_proto::v1;
+
+use crate::exception::{Code, Exception};
+use crate::shared::{Login, Shared};
+use crate::topology::DIRECT_REPLY_TO;
+use crate::wire::method::{BasicPublish, BasicReturn};
+use crate::wire::{Method, Properties, ShortString};
+use crate::{message, notices};
+
+/// The class and method of `basic.publish`.
+pub(crate) const PUBLISH: (u16, u16) = (60, 40);
+
+/// The three frames of a publish, put together.
+#[derive(Default)]
+pub(crate) struct Content {
+    pub(crate) method: BasicPublish,
+    pub(crate) properties: Properties,
+    pub(crate) body: Bytes,
+    /// The size of all its frames.
+    pub(crate) bytes: usize,
+    pub(crate) share: Option<MessageShare>,
+}
+
+/// Turns a channel's messages into the broker's.
+pub(super) struct Checker {
+    pub(super) broker: AuthorizedBroker,
+    /// The exchange of the previous message in this batch, and whether it delays messages.
+    pub(super) last_exchange: Option<(ShortString, bool)>,
+}
+
+impl Checker {
+    pub(super) fn new(broker: AuthorizedBroker) -> Self {
+        Self {
+            broker,
+            last_exchange: None,
+        }
+    }
+
+    pub(super) async fn item(
+        &mut self,
+        shared: &Shared,
+        content: &Content,
+    ) -> Result<v1::PublishItem, Exception> {
+        let Content {
+            method,
+            properties,
+            body,
+            ..
+        } = content;
+        if method.immediate {
+            // RabbitMQ's text, which a client's tests compare.
+            return Err(Exception::new(Code::NotImplemented, "immediate=true"));
+        }
+        if let Some(user_id) = &properties.user_id {
+            self.check_user_id(&shared.login, user_id)?;
+        }
+        let (Ok(exchange), Ok(routing_key)) = (method.exchange.text(), method.routing_key.text())
+        else {
+            let text = "the exchange and the routing key of a message must be UTF-8";
+            return Err(Exception::new(Code::PreconditionFailed, text));
+        };
+        let is_delayed = match &self.last_exchange {
+            _ if exchange.is_empty() => false,
+            Some((last, is_delayed)) if *last == method.exchange => *is_delayed,
+            _ => {
+                let found = Box::pin(shared.topology.exchange(&self.broker, exchange)).await?;
+                self.last_exchange = Some((method.exchange.clone(), found.is_delayed));
+                found.is_delayed
+            }
+        };
+        Ok(v1::PublishItem {
+            exchange: exchange.to_owned(),
+            routing_key: routing_key.to_owned(),
+            mandatory: method.mandatory,
+            message: Some(message::published(properties, body.clone(), is_delayed)?),
+        })
+    }
+
+    /// Consumers trust `user_id`. The name beside a token is not verified, so it counts only for a client without a user.
+    fn check_user_id(&self, login: &Login, user_id: &ShortString) -> Result<(), Exception> {
+        let caller = self.broker.caller();
+        let user = match login {
+            Login::Password { user, .. } if caller.is_anonymous() => user,
+            _ => caller.name(),
+        };
+        if user_id.bytes() == user {
+            return Ok(());
+        }
+        let claimed = String::from_utf8_lossy(user_id.bytes());
+        let text = format!(
+            "user_id property set to '{claimed}' but authenticated user was '{user}'; use that name, or none"
+        );
+        Err(Exception::new(Code::PreconditionFailed, text))
+    }
+}
+
+impl Content {
+    /// Puts the channel's own reply queue in the place of [`DIRECT_REPLY_TO`].
+    pub(crate) fn resolve_reply_to(
+        &mut self,
+        queue: Option<&ShortString>,
+    ) -> Result<(), Exception> {
+        if let Some(reply_to) = &mut self.properties.reply_to
+            && reply_to.bytes() == DIRECT_REPLY_TO
+        {
+            let text = "fast reply consumer does not exist; consume `amq.rabbitmq.reply-to` on this channel first";
+            *reply_to = queue
+                .cloned()
+                .ok_or_else(|| Exception::new(Code::PreconditionFailed, text))?;
+        }
+        Ok(())
+    }
+
+    /// Handles a message that the broker refused because it reached no queue: AMQP returns it if it is mandatory, and else drops it.
+    pub(super) fn return_or_drop(self, shared: &Shared, channel: u16) {
+        let BasicPublish {
+            exchange,
+            routing_key,
+            mandatory,
+            ..
+        } = self.method;
+        if !mandatory {
+            shared.gateway.calls.count_dropped(1);
+            // Late replies are routine, and each has another name.
+            if !routing_key.bytes().starts_with(b"amq.") {
+                let (queue, namespace) = (
+                    routing_key.text().unwrap_or_default(),
+                    shared.topology.namespace(),
+                );
+                notices::once(format!(
+                    "a message was dropped, since namespace `{namespace}` has no queue `{queue}`; publish with `mandatory` to get such messages back"
+                ));
+            }
+            return;
+        }
+        let returned = Method::BasicReturn(BasicReturn {
+            reply_code: Code::NoRoute as u16,
+            reply_text: ShortString::truncated(Code::NoRoute.name()),
+            exchange,
+            routing_key,
+        });
+        shared
+            .output
+            .send_message(channel, returned, self.properties, self.body);
+    }
+}

@@ -1,0 +1,102 @@
+//! What the channels of a connection share. They all run in the connection's task, so no lock here is ever contended.
+
+mod host;
+mod login;
+mod output;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use ticketrail_broker::{Budget, CallKind};
+use ticketrail_gateway::listen::Connection;
+use ticketrail_gateway::metrics::OpenCall;
+use ticketrail_gateway::{Admitted, Call, Gateway};
+
+pub(crate) use self::host::ChannelHost;
+pub(crate) use self::login::{Login, MECHANISMS};
+pub(crate) use self::output::Output;
+use crate::exception::Exception;
+use crate::topology::Topology;
+
+/// An open connection, as its channels see it.
+pub(crate) struct Shared {
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) connection: Arc<Connection>,
+    pub(crate) login: Login,
+    pub(crate) capabilities: Capabilities,
+    pub(crate) topology: Topology,
+    pub(crate) output: Output,
+    /// The node's memory for uncommitted transactions.
+    pub(crate) transactions: Budget,
+    /// The bytes of requests that were read, and not passed to the broker yet.
+    pub(crate) backlog: Gauge,
+    /// The deliveries that the client has not settled.
+    pub(crate) unsettled: Gauge,
+}
+
+/// What a client's library expects.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Capabilities {
+    pub(crate) understands_cancel: bool,
+    pub(crate) understands_blocked: bool,
+    /// Celery raises its prefetch for each task that waits for its time. It sets `global` for that only if the server is RabbitMQ 3.
+    pub(crate) qos_changes_running_consumers: bool,
+}
+
+impl Shared {
+    /// Passes the gate with the connection's login.
+    pub(crate) async fn admit(&self, method: &str, kind: CallKind) -> Result<Admitted, Exception> {
+        let method = metric_name(method);
+        let mut call = Call::new(&method, kind, self.login.credentials());
+        // Programs keep pools of idle channels, and a worker must be able to publish its result while the node stops.
+        call.slot.take_if(|_| kind == CallKind::PublishStream);
+        Ok(self.gateway.admit(&self.connection, &call).await?)
+    }
+
+    /// Counts a call as open until it is dropped.
+    pub(crate) fn begin_call(&self, method: &str) -> OpenCall {
+        let mut call = self.gateway.calls.begin(&metric_name(method));
+        call.set_status(tonic::Code::Ok as usize, None);
+        call
+    }
+}
+
+/// Records that a call has failed.
+pub(crate) fn count_failure(call: &mut OpenCall, exception: &Exception) {
+    call.set_status(exception.reason.code() as usize, Some(exception.reason));
+}
+
+/// The name of a method in metrics and in the list of clients.
+pub(crate) fn metric_name(method: &str) -> String {
+    format!("amqp/{method}")
+}
+
+/// A sum over all channels.
+#[derive(Default)]
+pub(crate) struct Gauge(AtomicUsize);
+
+/// An amount that counts in a [`Gauge`] until it is dropped.
+pub(crate) struct Counted<'a> {
+    gauge: &'a Gauge,
+    amount: usize,
+}
+
+impl Gauge {
+    pub(crate) fn get(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn add(&self, amount: usize) -> Counted<'_> {
+        self.0.fetch_add(amount, Ordering::Relaxed);
+        Counted {
+            gauge: self,
+            amount,
+        }
+    }
+}
+
+impl Drop for Counted<'_> {
+    fn drop(&mut self) {
+        self.gauge.0.fetch_sub(self.amount, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,65 @@
+//! The ports that `dev` and `init` open for RabbitMQ's clients.
+
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
+use std::path::Path;
+use std::process::Command;
+
+use ticketrail_server::RawConfig;
+
+use crate::dev::{Dev, PROGRAM, base_port};
+
+const METHOD_FRAME: u8 = 1;
+
+fn assert_speaks_amqp(host: &str, port: u16) {
+    let mut stream = TcpStream::connect((host, port)).unwrap();
+    stream.write_all(b"AMQP\x00\x00\x09\x01").unwrap();
+    let mut frame_type = [0];
+    stream.read_exact(&mut frame_type).unwrap();
+    assert_eq!(frame_type, [METHOD_FRAME]);
+}
+
+fn kill(dev: &mut Dev) {
+    dev.press("k 1");
+    dev.line("node 1 was killed");
+}
+
+#[test]
+fn a_node_of_dev_has_its_port_whenever_that_is_free() {
+    let (folder, base) = (tempfile::tempdir().unwrap(), base_port());
+    // With one node, the client port of a second is free.
+    let port = base + 1;
+    let options = ["--amqp", &port.to_string()];
+    let mut dev = Dev::with_options(Path::new(PROGRAM), folder.path(), base, 1, &options);
+    assert_speaks_amqp("127.0.0.1", port);
+    if TcpListener::bind("[::1]:0").is_ok() {
+        assert_speaks_amqp("::1", port);
+    }
+
+    kill(&mut dev);
+    let other_program = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    dev.press("r 1");
+    dev.line(&format!("port {port} for RabbitMQ clients is in use"));
+    dev.line("node 1 leads");
+
+    drop(other_program);
+    kill(&mut dev);
+    dev.press("r 1");
+    dev.line("node 1 leads");
+    assert_speaks_amqp("127.0.0.1", port);
+}
+
+#[test]
+fn init_gives_nodes_on_one_machine_different_ports() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut init = Command::new(PROGRAM);
+    init.args(["init", "--nodes", "a,b,b:7410", "--amqp", "5672"]);
+    let output = init.current_dir(&folder).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    for (id, address) in (1..).zip(["a:5672", "b:5672", "b:5673"]) {
+        let file = folder.path().join(format!("ticketrail-{id}.toml"));
+        let amqp = RawConfig::read(&file).unwrap().amqp;
+        assert_eq!(amqp.listen.as_deref(), Some(address));
+        assert_eq!(amqp.management_listen, None);
+    }
+}

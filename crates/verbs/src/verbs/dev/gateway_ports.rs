@@ -1,0 +1,195 @@
+//! The ports for the clients of other brokers. Such a broker may run on this machine, so a node also starts without its port.
+
+use std::io::{self, ErrorKind};
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+
+use crate::args::Dev;
+use crate::failure::{Failure, Result};
+
+/// A protocol that nodes can serve beside gRPC.
+#[derive(Debug)]
+pub(super) struct Protocol {
+    /// What the banner calls it.
+    title: &'static str,
+    /// Its URL scheme, which gains an `s` with TLS.
+    scheme: &'static str,
+    /// The port at which its clients look by default.
+    usual_port: u16,
+    /// The flag of `dev` that chooses its ports.
+    flag: &'static str,
+    chosen_port: fn(&Dev) -> Option<u16>,
+    /// The variable that gives a node its addresses.
+    pub(super) variable: &'static str,
+}
+
+pub(super) static PROTOCOLS: [Protocol; 2] = [
+    Protocol {
+        title: "RabbitMQ clients",
+        scheme: "amqp",
+        usual_port: 5672,
+        flag: "--amqp",
+        chosen_port: |args| args.amqp,
+        variable: "TICKETRAIL_AMQP_LISTEN",
+    },
+    Protocol {
+        title: "RabbitMQ's HTTP API",
+        scheme: "http",
+        usual_port: 15_672,
+        flag: "--amqp-management",
+        chosen_port: |args| args.amqp_management,
+        variable: "TICKETRAIL_AMQP_MANAGEMENT_LISTEN",
+    },
+];
+
+/// The ports of one protocol: one for each node, in a row.
+#[derive(Debug)]
+pub(super) struct GatewayPorts {
+    protocol: &'static Protocol,
+    first: u16,
+}
+
+/// A node's port for one protocol, as it was found when the node started.
+#[derive(Debug)]
+pub(super) struct GatewayPort {
+    protocol: &'static Protocol,
+    number: u16,
+    addresses: io::Result<String>,
+}
+
+impl GatewayPorts {
+    /// The ports that `args` ask for. Only the default cluster gets the usual ones, so that several clusters can run side by side.
+    ///
+    /// A port that a flag names must be free: a script would otherwise send its messages to another program.
+    pub(super) fn plan(args: &Dev) -> Result<Vec<Self>> {
+        let mut planned = Vec::new();
+        for protocol in &PROTOCOLS {
+            let chosen = (protocol.chosen_port)(args);
+            let usual = (args.base_port == Dev::BASE_PORT).then_some(protocol.usual_port);
+            let Some(first) = chosen.or(usual) else {
+                continue;
+            };
+            let ports = Self { protocol, first };
+            if chosen.is_some()
+                && let Some(why) = (0..args.nodes).find_map(|place| ports.probe(place).why_closed())
+            {
+                return Err(Failure::Local(why));
+            }
+            planned.push(ports);
+        }
+        Ok(planned)
+    }
+
+    /// Finds out whether a node can have its port now. The first node's `place` is 0.
+    pub(super) fn probe(&self, place: u16) -> GatewayPort {
+        let number = self.first + place;
+        GatewayPort {
+            protocol: self.protocol,
+            number,
+            addresses: free_addresses(number),
+        }
+    }
+}
+
+impl GatewayPort {
+    /// The variable and the value that open this port, if it is free.
+    pub(super) fn setting(&self) -> Option<(&str, &str)> {
+        Some((self.protocol.variable, self.addresses.as_deref().ok()?))
+    }
+
+    pub(super) fn why_closed(&self) -> Option<String> {
+        let error = self.addresses.as_ref().err()?;
+        let why = match error.kind() {
+            ErrorKind::AddrInUse => "is in use by another program".to_owned(),
+            _ => format!("cannot be opened ({error})"),
+        };
+        let (number, Protocol { title, flag, .. }) = (self.number, self.protocol);
+        Some(format!(
+            "port {number} for {title} {why}: choose others with {flag} PORT"
+        ))
+    }
+}
+
+/// A line for each protocol that has an open port, with the URL for its clients.
+pub(super) fn urls(ports: &[&GatewayPort], is_secure: bool) -> Vec<String> {
+    let secure = if is_secure { "s" } else { "" };
+    let line = |Protocol { title, scheme, .. }: &Protocol| {
+        let open = ports
+            .iter()
+            .filter(|port| port.protocol.title == *title && port.addresses.is_ok());
+        let numbers: Vec<_> = open.map(|port| port.number.to_string()).collect();
+        let (first, others) = numbers.split_first()?;
+        let url = format!("{title}: {scheme}{secure}://127.0.0.1:{first}");
+        Some(match others {
+            [] => url,
+            others => format!("{url} (other nodes: {})", others.join(", ")),
+        })
+    };
+    PROTOCOLS.iter().filter_map(line).collect()
+}
+
+/// Both loopback addresses, since `localhost` may mean either. So a port that is taken on one counts as taken.
+fn free_addresses(port: u16) -> io::Result<String> {
+    let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+    let v6 = SocketAddr::from((Ipv6Addr::LOCALHOST, port));
+    TcpListener::bind(v4)?;
+    match TcpListener::bind(v6) {
+        Ok(_) => Ok(format!("{v4},{v6}")),
+        Err(error) if error.kind() == ErrorKind::AddrInUse => Err(error),
+        // This machine has no IPv6.
+        Err(_) => Ok(v4.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn first_ports(base_port: u16, amqp: Option<u16>) -> Result<Vec<u16>> {
+        let args = Dev {
+            nodes: 1,
+            base_port,
+            amqp,
+            amqp_management: None,
+            data_dir: "d".into(),
+            demo: false,
+            secure: false,
+        };
+        Ok(GatewayPorts::plan(&args)?
+            .iter()
+            .map(|ports| ports.first)
+            .collect())
+    }
+
+    #[test]
+    fn only_the_default_cluster_gets_the_usual_ports() {
+        assert_eq!(first_ports(7400, None).unwrap(), [5672, 15_672]);
+        assert!(first_ports(8400, None).unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_chosen_port_must_be_free() {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let port = listener.local_addr().unwrap().port();
+        let said = first_ports(8400, Some(port)).unwrap_err().lines().remove(0);
+        assert!(
+            said.contains(&format!("port {port} for RabbitMQ clients is in use")),
+            "{said}"
+        );
+    }
+
+    #[test]
+    fn the_url_is_that_of_the_first_open_port() {
+        let port = |number, addresses| GatewayPort {
+            protocol: &PROTOCOLS[0],
+            number,
+            addresses,
+        };
+        let taken = port(5672, Err(ErrorKind::AddrInUse.into()));
+        let [second, third] = [5673, 5674].map(|number| port(number, Ok(String::new())));
+        assert_eq!(
+            urls(&[&taken, &second, &third], true),
+            ["RabbitMQ clients: amqps://127.0.0.1:5673 (other nodes: 5674)"]
+        );
+        assert!(urls(&[&taken], false).is_empty());
+    }
+}
