@@ -1,0 +1,232 @@
+"""The read-only part of RabbitMQ's HTTP API."""
+
+import contextlib
+import http.client
+import socket
+import ssl
+from urllib.parse import quote
+
+import pytest
+from support import PATIENCE_S, Cluster, wait_for
+
+CHECKS = [
+    "alarms",
+    "local-alarms",
+    "virtual-hosts",
+    "node-is-quorum-critical",
+    "node-is-mirror-sync-critical",
+    "certificate-expiration/1/months",
+    "protocol-listener/amqp091",
+]
+
+
+def read(server, path, *login):
+    status, answer = server.api(f"/api/{path}", *login)
+    assert status == 200, answer
+    return answer
+
+
+def names(items):
+    return [item["name"] for item in items]
+
+
+def fill(channel):
+    """Leaves the queue `a/b c` with one message acknowledged, one held by a consumer, and two ready."""
+    channel.confirm_delivery()
+    channel.queue_declare("a/b c", durable=True, arguments={"x-max-length": 9})
+    for _ in range(4):
+        channel.basic_publish("", "a/b c", b"")
+    channel.basic_ack(channel.basic_get("a/b c")[0].delivery_tag)
+    channel.basic_qos(prefetch_count=1)
+    channel.basic_consume("a/b c", lambda *_: None)
+
+
+def filled(server, vhost):
+    def when_counted():
+        queue = read(server, f"queues/{vhost}/a%2Fb%20c")
+        stats = queue.get("message_stats", {})
+        counts = (queue.get("messages_ready"), queue.get("consumers"), stats.get("ack"), stats.get("deliver_get"))
+        return counts == (2, 1, 1, 2) and queue
+
+    return wait_for(when_counted)
+
+
+def test_a_queue_has_the_counts_that_flower_and_keda_read(node, vhost, channel):
+    fill(channel)
+    queue = filled(node, vhost)
+    assert (queue["messages"], queue["messages_unacknowledged"], queue["message_stats"]["publish"]) == (3, 1, 4)
+    assert (queue["durable"], queue["type"], queue["arguments"]) == (True, "classic", {"x-max-length": 9})
+    row = {"vhost": vhost, "name": "a/b c", "messages": 3}
+    wait_for(lambda: read(node, f"queues/{vhost}?columns=vhost,name,messages") == [row])
+    assert row in read(node, "queues?columns=vhost,name,messages")
+    wait_for(lambda: read(node, f"vhosts/{vhost}").get("messages") == 3)
+
+
+def test_the_queues_of_grpc_show_with_arguments_and_rates(node, vhost, client):
+    client.create_queue("jobs", message_ttl=60)
+    client.create_stream("log", keep_forever=True)
+    client.publish("log", b"one", b"two", b"three")
+    jobs, log = read(node, f"queues/{vhost}")
+    assert (jobs["arguments"], log["type"], log["messages"]) == ({"x-message-ttl": 60_000}, "stream", 3)
+    assert log["message_stats"]["publish_details"]["rate"] > 0
+
+
+def test_lists_have_pages_filters_and_an_order(node, vhost, channel):
+    for name in ["mail", "job.1", "job.2", "job.3"]:
+        channel.queue_declare(name)
+    assert read(node, f"queues/{vhost}?page=2&page_size=2&name=JOB&columns=name") == {
+        "items": [{"name": "job.3"}],
+        "item_count": 1,
+        "filtered_count": 3,
+        "total_count": 4,
+        "page": 2,
+        "page_count": 2,
+        "page_size": 2,
+    }
+    for query, expected in [
+        ("use_regex=true&pagination=false&name=" + quote(r"^JOB\.(?!2)\d$"), ["job.1", "job.3"]),
+        ("sort=name&sort_reverse=true&page_size=2", ["mail", "job.3"]),
+        ("name=nothing", []),
+    ]:
+        assert names(read(node, f"queues/{vhost}?page=1&{query}")["items"]) == expected
+    for query in ["page=0", "page=x", "page=2", "page=1&page_size=501", "page=1&use_regex=true&name=("]:
+        assert node.api(f"/api/queues/{vhost}?{query}")[0] == 400, query
+
+
+def test_what_is_missing_is_not_found(node):
+    for path in ["queues/nowhere", "queues/%2F/nothing", "vhosts/nowhere", "aliveness-test/nowhere", "nothing"]:
+        status, answer = node.api(f"/api/{path}")
+        assert (status, answer["error"]) == (404, "Object Not Found"), path
+
+
+@pytest.mark.differs
+def test_changes_and_bad_requests_are_refused(node, vhost, channel):
+    channel.queue_declare("a" * 100)
+    assert node.api(f"/api/queues/{vhost}/{'a' * 100}", method="DELETE")[0] == 405
+    for pattern in [r"(a|a(?=a)|aa)+\1b", r"(\w{1000}){1000}", "a" * 1000]:
+        assert node.api(f"/api/queues/{vhost}?page=1&use_regex=true&name={quote(pattern)}")[0] == 400, pattern
+    for head, status in [(b"AMQP\0\0\x09\x01", b"400"), (b"GET / HTTP/1.1\r\na: ".ljust(16 << 10, b"a"), b"431")]:
+        with socket.create_connection((node.host, node.management_port), PATIENCE_S) as raw:
+            raw.sendall(head)
+            assert raw.recv(100).split()[1] == status
+    assert len(read(node, f"queues/{vhost}")) == 1
+
+
+def test_a_healthy_node_passes_its_checks(node):
+    assert read(node, "aliveness-test/%2F") == {"status": "ok"}
+    for check in [*CHECKS, f"port-listener/{node.port}"]:
+        assert read(node, f"health/checks/{check}")["status"] == "ok"
+    for check in ["port-listener/1", "protocol-listener/mqtt"]:
+        status, answer = node.api(f"/api/health/checks/{check}")
+        assert (status, answer["status"]) == (503, "failed")
+
+
+@pytest.mark.slow
+def test_checks_fail_as_nodes_go(new_cluster):
+    cluster = new_cluster(3)
+    with contextlib.closing(
+        http.client.HTTPConnection(cluster.follower().host, cluster.follower().management_port)
+    ) as idle:
+        idle.request("GET", "/api/whoami")
+        idle.getresponse().read()
+        assert cluster.follower().stop() == 0
+    assert "did not finish in time" not in cluster.log()
+    leader, last = cluster.leader(), cluster.follower()
+    for node in (leader, last):
+        assert node.api("/api/health/checks/node-is-quorum-critical")[0] == 503
+        assert read(node, "aliveness-test/%2F") == {"status": "ok"}
+    leader.kill()
+    wait_for(lambda: last.api("/api/health/checks/virtual-hosts")[0] == 503)
+    assert last.api("/api/aliveness-test/%2F")[0] == 503
+    assert read(last, f"health/checks/port-listener/{last.port}")["status"] == "ok"
+
+
+def test_a_full_disk_is_an_alarm(new_cluster):
+    node = new_cluster(config=f"[limits]\ndisk_free_bytes_min = {1 << 40}").leader()
+    wait_for(lambda: node.api("/api/health/checks/alarms")[0] == 503)
+    for path in ["health/checks/local-alarms", "aliveness-test/%2F"]:
+        assert "disk" in node.api(f"/api/{path}")[1]["reason"]
+
+
+def test_a_certificate_that_will_expire_is_reported_over_https(new_cluster, tmp_path):
+    maker = Cluster(tmp_path, 1)
+    with contextlib.closing(maker):
+        maker.cli("certificate", "create", "--nodes", maker.nodes[0].host)
+    ca = tmp_path / "ticketrail-ca.pem"
+    node = new_cluster(config=f"[tls]\ncertificate = '{tmp_path}/ticketrail-1.pem'\nca = '{ca}'").leader()
+    context = ssl.create_default_context(cafile=ca)
+    with contextlib.closing(http.client.HTTPSConnection(node.host, node.management_port, context=context)) as https:
+        for within, expected in [("1/days", b'"ok"'), ("99/years", b"expires at")]:
+            https.request("GET", f"/api/health/checks/certificate-expiration/{within}")
+            assert expected in https.getresponse().read()
+
+
+def test_a_user_sees_only_what_it_may_watch(new_cluster):
+    cluster = new_cluster()
+    node = cluster.leader()
+    cluster.create_vhost("other")
+    with cluster.client() as client:
+        for queue in ["jobs", "salaries"]:
+            client.create_queue(queue)
+            client.publish(queue, b"")
+    tokens = {name: cluster.cli("user", "create", name).stdout.strip() for name in ["ops", "keda"]}
+    cluster.cli("user", "allow", "ops", "admin")
+    cluster.cli("user", "allow", "keda", "watch", "jobs")
+    assert names(read(node, "vhosts")) == ["/", "other"]
+    cluster.cli("user", "delete", "anonymous", "--yes", env={"TICKETRAIL_TOKEN": tokens["ops"]})
+
+    keda = ("keda", tokens["keda"])
+    assert read(node, "whoami", *keda) == {"name": "keda", "tags": ["management"]}
+    page = read(node, "queues?page=1", *keda)
+    assert (names(page["items"]), page["total_count"]) == (["jobs"], 1)
+    assert read(node, "vhosts?columns=name,messages", *keda) == [{"name": "/", "messages": 1}]
+    assert read(node, "overview", *keda)["object_totals"] == {"queues": 1, "exchanges": 0, "consumers": 0}
+    for path in ["queues/%2F/salaries", "queues/%2F/nothing", "queues/other", "vhosts/other", "aliveness-test/other"]:
+        assert node.api(f"/api/{path}", *keda)[0] == 401, path
+    for path in ["queues", "overview", "whoami", "health/checks/alarms"]:
+        assert node.api(f"/api/{path}")[0] == 401
+    assert node.api("/api/whoami", "keda", "wrong")[0] == 401
+
+
+def fields(value, path=""):
+    """The values by their paths. The first item stands for a list."""
+    if isinstance(value, list) and value:
+        return fields(value[0], f"{path}[]")
+    if isinstance(value, dict) and value and not path.endswith("cluster_state"):
+        return {name: leaf for key, item in value.items() for name, leaf in fields(item, f"{path}.{key}").items()}
+    return {path: value}
+
+
+@pytest.mark.slow
+@pytest.mark.differs
+def test_the_fields_are_those_of_rabbitmq(node, rabbitmq, vhost, connect):
+    rabbitmq.create_vhost(vhost)
+    for server in (node, rabbitmq):
+        fill(connect(server).channel())
+    ours, theirs = fields(filled(node, vhost)), fields(filled(rabbitmq, vhost))
+    same = [path for path in ours if not path.endswith((".rate", ".node", ".message_bytes"))]
+    assert {path: ours[path] for path in same} == {path: theirs[path] for path in same}
+
+    wait_for(lambda: "messages" in read(rabbitmq, f"vhosts/{vhost}"))
+    paths = [
+        f"queues/{vhost}",
+        f"queues/{vhost}?page=1",
+        f"vhosts?page=1&name={vhost}",
+        "overview",
+        "whoami",
+        "queues/nowhere",
+    ]
+    for path in [*paths, "aliveness-test/%2F", *(f"health/checks/{check}" for check in [*CHECKS, "port-listener/1"])]:
+        (status, ours), (expected, theirs) = node.api(f"/api/{path}"), rabbitmq.api(f"/api/{path}")
+        ours, theirs = ({(name, type(value)) for name, value in fields(one).items()} for one in (ours, theirs))
+        assert (status, ours - theirs) == (expected, set()), path
+
+
+@pytest.mark.differs
+def test_a_filter_that_repeats_too_much_is_refused(node, vhost):
+    path = f"queues/{vhost}?page=1&use_regex=true&name="
+    for pattern in ["((?=.)){99999999999999}x", "((?=.)){99999999999999,}x", "((((?=.)){99}){99}){99}x"]:
+        status, answer = node.api(f"/api/{path}{quote(pattern)}")
+        assert status == 400, pattern
+        assert "repeats too much" in answer["reason"]
+    assert read(node, path + quote(r"^(?!amq\.)([a-z]+\.)*[0-9a-f]{32}$"))["items"] == []

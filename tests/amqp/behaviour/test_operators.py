@@ -1,0 +1,106 @@
+"""What operators see of AMQP clients: metrics, the lists of clients and workers, and the audit log."""
+
+import json
+
+import pytest
+from support import get, refused, wait_for
+
+pytestmark = pytest.mark.differs
+
+
+def metric(node, series):
+    """The value of a series. A counter of calls has none before its first call."""
+    lines = (line.rpartition(" ") for line in node.metrics().splitlines())
+    return sum(float(value) for name, _, value in lines if name == f"ticketrail_{series}")
+
+
+def objects(cli, *arguments):
+    return [json.loads(line) for line in cli("--output=json", *arguments).stdout.splitlines()]
+
+
+@pytest.fixture
+def mailer(connect, vhost):
+    """A channel that has published one message, and holds it. Its queue is named like the virtual host."""
+    channel, held = connect(client_properties={"connection_name": "mailer"}).channel(), []
+    channel.queue_declare(vhost, exclusive=True)
+    channel.basic_qos(prefetch_count=7)
+    channel.basic_consume(vhost, lambda *delivery: held.append(delivery), consumer_tag="mailer-1")
+    channel.basic_publish("", vhost, b"")
+    wait_for(lambda: held, channel.connection)
+    return channel
+
+
+@pytest.mark.usefixtures("mailer")
+def test_the_list_of_clients_shows_protocol_program_and_work(cli, vhost):
+    (client,) = objects(cli, "cluster", "clients", "--queue", vhost)
+    assert (client["protocol"], client["user"]) == ("amqp", "anonymous")
+    assert client["program"].startswith("mailer Pika")
+    assert [(one["queue"], one["messages"]) for one in client["destinations"]] == [(vhost, 1)]
+    assert [(one["prefetch"], one["messages"]) for one in client["consumers"]] == [(7, 1)]
+    assert {"PROTOCOL", "amqp", "grpc"} <= set(cli("cluster", "clients").stdout.split())
+
+
+def test_every_node_lists_a_worker_until_it_cancels(mailer, cluster, cli, vhost):
+    for node in cluster.nodes:
+        (queue,) = objects(cli, "--endpoints", node.endpoint, "queue", "show", vhost)
+        (worker,) = queue["workers"]["consumers"]
+        wanted = {"name": "mailer-1", "program": "mailer", "protocol": "amqp", "in_flight": 1, "prefetch": 7}
+        assert {key: worker[key] for key in wanted} == wanted
+    assert {"PROTOCOL", "amqp"} <= set(cli("queue", "show", vhost).stdout.split())
+
+    mailer.basic_cancel("mailer-1")
+    (queue,) = objects(cli, "queue", "show", vhost)
+    assert (queue["workers"]["consumers"], queue["workers"]["last"]["name"]) == ([], "mailer-1")
+
+
+def test_a_program_that_polls_is_a_worker(channel, cli):
+    channel.queue_declare("jobs")
+    channel.basic_publish("", "jobs", b"")
+    get(channel, "jobs", auto_ack=False)
+    (queue,) = objects(cli, "queue", "show", "jobs")
+    (worker,) = queue["workers"]["consumers"]
+    assert (worker["protocol"], worker["kind"], worker["in_flight"]) == ("amqp", "receive", 1)
+
+
+def test_connections_and_calls_are_counted(mailer, node):
+    gauges = ['client_connections{protocol="amqp"}', 'calls_in_flight{method="amqp/basic.publish"}']
+    while_open = {series: metric(node, series) for series in gauges}
+    not_found = 'calls_total{method="amqp/queue.declare",code="NotFound"}'
+    before = metric(node, not_found)
+    with refused(404):
+        mailer.queue_declare("missing", passive=True)
+    assert metric(node, not_found) == before + 1
+    mailer.connection.close()
+    wait_for(lambda: all(metric(node, series) < while_open[series] for series in gauges))
+
+
+@pytest.mark.parametrize(("exchange", "series"), [("", "missing_queue_drops_total"), ("amq.topic", "unroutable_total")])
+@pytest.mark.parametrize("mode", ["plain", "confirm_delivery", "tx_select"])
+def test_a_message_that_reaches_no_queue_is_counted(channel, node, exchange, series, mode):
+    before = metric(node, series)
+    if mode != "plain":
+        getattr(channel, mode)()
+    channel.basic_publish(exchange, "misspelt", b"")
+    if mode == "tx_select":
+        channel.tx_commit()
+    wait_for(lambda: metric(node, series) == before + 1)
+
+
+def test_the_log_names_a_missing_queue_once(channel, node):
+    channel.confirm_delivery()
+    for queue in ("odrers", "odrers", "invocies"):
+        channel.basic_publish("", queue, b"")
+    wait_for(lambda: "invocies" in node.log())
+    assert node.log().count("odrers") == 1
+
+
+def test_short_lived_queues_and_repeated_declares_leave_no_audit_entry(channel, cli, vhost):
+    for _ in range(2):
+        channel.exchange_declare("events", "fanout", durable=True)
+        channel.queue_declare("lasting", durable=True)
+    for options in ({"exclusive": True}, {"auto_delete": True}, {"arguments": {"x-expires": 10_000}}):
+        queue = channel.queue_declare("", **options).method.queue
+        channel.queue_bind(queue, "events")
+        channel.queue_delete(queue)
+    entries = [entry for entry in objects(cli, "audit") if entry["namespace"] == vhost]
+    assert sorted(entry["name"] for entry in entries if "Namespace" not in entry["action"]) == ["events", "lasting"]

@@ -1,0 +1,175 @@
+"""A cluster of real nodes, started from the program that TICKETRAIL_BIN names."""
+
+import contextlib
+import http.client
+import os
+import shutil
+import subprocess
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import grpc
+import ticketrail
+from ticketrail.errors import is_passing
+from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
+
+from support.server import HOST, Server
+from support.waiting import PATIENCE_S, wait_for
+
+NODE_ENV = {
+    # A busy machine must cause no election.
+    "TICKETRAIL_ELECTION_TIMEOUT_MS": "1500",
+    # Each node fills two segments at its start.
+    "TICKETRAIL_TEST_SEGMENT_BYTES": str(8 << 20),
+}
+
+
+def program() -> str:
+    found = os.environ.get("TICKETRAIL_BIN") or shutil.which("ticketrail")
+    assert found and os.path.exists(found), "run `cargo build`, or set TICKETRAIL_BIN to the program `ticketrail`"
+    return os.path.abspath(found)
+
+
+class Node(Server):
+    """One node. A change of `config`, `flags` or `env` applies from its next start."""
+
+    def __init__(self, folder: Path, node_id: int, config: str, flags: Sequence[str], env: Mapping[str, str]) -> None:
+        super().__init__(folder)
+        self.id, self.config, self.env = node_id, config, {**NODE_ENV, **env}
+        self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
+        self.data = folder / "data"
+        self.flags = [
+            f"--node-id={node_id}",
+            f"--data-dir={self.data}",
+            f"--listen={self.endpoint}",
+            f"--peer-listen={self.peer}",
+            f"--metrics-listen={self.metrics_address}",
+            f"--amqp-listen={HOST}:{self.port}",
+            f"--amqp-management-listen={HOST}:{self.management_port}",
+            *flags,
+        ]
+        self._owned.callback(shutil.rmtree, self.data, ignore_errors=True)
+
+    def launch(self) -> None:
+        """Starts it without waiting."""
+        file = self.folder / "node.toml"
+        file.write_text(self.config)
+        self.process = self._spawn([program(), "serve", f"--config={file}", *self.flags], os.environ | self.env)
+
+    def start(self) -> None:
+        """Starts it again, and returns when it serves. That needs a majority."""
+        self.launch()
+        wait_for(self.serves)
+
+    def restart(self) -> None:
+        self.stop()
+        self.start()
+
+    def serves(self) -> bool:
+        """Whether it is ready, and its cluster has the newest state version, which AMQP needs."""
+        assert self.is_running(), f"node {self.id} has ended:\n{self.log()}"
+        try:
+            if self._page("/readyz")[0] != http.HTTPStatus.OK:
+                return False
+            view = self.view()
+        except ConnectionError:
+            return False
+        except grpc.RpcError as error:
+            if is_passing(error):
+                return False
+            raise
+        return view.state_machine_version == max(node.state_machine_version_max for node in view.nodes)
+
+    def view(self) -> ticketrail.GetClusterResponse:
+        """The cluster as this node sees it. The admin socket answers whatever TLS and users require."""
+        options = [("grpc.default_authority", "localhost")]
+        with grpc.insecure_channel(f"unix:{self.data}/admin.sock", options) as channel:
+            return ClusterServiceStub(channel).GetCluster(ticketrail.GetClusterRequest(), timeout=PATIENCE_S)
+
+    def metrics(self) -> str:
+        status, text = self._page("/metrics")
+        assert status == http.HTTPStatus.OK, text
+        return text
+
+    def _page(self, path: str) -> tuple[int, str]:
+        with contextlib.closing(http.client.HTTPConnection(self.metrics_address, timeout=PATIENCE_S)) as connection:
+            connection.request("GET", path)
+            response = connection.getresponse()
+            return response.status, response.read().decode()
+
+
+class Cluster:
+    """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`."""
+
+    def __init__(
+        self,
+        folder: Path,
+        nodes: int = 3,
+        config: str = "",
+        flags: Sequence[str] = (),
+        env: Mapping[str, str] | None = None,
+    ) -> None:
+        self.folder = folder
+        self.nodes = [Node(folder / str(number), number, config, flags, env or {}) for number in range(1, nodes + 1)]
+        self.endpoints = ",".join(node.endpoint for node in self.nodes)
+        members = ",".join(f"{node.id}={node.peer}@{node.endpoint}" for node in self.nodes)
+        for node in self.nodes:
+            node.flags.append(f"--bootstrap={members}")
+
+    def start(self) -> None:
+        """Starts all nodes, and returns when they serve."""
+        for node in self.nodes:
+            node.launch()
+        for node in self.nodes:
+            wait_for(node.serves)
+
+    def leader(self) -> Node:
+        running = [node for node in self.nodes if node.is_running()]
+        return wait_for(lambda: next((node for node in running if node.view().leader_node_id == node.id), None))
+
+    def follower(self) -> Node:
+        """A running follower, or the only node."""
+        leader = self.leader()
+        return next((node for node in self.nodes if node is not leader and node.is_running()), leader)
+
+    def client(self, namespace: str = "", **options: Any) -> ticketrail.Cluster:
+        """A client of the project's gRPC library."""
+        return ticketrail.Cluster(self.endpoints, namespace=namespace, timeout=PATIENCE_S, **options)
+
+    def create_vhost(self, name: str) -> None:
+        with self.client() as client:
+            client.create_namespace(name)
+
+    def cli(
+        self,
+        *arguments: object,
+        namespace: str = "default",
+        input: str = "",
+        env: Mapping[str, str] | None = None,
+        check: bool = True,
+    ) -> subprocess.CompletedProcess[str]:
+        """Runs `ticketrail` against this cluster, in the cluster's folder."""
+        own = {
+            "TICKETRAIL_ENDPOINTS": self.endpoints,
+            "TICKETRAIL_NAMESPACE": namespace,
+            "TICKETRAIL_CONTEXTS_FILE": str(self.folder / "contexts.toml"),
+        }
+        done = subprocess.run(
+            [program(), *map(str, arguments)],
+            input=input,
+            env={**os.environ, **own, **(env or {})},
+            cwd=self.folder,
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+        )
+        assert done.returncode == 0 or not check, f"{arguments} failed:\n{done.stdout}{done.stderr}"
+        return done
+
+    def log(self) -> str:
+        return "".join(node.log() for node in self.nodes)
+
+    def close(self) -> None:
+        for node in self.nodes:
+            node.close()
