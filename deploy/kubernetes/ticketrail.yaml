@@ -35,6 +35,9 @@ spec:
   selector: {app.kubernetes.io/name: ticketrail}
   ports:
     - {name: clients, port: 7400, targetPort: clients, appProtocol: kubernetes.io/h2c}
+    # For RabbitMQ's clients and tools, uncomment these ports and the TICKETRAIL_AMQP variables below:
+    # - {name: amqp, port: 5672}
+    # - {name: amqp-management, port: 15672}
 ---
 # A drain of machines takes one node at a time, and none while another is away.
 apiVersion: policy/v1
@@ -105,6 +108,9 @@ spec:
             # - {name: TICKETRAIL_LISTEN, value: "[::]:7400"}
             # - {name: TICKETRAIL_PEER_LISTEN, value: "[::]:7500"}
             # - {name: TICKETRAIL_METRICS_LISTEN, value: "[::]:7600"}
+            # For RabbitMQ's clients and tools. With IPv6, write [::] in place of 0.0.0.0:
+            # - {name: TICKETRAIL_AMQP_LISTEN, value: "0.0.0.0:5672"}
+            # - {name: TICKETRAIL_AMQP_MANAGEMENT_LISTEN, value: "0.0.0.0:15672"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}

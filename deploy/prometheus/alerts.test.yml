@@ -745,6 +745,24 @@ tests:
       - {eval_time: 25m, alertname: TicketrailQuotaNear}
       - {eval_time: 25m, alertname: TicketrailQuotaFull}
 
+  - name: AMQP clients publish to a missing queue through two nodes
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_missing_queue_drops_total{job="ticketrail",instance="a"}', values: "0x20 2x30"}
+      - {series: 'ticketrail_missing_queue_drops_total{job="ticketrail",instance="b"}', values: "0x20 1x30"}
+    alert_rule_test:
+      - {eval_time: 19m, alertname: TicketrailUnroutable}
+      - eval_time: 25m
+        alertname: TicketrailUnroutable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail}
+            exp_annotations:
+              summary: >-
+                3 messages reached no queue in 15 minutes and were dropped: `ticketrail exchange list` shows through which
+                exchange, `ticketrail route explain` where a routing key leads, and `mandatory` makes the broker refuse them.
+                The nodes' logs name a missing queue that AMQP clients publish to
+      - {eval_time: 45m, alertname: TicketrailUnroutable}
+
   - name: the node that served the last backup is gone
     interval: 1m
     input_series:

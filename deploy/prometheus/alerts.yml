@@ -333,11 +333,13 @@ groups:
         expr: >-
           max by (job) (ticketrail_recent_unroutable) > 0
           or max by (job) (delta(ticketrail_unroutable_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0) > 0
+          or sum by (job) (increase(ticketrail_missing_queue_drops_total[15m])) > 0
         labels: {severity: warning}
         annotations:
           summary: >-
             {{ $value | printf "%.0f" }} messages reached no queue in 15 minutes and were dropped: `ticketrail exchange list` shows through which
-            exchange, `ticketrail route explain` where a routing key leads, and `mandatory` makes the broker refuse them
+            exchange, `ticketrail route explain` where a routing key leads, and `mandatory` makes the broker refuse them.
+            The nodes' logs name a missing queue that AMQP clients publish to
 
       - alert: TicketrailRefusing
         expr: sum by (job, instance, reason) (rate(ticketrail_refusals_total{reason="OVERLOADED"}[5m])) > 1

@@ -1,0 +1,30 @@
+# Ports for RabbitMQ's clients and tools on the nodes of compose.yaml. It also works together with the other files here:
+#
+#     docker compose -f deploy/compose.yaml -f deploy/compose.amqp.yaml up --detach
+#
+# Clients outside use amqp://127.0.0.1:5672, and containers on the same network amqp://node-1. With TLS the same ports
+# serve amqps://.
+#
+# TICKETRAIL_AMQP_1, _2, _3           the ports of AMQP for clients outside [5672, 5673, 5674]
+# TICKETRAIL_AMQP_MANAGEMENT_1, ...   the ports of RabbitMQ's HTTP API [15672, 15673, 15674]
+
+x-amqp: &amqp
+  TICKETRAIL_AMQP_LISTEN: 0.0.0.0:5672
+  TICKETRAIL_AMQP_MANAGEMENT_LISTEN: 0.0.0.0:15672
+
+services:
+  node-1:
+    environment: *amqp
+    ports:
+      - "${TICKETRAIL_BIND:-127.0.0.1}:${TICKETRAIL_AMQP_1:-5672}:5672"
+      - "${TICKETRAIL_BIND:-127.0.0.1}:${TICKETRAIL_AMQP_MANAGEMENT_1:-15672}:15672"
+  node-2:
+    environment: *amqp
+    ports:
+      - "${TICKETRAIL_BIND:-127.0.0.1}:${TICKETRAIL_AMQP_2:-5673}:5672"
+      - "${TICKETRAIL_BIND:-127.0.0.1}:${TICKETRAIL_AMQP_MANAGEMENT_2:-15673}:15672"
+  node-3:
+    environment: *amqp
+    ports:
+      - "${TICKETRAIL_BIND:-127.0.0.1}:${TICKETRAIL_AMQP_3:-5674}:5672"
+      - "${TICKETRAIL_BIND:-127.0.0.1}:${TICKETRAIL_AMQP_MANAGEMENT_3:-15674}:15672"
