@@ -11,7 +11,7 @@ use crate::drivers::{Broker, Floor, Nats, Publisher, Rabbitmq, Redis, RedisWait,
 use crate::loads::{self, Load, Span};
 use crate::machine::Machine;
 use crate::results::{Figures, Measurement, Outcome, Results, Run};
-use crate::servers::{Programs, Servers};
+use crate::servers::{Programs, Servers, grpc_endpoints};
 use crate::system::System;
 use crate::versions::versions;
 use crate::{RunArguments, page, user};
@@ -77,7 +77,9 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 | System::TicketrailTls
                 | System::TicketrailTlsClients
                 | System::TicketrailUser => session.measure::<Ticketrail>(&loads).await?,
-                System::Rabbitmq => session.measure::<Rabbitmq>(&loads).await?,
+                System::Rabbitmq | System::TicketrailAmqp => {
+                    session.measure::<Rabbitmq>(&loads).await?;
+                }
                 System::NatsSync | System::Nats => session.measure::<Nats>(&loads).await?,
                 System::Floor => session.measure::<Floor>(&loads).await?,
                 System::Redis => session.measure::<Redis>(&loads).await?,
@@ -145,6 +147,11 @@ impl Session<'_> {
         ready::<B>(&mut servers).await?;
         if self.system == System::TicketrailUser {
             user::close(&servers.endpoints()).await?;
+        }
+        if self.system == System::TicketrailAmqp {
+            // The driver uses the first node. That must be the leader, as it is for RabbitMQ and for the gRPC client.
+            let cluster = Ticketrail::connect(&grpc_endpoints()).await?;
+            servers.put_first(cluster.leader("").await?);
         }
         sleep(PAUSE).await;
         Ok(servers)

@@ -19,6 +19,8 @@ pub(crate) enum System {
     TicketrailTlsClients,
     /// Ticketrail without TLS, closed, with the loads as a user. Only when asked for by name.
     TicketrailUser,
+    /// Ticketrail through its AMQP port, with RabbitMQ's client. Only when asked for by name.
+    TicketrailAmqp,
     Rabbitmq,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
@@ -33,12 +35,13 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Ticketrail,
         Self::TicketrailBefore,
         Self::TicketrailTls,
         Self::TicketrailTlsClients,
         Self::TicketrailUser,
+        Self::TicketrailAmqp,
         Self::Rabbitmq,
         Self::NatsSync,
         Self::Nats,
@@ -50,7 +53,7 @@ impl System {
     /// The systems of a run that names none. The other brokers are measured without TLS and without rights of their own.
     pub(crate) fn usual() -> Vec<Self> {
         let all = Self::ALL.into_iter();
-        all.filter(|system| !system.is_secured()).collect()
+        all.filter(|system| !system.is_variant()).collect()
     }
 
     /// As a heading.
@@ -61,6 +64,7 @@ impl System {
             Self::TicketrailTls => "Ticketrail, TLS",
             Self::TicketrailTlsClients => "Ticketrail, TLS for clients",
             Self::TicketrailUser => "Ticketrail, as a user",
+            Self::TicketrailAmqp => "Ticketrail, AMQP",
             Self::Rabbitmq => "RabbitMQ",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
@@ -81,6 +85,9 @@ impl System {
             Self::TicketrailTlsClients => "the same, with TLS for clients alone.",
             Self::TicketrailUser => {
                 "the same, closed and without TLS. The load logs in by a token, and has its rights on a prefix."
+            }
+            Self::TicketrailAmqp => {
+                "the same nodes through the leader's AMQP port, with the client and the calls that RabbitMQ gets."
             }
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
@@ -130,13 +137,17 @@ impl System {
 
     /// Whether it is a broker to be compared with.
     pub(crate) fn is_broker(self) -> bool {
-        !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.is_secured()
+        !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.is_variant()
     }
 
-    fn is_secured(self) -> bool {
+    /// Whether it is Ticketrail with other settings than its defaults.
+    fn is_variant(self) -> bool {
         matches!(
             self,
-            Self::TicketrailTls | Self::TicketrailTlsClients | Self::TicketrailUser
+            Self::TicketrailTls
+                | Self::TicketrailTlsClients
+                | Self::TicketrailUser
+                | Self::TicketrailAmqp
         )
     }
 
@@ -147,8 +158,8 @@ impl System {
             | Self::TicketrailBefore
             | Self::TicketrailTls
             | Self::TicketrailTlsClients => true,
-            // Its user has rights on the queues of these alone.
-            Self::TicketrailUser => matches!(
+            // The user has rights on the queues of these alone. They also show what a protocol costs.
+            Self::TicketrailUser | Self::TicketrailAmqp => matches!(
                 load,
                 Load::EndToEnd | Load::Publish | Load::Sync64 | Load::Sync1
             ),

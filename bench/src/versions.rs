@@ -22,7 +22,8 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
             System::Ticketrail
             | System::TicketrailTls
             | System::TicketrailTlsClients
-            | System::TicketrailUser => {
+            | System::TicketrailUser
+            | System::TicketrailAmqp => {
                 add(
                     "ticketrail",
                     says(Command::new(&programs.ticketrail).arg("--version")),

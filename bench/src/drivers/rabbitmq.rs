@@ -1,5 +1,5 @@
 //! RabbitMQ by lapin: publisher confirms, several connections with a channel for each publisher or consumer,
-//! and `multiple` acknowledgements.
+//! and `multiple` acknowledgements. It also drives Ticketrail's AMQP port.
 
 use anyhow::{Context, Result, ensure};
 use bytes::Bytes;

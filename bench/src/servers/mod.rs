@@ -16,6 +16,7 @@ use anyhow::{Context, Result};
 use crate::system::System;
 use launch::{Launch, Process};
 use ticketrail::Tls;
+pub(crate) use ticketrail::grpc_endpoints;
 
 /// Where the servers' programs are; those of Debian are where Debian puts them.
 #[derive(Debug, Clone)]
@@ -64,6 +65,7 @@ impl Servers {
             System::TicketrailTlsClients => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::ForClients)?
             }
+            System::TicketrailAmqp => ticketrail::plan_with_amqp(&folder, &programs.ticketrail)?,
             System::Rabbitmq => rabbitmq::plan(&folder)?,
             System::NatsSync => nats::plan(&folder, &programs.nats, nats::Sync::Always)?,
             System::Nats => nats::plan(&folder, &programs.nats, nats::Sync::Default)?,
@@ -90,6 +92,12 @@ impl Servers {
     pub(crate) fn endpoints(&self) -> Vec<String> {
         let nodes = self.plan.nodes.iter();
         nodes.filter_map(|node| node.endpoint.clone()).collect()
+    }
+
+    /// Swaps this node with the first one.
+    pub(crate) fn put_first(&mut self, node: usize) {
+        self.plan.nodes.swap(0, node);
+        self.nodes.swap(0, node);
     }
 
     /// The first process of each node.

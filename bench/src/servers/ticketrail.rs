@@ -10,6 +10,7 @@ use crate::ca;
 
 const CLIENTS: u16 = 27_100;
 const PEERS: u16 = 27_110;
+const AMQP: u16 = 27_120;
 
 /// Which connections are encrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +49,28 @@ pub(super) fn plan(folder: &Path, program: &Path, tls: Tls) -> Result<Plan> {
         helpers: Vec::new(),
         nodes,
     })
+}
+
+/// The same nodes without TLS, whose endpoints are their AMQP ports.
+pub(super) fn plan_with_amqp(folder: &Path, program: &Path) -> Result<Plan> {
+    let Plan { helpers, nodes } = plan(folder, program, Tls::Off)?;
+    let nodes = (AMQP + 1..).zip(nodes).map(|(port, node)| {
+        let address = format!("127.0.0.1:{port}");
+        NodePlan {
+            launch: node.launch.arguments(["--amqp-listen", &address]),
+            endpoint: Some(address),
+        }
+    });
+    Ok(Plan {
+        helpers,
+        nodes: nodes.collect(),
+    })
+}
+
+/// Where nodes without TLS serve gRPC, in the order of their plan.
+pub(crate) fn grpc_endpoints() -> Vec<String> {
+    let endpoint = |id: u16| format!("http://127.0.0.1:{}", CLIENTS + id);
+    (1..=3).map(endpoint).collect()
 }
 
 /// TLS is required, also on loopback. So a connection that stays plain by mistake fails, and is not measured as encrypted.
