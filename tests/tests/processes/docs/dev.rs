@@ -11,11 +11,13 @@ use tokio::time::timeout;
 
 /// Far above what it takes, for busy machines.
 const PATIENCE: Duration = Duration::from_secs(40);
-/// Ports of a cluster, from its first one: clients of three nodes, the console, then peers and metrics.
-const PORTS: [u16; 10] = [0, 1, 2, CONSOLE, 100, 101, 102, 200, 201, 202];
+/// Ports of a cluster, from its first one: clients of three nodes, AMQP, RabbitMQ's HTTP API, the console, then peers and metrics.
+const PORTS: [u16; 16] = [
+    0, 1, 2, AMQP, 11, 12, MANAGEMENT, 21, 22, CONSOLE, 100, 101, 102, 200, 201, 202,
+];
+const AMQP: u16 = 10;
+const MANAGEMENT: u16 = 20;
 const CONSOLE: u16 = 90;
-/// The first port that the pages show.
-const SHOWN: u16 = 7400;
 
 /// A running `ticketrail dev`; it stops its nodes when this is dropped.
 pub(crate) struct Dev {
@@ -36,6 +38,8 @@ impl Dev {
             .args(["--pdeathsig", "TERM"])
             .arg(Program::Product.path())
             .args(["dev", "--base-port", &base_port.to_string()])
+            .args(["--amqp", &(base_port + AMQP).to_string()])
+            .args(["--amqp-management", &(base_port + MANAGEMENT).to_string()])
             .args(more)
             .env_remove(super::ONE_PAGE)
             .envs(test_environment())
@@ -96,14 +100,14 @@ impl Dev {
     /// With the addresses that the pages show.
     pub(crate) fn as_shown(&self, text: &str) -> String {
         PORTS.iter().fold(text.to_owned(), |text, port| {
-            text.replace(&local(self.base_port + port), &local(SHOWN + port))
+            text.replace(&local(self.base_port + port), &on_the_pages(*port))
         })
     }
 
     /// The same, as long as it was: what follows an address stays where it is.
     pub(crate) fn as_shown_in_place(&self, text: &str) -> String {
         PORTS.iter().fold(text.to_owned(), |text, port| {
-            let (real, shown) = (local(self.base_port + port), local(SHOWN + port));
+            let (real, shown) = (local(self.base_port + port), on_the_pages(*port));
             text.replace(&real, &format!("{shown:<0$}", real.len()))
         })
     }
@@ -111,7 +115,7 @@ impl Dev {
     /// With the addresses that it has.
     pub(crate) fn as_it_is(&self, text: &str) -> String {
         PORTS.iter().fold(text.to_owned(), |text, port| {
-            text.replace(&local(SHOWN + port), &local(self.base_port + port))
+            text.replace(&on_the_pages(*port), &local(self.base_port + port))
         })
     }
 
@@ -132,6 +136,15 @@ impl Dev {
             }
         }
     }
+}
+
+/// The address that the pages show for one of [`PORTS`].
+fn on_the_pages(port: u16) -> String {
+    local(match port {
+        AMQP..MANAGEMENT => 5672 + port - AMQP,
+        MANAGEMENT..CONSOLE => 15672 + port - MANAGEMENT,
+        _ => 7400 + port,
+    })
 }
 
 fn local(port: u16) -> String {

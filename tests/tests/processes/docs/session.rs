@@ -65,6 +65,8 @@ impl Session {
         let contexts = folder.path().join("contexts.toml");
         let mut environment = vec![
             ("PATH", format!("{}:{path}", programs.display())),
+            // pika deprecates the class that existing programs use.
+            ("PYTHONWARNINGS", "ignore:BlockingConnection".to_owned()),
             ("TICKETRAIL_ENDPOINTS", dev.endpoints()),
             ("TICKETRAIL_CONTEXTS_FILE", contexts.display().to_string()),
         ];

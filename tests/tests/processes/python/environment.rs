@@ -31,6 +31,7 @@ pub(crate) fn with_frameworks() -> Result<PathBuf, String> {
             read(TOOLS),
             read("examples/python/requirements.txt"),
             pinned(".ci/lint-requirements.txt", "mypy"),
+            pinned("tests/amqp/requirements.txt", "pika"),
         ];
         let python = with_requirements("python-frameworks", "python3", &requirements.join("\n"))?;
         install_wheel(&python)?;
