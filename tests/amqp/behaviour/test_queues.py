@@ -228,12 +228,17 @@ def test_a_server_named_exclusive_queue_needs_no_right_of_its_own(new_cluster):
         for right, call in [
             ("configure", lambda c: c.queue_declare("")),
             ("watch", lambda c: c.queue_delete(shared)),
-            ("consume", lambda c: c.basic_get(shared)),
+            ("watch", lambda c: c.basic_get(shared)),
             ("publish", lambda c: c.queue_declare("", exclusive=True, arguments={"x-dead-letter-exchange": "x"})),
             ("publish", lambda c: c.queue_declare("", exclusive=True, arguments={"x-dead-letter-exchange": ""})),
         ]:
             with refused(403, right):
                 call(connection.channel())
+        cluster.cli("user", "allow", "reader", "watch", shared)
+        with refused(403, "configure"):
+            connection.channel().queue_delete(shared)
+        with refused(403, "consume"):
+            connection.channel().basic_get(shared)
 
 
 @pytest.mark.parametrize("exclusive", [False, True])
