@@ -6,9 +6,11 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use openraft::raft::responder;
 use openraft::vote::leader_id_std;
 use openraft::{AsyncRuntime, EntryPayload, OptionalSend, RaftTypeConfig};
 use ticketrail_core::Outcome;
+use tokio::sync::oneshot;
 
 /// The type configuration on runtime `R`.
 pub(crate) struct Types<R>(PhantomData<fn() -> R>);
@@ -72,6 +74,33 @@ pub struct PeerAddress {
     pub client: String,
 }
 
+/// Receives the result of a write. Unlike openraft's own, it can be asked whether that has happened.
+pub(crate) struct Responder<T> {
+    answer: oneshot::Sender<T>,
+    unanswered: Arc<()>,
+}
+
+impl<T> Responder<T> {
+    pub(crate) fn new() -> (Self, oneshot::Receiver<T>) {
+        let (answer, receiver) = oneshot::channel();
+        let unanswered = Arc::new(());
+        (Self { answer, unanswered }, receiver)
+    }
+
+    /// A check that outlives the responder.
+    pub(crate) fn is_unanswered(&self) -> impl Fn() -> bool + use<T> {
+        let unanswered = Arc::downgrade(&self.unanswered);
+        move || unanswered.strong_count() > 0
+    }
+}
+
+impl<C: RaftTypeConfig, T: OptionalSend + 'static> responder::Responder<C, T> for Responder<T> {
+    fn on_complete(self, result: T) {
+        // The proposer may have stopped waiting.
+        let _ = self.answer.send(result);
+    }
+}
+
 impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type D = Payload;
     type R = Answer;
@@ -84,7 +113,7 @@ impl<R: AsyncRuntime> RaftTypeConfig for Types<R> {
     type Entry = Entry;
     type AsyncRuntime = R;
     type Responder<T>
-        = openraft::impls::OneshotResponder<Self, T>
+        = Responder<T>
     where
         T: OptionalSend + 'static;
     type Batch<T>

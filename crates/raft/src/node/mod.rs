@@ -4,7 +4,7 @@ pub(crate) mod check_quorum;
 mod dead_leader;
 mod install_snapshot;
 pub(crate) mod membership;
-mod proposal_queue;
+mod propose;
 mod read;
 mod serve;
 pub(crate) mod verify_disk;
@@ -14,14 +14,10 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures::FutureExt;
 use futures::future::BoxFuture;
+use openraft::async_runtime::WatchReceiver;
 use openraft::async_runtime::watch::Watch;
-use openraft::async_runtime::{Oneshot, WatchReceiver};
-use openraft::errors::{
-    ClientWriteError, Fatal, ForwardReason, InitializeError, LinearizableReadError, RaftError,
-};
-use openraft::impls::OneshotResponder;
+use openraft::errors::{Fatal, InitializeError, LinearizableReadError, RaftError};
 use openraft::metrics::{RaftMetrics, RaftServerMetrics};
 use openraft::{AsyncRuntime, Instant, Raft, RaftState, ReadPolicy};
 use ticketrail_core::{NodeId, Outcome};
@@ -29,7 +25,7 @@ use ticketrail_storage::Log;
 use tokio::sync::mpsc;
 
 use self::membership::{ChangeError, MemberChange};
-use self::proposal_queue::ProposalQueue;
+use self::propose::Proposals;
 use crate::checkpoint::SnapshotWritten;
 use crate::config::ReplicaConfig;
 use crate::error::{BootstrapError, PeerRefusal, ProposeError, ReadError};
@@ -40,15 +36,13 @@ use crate::state::applied::ReplicaState;
 use crate::state_machine::Machine;
 use crate::status::{Leadership, Member, Status, TransferProgress};
 use crate::transfer::Transfers;
-use crate::types::{CommittedLeaderId, LogId, Payload, PeerAddress, Types, term_of};
+use crate::types::{LogId, PeerAddress, Types, term_of};
 use crate::wire::codec;
 use crate::wire::header::PeerHeader;
 use crate::wire::transport::{PeerRequest, PeerResponse, Transport};
 
 /// The maximum attempts to confirm a read, if the confirming answers belonged to older requests.
 const READ_ATTEMPTS: usize = 3;
-/// Pause between two tries of a proposal while this leader has no lease.
-const LEASE_PAUSE: Duration = Duration::from_millis(5);
 /// Longest wait for openraft's tasks to end.
 const SHUTDOWN_MAX: Duration = Duration::from_millis(1_500);
 
@@ -101,7 +95,7 @@ pub(crate) struct Node<R: Runtime> {
     pub(crate) reads: read::Rounds,
     pub(crate) transfers: Arc<Transfers>,
     pub(crate) rollback: Arc<RollbackGuard>,
-    proposals: Arc<ProposalQueue>,
+    proposals: Proposals,
     log: Log,
     worker: Mutex<Option<Worker>>,
 }
@@ -125,7 +119,7 @@ impl<R: Runtime> Node<R> {
             transfers,
             rollback,
             reads: read::Rounds::default(),
-            proposals: Arc::default(),
+            proposals: Proposals::default(),
             log,
             worker: Mutex::new(None),
         }
@@ -277,25 +271,7 @@ impl<R: Runtime> Engine for Node<R> {
         if payload.len() > bytes_max || !codec::is_payload(&payload) {
             return Box::pin(async { Err(ProposeError::Invalid) });
         }
-        let raft = self.raft.clone();
-        let place = self.proposals.join();
-        let start = move || Attempt::start(&raft, term, payload.clone());
-        let mut attempt = place.is_first().then(&start);
-        Box::pin(async move {
-            loop {
-                if let Some(attempt) = &mut attempt {
-                    match attempt.end().await {
-                        // Retry without a time limit. A leader that is cut off may resume in the same term, and only a later
-                        // term tells waiting callers that an entry is lost.
-                        Err(Refusal::LeaseExpired) => place.wait(),
-                        Err(Refusal::Final(error)) => return Err(error),
-                        Ok(committed) => return Ok(committed),
-                    }
-                }
-                R::sleep(LEASE_PAUSE).await;
-                attempt = place.is_first().then(&start);
-            }
-        })
+        self.proposals.propose(self.raft.clone(), term, payload)
     }
 
     fn read_index(self: Arc<Self>) -> BoxFuture<'static, Result<(), ReadError>> {
@@ -410,65 +386,4 @@ fn members<R: Runtime>(
         (NodeId(*id), member)
     };
     membership.nodes().map(member).collect()
-}
-
-type WriteResult<R> = openraft::raft::ClientWriteResult<Types<R>>;
-type AnswerReceiver<R> = <<R as AsyncRuntime>::Oneshot as Oneshot>::Receiver<WriteResult<R>>;
-
-/// One try of a proposal.
-struct Attempt<R: Runtime> {
-    send: BoxFuture<'static, Result<(), Fatal<Types<R>>>>,
-    sent: Option<Result<(), Fatal<Types<R>>>>,
-    answer: AnswerReceiver<R>,
-}
-
-enum Refusal {
-    /// Nothing was proposed, because no majority has answered this leader recently.
-    LeaseExpired,
-    Final(ProposeError),
-}
-
-impl<R: Runtime> Attempt<R> {
-    /// Submits a proposal. It is in openraft's queue when this returns (unless that queue is full), so proposals
-    /// enter the log in call order.
-    fn start(raft: &Openraft<R>, term: u64, payload: Bytes) -> Self {
-        let (responder, answer) = OneshotResponder::new_pair();
-        let raft = raft.clone();
-        let send = async move {
-            let leader = CommittedLeaderId::new(term);
-            raft.write(Payload(payload))
-                .with_leader(leader)
-                .responder(responder)
-                .await
-        };
-        // Exempt from tokio's cooperative budget, which could delay one proposal and so change their order.
-        let mut send: BoxFuture<'static, _> = Box::pin(tokio::task::unconstrained(send));
-        let sent = (&mut send).now_or_never();
-        Self { send, sent, answer }
-    }
-
-    async fn end(&mut self) -> Result<Committed, Refusal> {
-        let sent = match self.sent.take() {
-            Some(sent) => sent,
-            None => (&mut self.send).await,
-        };
-        if sent.is_err() {
-            return Err(Refusal::Final(ProposeError::Stopped));
-        }
-        match (&mut self.answer).await {
-            Ok(Ok(written)) => Ok(Committed {
-                index: written.log_id.index,
-                outcomes: written.data.outcomes,
-            }),
-            Ok(Err(ClientWriteError::ForwardToLeader(forward))) => Err(match forward.reason {
-                ForwardReason::LeaseExpired => Refusal::LeaseExpired,
-                _ => {
-                    let leader = forward.leader_id.map(NodeId);
-                    Refusal::Final(ProposeError::NotLeader { leader })
-                }
-            }),
-            Ok(Err(_)) => Err(Refusal::Final(ProposeError::Unknown)),
-            Err(_) => Err(Refusal::Final(ProposeError::Stopped)),
-        }
-    }
 }

@@ -43,6 +43,41 @@ async fn a_proposal_without_lease_waits_as_long_as_its_term() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_proposal_does_not_overtake_one_that_was_refused_before_the_lease_returned() {
+    let cluster = Cluster::start_with(3, |config| {
+        config.election_timeout = ticketrail_raft::ELECTION_TIMEOUT_DEFAULT;
+    })
+    .await;
+    // A round shows nothing if another node wins an election after the healing.
+    for _ in 0..20 {
+        cluster.agreed().await;
+        let leader = cluster.leader().await;
+        let replica = cluster.replica(leader);
+        let term = replica.leadership().borrow().term;
+        for node in (1..=3).map(NodeId).filter(|node| *node != leader) {
+            cluster.wires.cut(node);
+        }
+        let silence_ms = || replica.status().quorum_ack_ms_ago.unwrap_or(u64::MAX);
+        eventually("the lease to end", async || {
+            (silence_ms() > 600).then_some(())
+        })
+        .await;
+        // It is not polled, so it has not seen its refusal when the next one comes.
+        let first = replica.propose(term, entry(&[publish(1)]));
+        cluster.wires.heal();
+        eventually("the lease or another term", async || {
+            (silence_ms() < 200 || replica.leadership().borrow().term != term).then_some(())
+        })
+        .await;
+        let second = replica.propose(term, entry(&[publish(1)]));
+        if let (Ok(first), Ok(second)) = tokio::join!(first, second) {
+            return assert!(first.index < second.index);
+        }
+    }
+    panic!("no leader regained its lease");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_with_one_follower_of_four_lets_a_connected_majority_elect_another() {
     let cluster = Cluster::start_with(5, |config| {
         config.election_timeout = Duration::from_secs(1);
