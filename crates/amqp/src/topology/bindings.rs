@@ -1,6 +1,7 @@
 //! Binds and unbinds queues and exchanges.
 
 use ticketrail_broker::{AuthorizedBroker, Namespace, Valid};
+use ticketrail_core::Right;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1::{self, binding::Destination};
 use ticketrail_rabbitmq::headers_rule;
@@ -94,10 +95,13 @@ impl Topology {
         binding: Binding<'_>,
         table: &Table,
     ) -> Result<Valid<ticketrail_core::Binding>, Exception> {
-        let source = self.existing_exchange(broker, binding.source).await?;
+        let source = self.existing_exchange(broker, binding.source, Right::Consume);
+        let (source, needs) = (source.await?, Right::Configure);
         match &binding.destination {
-            Destination::Queue(name) => drop(self.existing_queue(broker, name).await?),
-            Destination::ToExchange(name) => drop(self.existing_exchange(broker, name).await?),
+            Destination::Queue(name) => drop(self.existing_queue(broker, name, needs).await?),
+            Destination::ToExchange(name) => {
+                drop(self.existing_exchange(broker, name, needs).await?)
+            }
         }
         let (headers, rule) =
             if source.settings.unwrap_or_default().r#type() == v1::ExchangeType::Headers {

@@ -1,6 +1,7 @@
 //! Declares, finds and deletes exchanges. The built-in ones, such as `amq.topic`, are created when a client first names them.
 
 use ticketrail_broker::{AuthorizedBroker, Name, Valid};
+use ticketrail_core::Right;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use ticketrail_rabbitmq::Exchange;
@@ -28,7 +29,7 @@ impl Topology {
     ) -> Result<ExchangeInfo, Exception> {
         let found = match broker.known_exchange(Name::new(&self.namespace, name, EXCHANGE)?) {
             Ok(found) => found,
-            Err(_) => Box::pin(self.existing_exchange(broker, name)).await?,
+            Err(_) => Box::pin(self.existing_exchange(broker, name, Right::Publish)).await?,
         };
         if Exchange::is_internal(&found.labels) {
             let text = format!(
@@ -49,7 +50,8 @@ impl Topology {
     ) -> Result<(), Exception> {
         let name = exchange_name(&request.exchange)?;
         if request.passive {
-            return self.existing_exchange(broker, name).await.map(drop);
+            let found = self.existing_exchange(broker, name, Right::Watch);
+            return found.await.map(drop);
         }
         let wanted = Exchange {
             kind: request.kind.text()?.to_owned(),
@@ -59,6 +61,8 @@ impl Topology {
             arguments: arguments(&request.arguments),
         };
         note_ignored("exchange.declare", &wanted.translate()?.ignored);
+        self.require_any_right(broker, name, Right::Configure)
+            .await?;
         // Another round is needed only if somebody else creates the exchange in between.
         loop {
             if let Some(found) = self.find_exchange(broker, name).await? {
@@ -96,7 +100,9 @@ impl Topology {
         &self,
         broker: &AuthorizedBroker,
         name: &str,
+        needs: Right,
     ) -> Result<v1::Exchange, Exception> {
+        self.require_any_right(broker, name, needs).await?;
         let found = self.find_exchange(broker, name).await?;
         found.ok_or_else(|| self.not_found(Reason::ExchangeNotFound, EXCHANGE, name))
     }

@@ -11,7 +11,8 @@ mod queues;
 use std::sync::Arc;
 
 use futures::TryFutureExt;
-use ticketrail_broker::{AuthorizedBroker, ClientInfo, Namespace};
+use ticketrail_broker::{AuthorizedBroker, ClientInfo, Name, Namespace};
+use ticketrail_core::Right;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_rabbitmq::{Inequivalent, namespace_of, virtual_host_of};
@@ -122,6 +123,19 @@ impl Topology {
     /// Deletes the exclusive queues. Dropping does so, too, but does not wait.
     pub(crate) async fn close(&self) {
         self.exclusive.close().await;
+    }
+
+    /// Leaves a wrong name to the lookup that follows, which says what kind of name it is.
+    async fn require_any_right(
+        &self,
+        broker: &AuthorizedBroker,
+        name: &str,
+        needs: Right,
+    ) -> Result<(), Problem> {
+        match Name::new(&self.namespace, name, "name") {
+            Ok(name) => broker.require_any_right(name, needs).await,
+            Err(_) => Ok(()),
+        }
     }
 
     /// Names a queue or an exchange in RabbitMQ's words, which some clients parse.

@@ -1,7 +1,7 @@
 //! Declares, finds, purges and deletes queues.
 
 use ticketrail_broker::{AuthorizedBroker, FoundQueue, Name, ServerName, Valid};
-use ticketrail_core::SessionId;
+use ticketrail_core::{Right, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::{QueueKind, QueueSettings, QueueStats};
 use ticketrail_rabbitmq::{Queue, Translation};
@@ -49,7 +49,7 @@ impl Topology {
         broker: &AuthorizedBroker,
         name: &str,
     ) -> Result<QueueInfo, Exception> {
-        let found = self.existing_queue(broker, name).await?;
+        let found = self.existing_queue(broker, name, Right::Consume).await?;
         Ok(QueueInfo {
             is_stream: found.settings.kind() == QueueKind::Stream,
             has_delivery_limit: found.settings.max_deliveries() > 0,
@@ -92,7 +92,8 @@ impl Topology {
         broker: &AuthorizedBroker,
         name: &str,
     ) -> Result<QueuePurgeOk, Exception> {
-        if self.queue(broker, name).await?.is_stream {
+        let found = self.existing_queue(broker, name, Right::Operate).await?;
+        if found.settings.kind() == QueueKind::Stream {
             let text = format!(
                 "queue.purge not supported by stream {}; use `ticketrail queue purge`",
                 self.subject(QUEUE, name)
@@ -112,6 +113,8 @@ impl Topology {
         name: &str,
         request: &QueueDelete,
     ) -> Result<QueueDeleteOk, Exception> {
+        self.require_any_right(broker, name, Right::Configure)
+            .await?;
         let Some(found) = self.find_queue(broker, name).await? else {
             return Ok(QueueDeleteOk::default());
         };
@@ -147,12 +150,14 @@ impl Topology {
             .with_code(Code::PreconditionFailed))
     }
 
-    /// Finds a queue that this connection may use.
+    /// Finds a queue that this connection may use, for a request that `needs` a right on it.
     pub(super) async fn existing_queue(
         &self,
         broker: &AuthorizedBroker,
         name: &str,
+        needs: Right,
     ) -> Result<FoundQueue, Exception> {
+        self.require_any_right(broker, name, needs).await?;
         let found = self.find_queue(broker, name).await?;
         let found = found.ok_or_else(|| self.no_queue(name))?;
         self.check_access(name, &found).map(|()| found)
@@ -181,7 +186,7 @@ impl Topology {
         if name.is_empty() {
             return Err(self.no_queue(name));
         }
-        let found = self.existing_queue(broker, name).await?;
+        let found = self.existing_queue(broker, name, Right::Watch).await?;
         // This postpones `x-expires`, as in RabbitMQ, but does not save an auto-delete queue.
         if !found.is_abandoned && !self.renew(broker, name, &found).await? {
             return Err(self.no_queue(name));
@@ -203,6 +208,8 @@ impl Topology {
         };
         let translation = wanted.translate()?;
         note_ignored("queue.declare", &translation.ignored);
+        self.require_any_right(broker, name, Right::Configure)
+            .await?;
         // Another round is needed only if the queue comes or goes in between.
         loop {
             let Some(found) = self.find_after_dead_owner(broker, name).await? else {

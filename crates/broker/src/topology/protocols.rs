@@ -74,6 +74,20 @@ impl AuthorizedBroker {
         self.log().await_version(&sample, deadline).await
     }
 
+    /// Comes before a lookup, whose own refusal would ask for `watch` and leave the caller one step short. A caller without any right on
+    /// the queue or exchange is told the right that its request `needs`.
+    ///
+    /// # Errors
+    /// The caller has no right on it.
+    pub async fn require_any_right(&self, name: Name<'_>, needs: Right) -> Result<(), Problem> {
+        let (namespace, name) = name.parts();
+        let resource = Resource::name(namespace, name);
+        match is_server_named(name) || self.caller().may(Right::Watch, resource) {
+            true => Ok(()),
+            false => self.require(needs, namespace, name).await,
+        }
+    }
+
     /// Reads a queue linearizably. Any right in the namespace will do for an exclusive queue that a node has named.
     ///
     /// # Errors
