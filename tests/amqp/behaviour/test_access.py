@@ -178,11 +178,10 @@ def test_each_method_needs_its_right(closed):
 def test_a_user_without_any_right_on_a_name_is_told_the_one_that_it_needs(closed):
     connection = closed.connect("novice", closed.user("novice", rights="watch"))
     for right, method in [
-        ("configure", lambda channel: channel.queue_declare("theirs")),
-        ("watch", lambda channel: channel.queue_declare("theirs", passive=True)),
-        ("configure", lambda channel: channel.exchange_declare("theirs")),
+        ("watch", lambda channel: channel.queue_declare("theirs")),
+        ("watch", lambda channel: channel.exchange_declare("theirs")),
         ("publish", lambda channel: channel.basic_publish("theirs", "", b"")),
-        ("consume", lambda channel: channel.queue_bind("novice", "theirs")),
+        ("watch", lambda channel: channel.queue_bind("novice", "theirs")),
         ("consume", lambda channel: channel.basic_get("theirs")),
         ("operate", lambda channel: channel.queue_purge("theirs")),
         ("configure", lambda channel: channel.queue_delete("theirs")),

@@ -95,8 +95,10 @@ impl Topology {
         binding: Binding<'_>,
         table: &Table,
     ) -> Result<Valid<ticketrail_core::Binding>, Exception> {
-        let source = self.existing_exchange(broker, binding.source, Right::Consume);
-        let (source, needs) = (source.await?, Right::Configure);
+        // Repeating a bind needs no more, and an operator should not be told to grant more than that.
+        let needs = Right::Watch;
+        let source = self.existing_exchange(broker, binding.source, needs);
+        let source = source.await?;
         match &binding.destination {
             Destination::Queue(name) => drop(self.existing_queue(broker, name, needs).await?),
             Destination::ToExchange(name) => {

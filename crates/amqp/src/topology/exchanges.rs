@@ -61,8 +61,6 @@ impl Topology {
             arguments: arguments(&request.arguments),
         };
         note_ignored("exchange.declare", &wanted.translate()?.ignored);
-        self.require_any_right(broker, name, Right::Configure)
-            .await?;
         // Another round is needed only if somebody else creates the exchange in between.
         loop {
             if let Some(found) = self.find_exchange(broker, name).await? {

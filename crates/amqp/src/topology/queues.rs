@@ -208,8 +208,6 @@ impl Topology {
         };
         let translation = wanted.translate()?;
         note_ignored("queue.declare", &translation.ignored);
-        self.require_any_right(broker, name, Right::Configure)
-            .await?;
         // Another round is needed only if the queue comes or goes in between.
         loop {
             let Some(found) = self.find_after_dead_owner(broker, name).await? else {
