@@ -6,7 +6,6 @@ With `--rabbitmq` the tests run against a RabbitMQ instead, except those that ne
 import contextlib
 import functools
 import itertools
-import os
 import subprocess
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -20,50 +19,6 @@ from support import Cluster, RabbitMQ, Server
 NUMBERS = itertools.count(1)
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--rabbitmq", action="store_true", help="start Debian's RabbitMQ, and run the tests against it")
-    parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
-
-
-def pytest_configure() -> None:
-    # No address or login of the developer's own cluster may reach a test.
-    for name in list(os.environ):
-        if name.startswith(("TICKETRAIL_", "CELERY_")) and name != "TICKETRAIL_BIN":
-            del os.environ[name]
-
-
-def pytest_runtest_setup(item: pytest.Function) -> None:
-    needs_ticketrail = item.get_closest_marker("differs") or {"cluster", "new_cluster"} & set(item.fixturenames)
-    if needs_ticketrail and item.config.getoption("rabbitmq"):
-        pytest.skip("only for Ticketrail")
-
-
-@contextlib.contextmanager
-def running(cluster: Cluster) -> Iterator[Cluster]:
-    with contextlib.closing(cluster):
-        cluster.start()
-        yield cluster
-    assert "panicked" not in cluster.log(), f"a node panicked: see the logs in {cluster.folder}"
-
-
-@pytest.fixture(scope="session")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """The shared cluster. A test that stops nodes or creates users takes `new_cluster`."""
-    with running(Cluster(tmp_path_factory.mktemp("shared"))) as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def new_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable[..., Cluster]]:
-    """Starts a cluster for this test alone, with the arguments of `Cluster`."""
-    with contextlib.ExitStack() as started:
-
-        def start(nodes: int = 1, **settings: Any) -> Cluster:
-            return started.enter_context(running(Cluster(tmp_path_factory.mktemp("own"), nodes, **settings)))
-
-        yield start
-
-
 @pytest.fixture(scope="session")
 def rabbitmq(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RabbitMQ]:
     with contextlib.closing(RabbitMQ(tmp_path_factory.mktemp("rabbitmq"))) as rabbitmq:
@@ -74,7 +29,7 @@ def rabbitmq(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RabbitMQ]:
 @pytest.fixture(scope="session")
 def broker(request: pytest.FixtureRequest) -> Any:
     """The shared cluster, or RabbitMQ."""
-    return request.getfixturevalue("rabbitmq" if request.config.getoption("rabbitmq") else "cluster")
+    return request.getfixturevalue("rabbitmq" if request.config.getoption("--rabbitmq") else "cluster")
 
 
 @pytest.fixture(scope="session")

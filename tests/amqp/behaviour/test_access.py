@@ -3,71 +3,21 @@
 import contextlib
 import http.client
 import json
-import ssl
 
 import pika
 import pytest
 from pika.credentials import ExternalCredentials
 from pika.exceptions import AMQPConnectionError, AMQPError
-from support import PATIENCE_S, Cluster, get, ready, refused, wait_for
+from support import PASSWORD, PATIENCE_S, Site, get, ready, refused, wait_for
 
 pytestmark = pytest.mark.differs
-
-PASSWORD = "correct horse battery"
-
-
-class Site:
-    """One node with a certificate. It treats plain connections on loopback like those from another host."""
-
-    def __init__(self, folder, config=""):
-        self.folder, self.ca = folder, folder / "ticketrail-ca.pem"
-        tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\nplain_loopback = false\n"
-        self.cluster = Cluster(folder, 1, tls + config)
-        (self.node,) = self.cluster.nodes
-        self.cluster.cli("certificate", "create", "--nodes", self.node.host)
-        self.env = {"TICKETRAIL_CA": str(self.ca)}
-
-    def cli(self, *arguments, **options):
-        return self.cluster.cli(*arguments, env=self.env, **options).stdout.strip()
-
-    def become_admin(self):
-        token = self.cli("user", "create", "ops")
-        self.cli("user", "allow", "ops", "admin")
-        self.env["TICKETRAIL_TOKEN"] = token
-
-    def user(self, name, *secret, rights="configure,publish,consume"):
-        """Creates a user with rights on the names that begin with its own. Returns its token, if it gets one."""
-        token = self.cli("user", "create", name, *secret, input=PASSWORD)
-        self.cli("user", "allow", name, rights, f"{name}*")
-        return token
-
-    def tls(self, certificate=None):
-        context = ssl.create_default_context(cafile=self.ca)
-        if certificate:
-            context.load_cert_chain(self.folder / f"{certificate}.pem", self.folder / f"{certificate}.key")
-        return context
-
-    def connect(self, user="guest", password="guest", certificate=None, **parameters):
-        """A connection with TLS."""
-        options = pika.SSLOptions(self.tls(certificate), self.node.host)
-        return self.node.connect("/", user, password, ssl_options=options, **parameters)
-
-
-@contextlib.contextmanager
-def running(folder, config=""):
-    site = Site(folder, config)
-    with contextlib.closing(site.cluster):
-        site.cluster.start()
-        yield site
-    assert "panicked" not in site.node.log()
 
 
 @pytest.fixture(scope="module")
 def closed(tmp_path_factory):
     """A site that requires a login, but not TLS."""
-    with running(tmp_path_factory.mktemp("closed")) as site:
-        site.become_admin()
-        site.cli("user", "delete", "anonymous", "--yes")
+    with Site(tmp_path_factory.mktemp("closed")) as site:
+        site.require_login()
         yield site
 
 
@@ -252,7 +202,7 @@ def test_an_idle_connection_ends_with_its_login(closed, command):
 
 
 def test_anonymous_names_hold_until_a_user_has_them_and_not_for_grpc(tmp_path):
-    with running(tmp_path, "[users]\nanonymous_names = ['app']") as site:
+    with Site(tmp_path, "[users]\nanonymous_names = ['app']") as site:
         round_trip(site.node.connect("/", "anybody", "anything"), "jobs")
         site.become_admin()
         for password in ("anything", ""):
@@ -288,7 +238,7 @@ class Program:
 
 def test_an_open_cluster_is_closed_while_its_clients_work(tmp_path):
     """The steps of docs/tls.md, and then those of docs/users.md."""
-    with running(tmp_path) as site:
+    with Site(tmp_path) as site:
         plain = Program(site.node.connect(client_properties={"connection_name": "old-mailer"}), "mail")
         guest = Program(site.connect(client_properties={"connection_name": "old-billing"}), "billing.old")
         assert "old-mailer" in site.cli("cluster", "tls")

@@ -2,10 +2,8 @@
 
 import contextlib
 import random
-import re
 import socket
 import struct
-from pathlib import Path
 
 import pytest
 from pika import spec
@@ -48,10 +46,6 @@ def nested(tag, key, depth=10_000):
 
 def declare_with(arguments):
     return frame(spec.FRAME_METHOD, 1, payload(method(Queue.Declare(queue="jobs")))[:-4] + arguments)
-
-
-def resident_bytes(node):
-    return int(re.search(r"RssAnon:\s+(\d+)", Path(f"/proc/{node.process.pid}/status").read_text())[1]) << 10
 
 
 @pytest.fixture(autouse=True)
@@ -142,14 +136,14 @@ def test_a_closed_channel_drops_what_follows_and_can_be_opened_again(raw):
 
 @pytest.mark.differs
 def test_an_endless_body_is_refused_at_its_header_and_not_kept(raw, node):
-    before = resident_bytes(node)
+    before = node.resident_bytes()
     raw.send(PUBLISH + header(1 << 62))
     close = raw.expect(Channel.Close)
     assert close.reply_code == 406 and "body_bytes_max" in close.reply_text
     for _ in range(3 * GROWTH_MAX // FRAME_BYTES_MAX):
         raw.send(FULL_BODY_FRAME)
     raw.call(Channel.Open(), Channel.OpenOk, 2)
-    assert resident_bytes(node) - before < GROWTH_MAX
+    assert node.resident_bytes() - before < GROWTH_MAX
 
 
 @pytest.mark.differs
@@ -172,19 +166,19 @@ def test_nothing_is_served_before_the_login(node):
 @pytest.mark.slow
 @pytest.mark.differs
 def test_a_client_that_reads_no_answers_is_no_longer_read(raw, node):
-    before = resident_bytes(node)
+    before = node.resident_bytes()
     requests = method(Basic.Cancel("t" * 255)) * 100
     raw.socket.settimeout(3)
     with pytest.raises(TimeoutError):
         for _ in range(3 * GROWTH_MAX // len(requests)):
             raw.send(requests)
-    assert resident_bytes(node) - before < GROWTH_MAX
+    assert node.resident_bytes() - before < GROWTH_MAX
 
 
 @pytest.mark.slow
 @pytest.mark.differs
 def test_clients_that_stall_inside_large_bodies_hold_up_no_publisher(node, vhost, channel):
-    before = resident_bytes(node)
+    before = node.resident_bytes()
     with contextlib.ExitStack() as stalled:
         for _ in range(300):
             stalled.enter_context(RawClient(node)).open(vhost).send(PUBLISH + header(1 << 20) + body(b"begun"))
@@ -193,7 +187,7 @@ def test_clients_that_stall_inside_large_bodies_hold_up_no_publisher(node, vhost
             raw.socket.settimeout(10)
             raw.send(publish("jobs", b"small"))
             raw.expect(Basic.Ack)
-        assert resident_bytes(node) - before < GROWTH_MAX
+        assert node.resident_bytes() - before < GROWTH_MAX
     assert get(channel, "jobs")[2] == b"small"
 
 

@@ -1,21 +1,9 @@
 """What operators see of AMQP clients: metrics, the lists of clients and workers, and the audit log."""
 
-import json
-
 import pytest
-from support import get, refused, wait_for
+from support import get, objects, refused, wait_for
 
 pytestmark = pytest.mark.differs
-
-
-def metric(node, series):
-    """The value of a series. A counter of calls has none before its first call."""
-    lines = (line.rpartition(" ") for line in node.metrics().splitlines())
-    return sum(float(value) for name, _, value in lines if name == f"ticketrail_{series}")
-
-
-def objects(cli, *arguments):
-    return [json.loads(line) for line in cli("--output=json", *arguments).stdout.splitlines()]
 
 
 @pytest.fixture
@@ -64,26 +52,26 @@ def test_a_program_that_polls_is_a_worker(channel, cli):
 
 def test_connections_and_calls_are_counted(mailer, node):
     gauges = ['client_connections{protocol="amqp"}', 'calls_in_flight{method="amqp/basic.publish"}']
-    while_open = {series: metric(node, series) for series in gauges}
+    while_open = {series: node.metric(series) for series in gauges}
     not_found = 'calls_total{method="amqp/queue.declare",code="NotFound"}'
-    before = metric(node, not_found)
+    before = node.metric(not_found)
     with refused(404):
         mailer.queue_declare("missing", passive=True)
-    assert metric(node, not_found) == before + 1
+    assert node.metric(not_found) == before + 1
     mailer.connection.close()
-    wait_for(lambda: all(metric(node, series) < while_open[series] for series in gauges))
+    wait_for(lambda: all(node.metric(series) < while_open[series] for series in gauges))
 
 
 @pytest.mark.parametrize(("exchange", "series"), [("", "missing_queue_drops_total"), ("amq.topic", "unroutable_total")])
 @pytest.mark.parametrize("mode", ["plain", "confirm_delivery", "tx_select"])
 def test_a_message_that_reaches_no_queue_is_counted(channel, node, exchange, series, mode):
-    before = metric(node, series)
+    before = node.metric(series)
     if mode != "plain":
         getattr(channel, mode)()
     channel.basic_publish(exchange, "misspelt", b"")
     if mode == "tx_select":
         channel.tx_commit()
-    wait_for(lambda: metric(node, series) == before + 1)
+    wait_for(lambda: node.metric(series) == before + 1)
 
 
 def test_the_log_names_a_missing_queue_once(channel, node):

@@ -3,7 +3,6 @@
 As they ship, these tests start containers, use fixed ports of this machine, or call hosts on the internet.
 """
 
-import os
 import socket
 import sys
 from collections.abc import Iterator
@@ -11,10 +10,9 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from inside_suite import HOST, PORT, redirect_connections
 from yarl import URL
 
-HOST = "127.0.0.1"
-PORT = int(os.environ["BROKER_PORT"])
 # A node serves plain connections and TLS on one port.
 BROKER_PORTS = (5671, 5672)
 # Some tests expect that nobody listens on these.
@@ -22,25 +20,11 @@ CLOSED_PORTS = (9999, 12345, 59999)
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    patch, closed = pytest.MonkeyPatch(), socket.socket()
+    closed = socket.socket()
     config.add_cleanup(closed.close)
     closed.bind((HOST, 0))
     ports = dict.fromkeys(BROKER_PORTS, PORT) | dict.fromkeys(CLOSED_PORTS, closed.getsockname()[1])
-    real_connect, real_resolve = socket.socket.connect, socket.getaddrinfo
-
-    def loopback(host: str) -> str:
-        if host not in (HOST, "localhost"):
-            raise ConnectionRefusedError(f"the tests may only connect to {HOST}, not to {host}")
-        return HOST
-
-    def connect(self: socket.socket, address: tuple[str, int]) -> None:
-        real_connect(self, (loopback(address[0]), ports.get(address[1], address[1])))
-
-    def resolve(host: str, *arguments: Any, **options: Any) -> Any:
-        return real_resolve(loopback(host), *arguments, **options)
-
-    patch.setattr(socket.socket, "connect", connect)
-    patch.setattr(socket, "getaddrinfo", resolve)
+    redirect_connections(lambda port: ports.get(port, port))
 
 
 def pytest_plugin_registered(plugin: Any) -> None:
@@ -51,13 +35,6 @@ def pytest_plugin_registered(plugin: Any) -> None:
     if hasattr(plugin, "check_docker_available"):
         plugin.check_docker_available = lambda: None
         del plugin.docker, plugin.rabbitmq_container
-
-
-def pytest_runtest_logreport(report: pytest.TestReport) -> None:
-    """Writes a line for each outcome to OUTCOMES_FILE."""
-    if report.when == "call" or not report.passed:
-        with open(os.environ["OUTCOMES_FILE"], "a") as file:
-            print(report.outcome, report.nodeid, file=file)
 
 
 @pytest.fixture(scope="session")

@@ -3,24 +3,16 @@
 Their sources come from PyPI and Debian. `exceptions.toml` lists the tests that do not pass.
 """
 
-import collections
-import importlib.metadata
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
-import tomllib
+from support.outside import TEST_SECONDS_MAX, unpack
 from support.programs import GO_ENV, output
 
-HERE = Path(__file__).parent
-EXCEPTIONS = tomllib.loads((HERE / "exceptions.toml").read_text())
 GO_PACKAGE = "github.com/rabbitmq/amqp091-go"
-TEST_SECONDS_MAX = 120
-# Many of these tests sleep for 10 or 100 ms instead of waiting, so one slow sync fails them.
-REPEATS_MAX = 2
 
 # Where the suites look for the CA, and for a client's certificate and key.
 CERTIFICATE_FILES = {
@@ -42,16 +34,12 @@ pytestmark = pytest.mark.timeout(1800)
         pytest.param("kombu", "t/integration/test_py_amqp.py", id="kombu", marks=pytest.mark.slow),
     ],
 )
-def test_python_client(package, tests, server, certificates, judge, tmp_path, pytestconfig):
+def test_python_client(package, tests, server, certificates, judge, tmp_path):
     source = unpack(package, tmp_path)
     for ours, theirs in zip(certificates, CERTIFICATE_FILES.get(package, ()), strict=False):
         (source / theirs).parent.mkdir(exist_ok=True)
         shutil.copy(ours, source / theirs)
-    outcomes = tmp_path / "outcomes"
     env = {
-        "PYTHONPATH": str(HERE),
-        "BROKER_PORT": str(server.port),
-        "OUTCOMES_FILE": str(outcomes),
         # py-amqp and kombu
         "RABBITMQ_HOST": server.host,
         "RABBITMQ_5672_TCP": str(server.port),
@@ -66,24 +54,12 @@ def test_python_client(package, tests, server, certificates, judge, tmp_path, py
         "AMQP_PASSWORD": "guest",
         **dict(zip(("AMQP_CAFILE", "AMQP_CERTFILE", "AMQP_KEYFILE"), map(str, certificates), strict=True)),
     }
-    command = [sys.executable, "-m", "pytest", "-p", "redirect", "-k", pytestconfig.getoption("outside_test")]
-    command += ["--quiet", "--tb=native", "--disable-warnings", "-o", "log_cli=false", f"--timeout={TEST_SECONDS_MAX}"]
-    command += [f"--deselect={name}" for name in exceptions(package, "left_out")]
-    if not package.startswith("aio"):
-        command += ["-p", "no:aiomisc"]
-
-    def run(names):
-        outcomes.write_text("")
-        done = subprocess.run([*command, *names], cwd=source, env=env)
-        assert done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
-        lines = (line.split(" ", 1) for line in outcomes.read_text().splitlines())
-        return {name: outcome for outcome, name in lines}
-
-    judge(package, run, [tests])
+    options = [] if package.startswith("aio") else ["-p", "no:aiomisc"]
+    judge.pytest_suite(package, source, [tests], server.port, options, env)
 
 
 @pytest.mark.slow
-def test_amqp091_go(server, judge, tmp_path, pytestconfig):
+def test_amqp091_go(server, judge, tmp_path):
     for file in Path(GO_ENV["GOPATH"], "src", GO_PACKAGE).glob("*.go"):
         # Three tests would check nothing unless the broker calls itself RabbitMQ.
         (tmp_path / file.name).write_text(file.read_text().replace('== "RabbitMQ"', '!= ""'))
@@ -100,42 +76,14 @@ def test_amqp091_go(server, judge, tmp_path, pytestconfig):
         print(done.stdout)
         return "failed" if done.returncode else "skipped" if "--- SKIP" in done.stdout else "passed"
 
-    word, left_out = pytestconfig.getoption("outside_test"), exceptions("amqp091-go", "left_out")
-    chosen = [name for name in names if word in name and not name.startswith(left_out)]
-    judge("amqp091-go", lambda names: {name: run_one(name) for name in names}, chosen)
-
-
-@pytest.fixture
-def judge(capsys, pytestconfig):
-    """Runs a suite, prints its counts and what was repeated, and compares its failures with the list."""
-
-    def say(line):
-        with capsys.disabled():
-            print(f"\n{line}")
-
-    def judge(package, run, tests):
-        listed = () if pytestconfig.getoption("rabbitmq") else exceptions(package, "fails")
-
-        def is_listed(name):
-            return any(part in name for part in listed)
-
-        outcomes = run(tests)
-        for _ in range(REPEATS_MAX):
-            if failed := [name for name, how in outcomes.items() if how == "failed" and not is_listed(name)]:
-                say(f"{package}: repeating {' '.join(failed)}")
-                outcomes |= run(failed)
-        counts = collections.Counter(outcomes.values())
-        say(f"{package}: " + ", ".join(f"{count} {outcome}" for outcome, count in counts.most_common()))
-        wrong = [f"{how}: {name}" for name, how in outcomes.items() if (how == "failed") != is_listed(name)]
-        assert counts.total() > counts["skipped"], "no test ran"
-        assert not wrong, "\n".join(["not as exceptions.toml says:", *wrong])
-
-    return judge
+    left_out = judge.exceptions("amqp091-go", "left_out")
+    chosen = [name for name in names if judge.word in name and not name.startswith(left_out)]
+    judge.suite("amqp091-go", lambda names: {name: run_one(name) for name in names}, chosen)
 
 
 @pytest.fixture
 def server(request, certificates):
-    if request.config.getoption("rabbitmq"):
+    if request.config.getoption("--rabbitmq"):
         return request.getfixturevalue("rabbitmq")
     ca, certificate, key = certificates
     config = f"""
@@ -160,17 +108,3 @@ def certificates(tmp_path_factory):
     ):
         output(*create.split(), *options.split(), cwd=folder)
     return folder / "ca.pem", folder / "own.pem", folder / "own.key"
-
-
-def exceptions(package, kind):
-    return tuple(EXCEPTIONS.get(package, {}).get(kind, ()))
-
-
-def unpack(package, folder):
-    """The source of the installed version. Wheels have no tests."""
-    wanted = f"{package}=={importlib.metadata.version(package)}"
-    kept = Path(sys.prefix, "sources", wanted)
-    if not any(kept.glob("*.tar.gz")):
-        output(sys.executable, "-m", "pip", "download", "--no-deps", "--no-binary", package, "--dest", kept, wanted)
-    output("tar", "--extract", "--strip-components=1", "--file", *kept.glob("*.tar.gz"), cwd=folder)
-    return folder

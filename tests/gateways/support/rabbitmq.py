@@ -3,7 +3,8 @@
 import os
 from http import HTTPStatus
 
-from support.server import HOST, Server
+from support.process import HOST
+from support.server import Server
 from support.waiting import PATIENCE_S, wait_for
 
 PROGRAM = "/usr/lib/rabbitmq/bin/rabbitmq-server"

@@ -2,10 +2,11 @@
 
 import contextlib
 import http.client
+import json
 import os
 import shutil
 import subprocess
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +14,10 @@ import grpc
 import ticketrail
 from ticketrail.errors import is_passing
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
+from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 
-from support.server import HOST, Server
+from support.process import HOST
+from support.server import Server
 from support.waiting import PATIENCE_S, wait_for
 
 NODE_ENV = {
@@ -31,6 +34,11 @@ def program() -> str:
     return os.path.abspath(found)
 
 
+def objects(cli: Callable[..., subprocess.CompletedProcess[str]], *arguments: str) -> list[Any]:
+    """What the command line prints as JSON."""
+    return [json.loads(line) for line in cli("--output=json", *arguments).stdout.splitlines()]
+
+
 class Node(Server):
     """One node. A change of `config`, `flags` or `env` applies from its next start."""
 
@@ -38,6 +46,7 @@ class Node(Server):
         super().__init__(folder)
         self.id, self.config, self.env = node_id, config, {**NODE_ENV, **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
+        self.redis_port = self.reserve_port()
         self.data = folder / "data"
         self.flags = [
             f"--node-id={node_id}",
@@ -67,7 +76,7 @@ class Node(Server):
         self.start()
 
     def serves(self) -> bool:
-        """Whether it is ready, and its cluster has the newest state version, which AMQP needs."""
+        """Whether it is ready, and its cluster has the newest state version, which the gateways need."""
         assert self.is_running(), f"node {self.id} has ended:\n{self.log()}"
         try:
             if self._page("/readyz")[0] != http.HTTPStatus.OK:
@@ -92,6 +101,14 @@ class Node(Server):
         assert status == http.HTTPStatus.OK, text
         return text
 
+    def metric(self, series: str) -> float:
+        """The value of a series. A counter of calls has none before its first call."""
+        lines = (line.rpartition(" ") for line in self.metrics().splitlines())
+        return sum(float(value) for name, _, value in lines if name == f"ticketrail_{series}")
+
+    def blocked_calls(self) -> int:
+        return int(self.metric('bound_used{bound="long_polls"}'))
+
     def _page(self, path: str) -> tuple[int, str]:
         with contextlib.closing(http.client.HTTPConnection(self.metrics_address, timeout=PATIENCE_S)) as connection:
             connection.request("GET", path)
@@ -100,7 +117,10 @@ class Node(Server):
 
 
 class Cluster:
-    """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`."""
+    """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`.
+
+    It runs inside a `with`, which fails if a node panics. With `redis`, the nodes also open their `redis_port`.
+    """
 
     def __init__(
         self,
@@ -109,6 +129,7 @@ class Cluster:
         config: str = "",
         flags: Sequence[str] = (),
         env: Mapping[str, str] | None = None,
+        redis: bool = False,
     ) -> None:
         self.folder = folder
         self.nodes = [Node(folder / str(number), number, config, flags, env or {}) for number in range(1, nodes + 1)]
@@ -116,6 +137,19 @@ class Cluster:
         members = ",".join(f"{node.id}={node.peer}@{node.endpoint}" for node in self.nodes)
         for node in self.nodes:
             node.flags.append(f"--bootstrap={members}")
+            if redis:
+                node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{config}'
+
+    def __enter__(self) -> "Cluster":
+        with contextlib.ExitStack() as unless_started:
+            unless_started.callback(self.close)
+            self.start()
+            unless_started.pop_all()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+        assert "panicked" not in self.log(), f"a node panicked: see the logs in {self.folder}"
 
     def start(self) -> None:
         """Starts all nodes, and returns when they serve."""
@@ -140,6 +174,19 @@ class Cluster:
     def create_vhost(self, name: str) -> None:
         with self.client() as client:
             client.create_namespace(name)
+
+    def delete_namespace(self, name: str) -> None:
+        """Deletes it with its queues, if it exists."""
+        with self.client(name) as client, grpc.insecure_channel(self.leader().endpoint) as channel:
+            request = ticketrail.ListQueuesRequest(namespace=name)
+            try:
+                while queues := TopologyServiceStub(channel).ListQueues(request, timeout=PATIENCE_S).queues:
+                    for queue in queues:
+                        client.delete_queue(queue.name, missing_ok=True)
+            except grpc.RpcError as error:
+                if error.code() != grpc.StatusCode.NOT_FOUND:
+                    raise
+            client.delete_namespace(name, missing_ok=True)
 
     def cli(
         self,

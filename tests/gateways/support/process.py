@@ -1,25 +1,19 @@
-"""What a node of Ticketrail and a RabbitMQ have in common: a process with an AMQP port and an HTTP API."""
+"""What all servers of the tests have in common."""
 
-import base64
 import contextlib
-import http.client
-import json
+import re
 import socket
 import subprocess
-import urllib.parse
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
-
-import pika
 
 from support.waiting import PATIENCE_S
 
 HOST = "127.0.0.1"
 
 
-class Server:
-    """A broker's process on free ports of loopback. It keeps them across restarts."""
+class Process:
+    """A server's process on free ports of loopback. It keeps them across restarts."""
 
     host = HOST
     process: subprocess.Popen[bytes]
@@ -28,30 +22,10 @@ class Server:
         folder.mkdir(parents=True, exist_ok=True)
         self.folder = folder
         self._owned = contextlib.ExitStack()
-        self.port = self.reserve_port()
-        self.management_port = self.reserve_port()
 
-    def url(self, vhost: str = "/", user: str = "guest", password: str = "guest") -> str:
-        user, password, vhost = (urllib.parse.quote(part, safe="") for part in (user, password, vhost))
-        return f"amqp://{user}:{password}@{HOST}:{self.port}/{vhost}"
-
-    def connect(
-        self, vhost: str = "/", user: str = "guest", password: str = "guest", **parameters: Any
-    ) -> pika.BlockingConnection:
-        """`parameters` are those of `pika.ConnectionParameters`."""
-        parameters = {"credentials": pika.PlainCredentials(user, password), "stack_timeout": PATIENCE_S, **parameters}
-        return pika.BlockingConnection(pika.ConnectionParameters(HOST, self.port, vhost, **parameters))
-
-    def api(
-        self, path: str, user: str = "guest", password: str = "guest", method: str = "GET", body: object = None
-    ) -> tuple[int, Any]:
-        """The status and the JSON with which the HTTP API answers."""
-        login = base64.b64encode(f"{user}:{password}".encode()).decode()
-        headers = {"Authorization": f"Basic {login}", "Content-Type": "application/json"}
-        with contextlib.closing(http.client.HTTPConnection(HOST, self.management_port, PATIENCE_S)) as connection:
-            connection.request(method, path, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            return response.status, json.loads(response.read() or "null")
+    def resident_bytes(self) -> int:
+        (kibibytes,) = re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())
+        return int(kibibytes) << 10
 
     def log(self) -> str:
         """All that it has printed, also before a restart."""

@@ -1,0 +1,57 @@
+"""The pytest plugin with the options and fixtures that the tests of all protocols have."""
+
+import contextlib
+import os
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+
+from support.cluster import Cluster
+from support.outside import Judge
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    about = "start Debian's build of the server whose protocol this is, and run the tests against it"
+    parser.addoption("--rabbitmq", "--redis", dest="original", action="store_true", help=about)
+    parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
+    parser.addini("redis_port", "whether the nodes open their Redis port", type="bool", default=False)
+
+
+def pytest_collection_finish() -> None:
+    # No address or login of the developer's own servers may reach a test. Modules have read their sizes and seeds.
+    for name in list(os.environ):
+        if name.startswith(("TICKETRAIL_", "CELERY_", "REDIS")) and name != "TICKETRAIL_BIN":
+            del os.environ[name]
+
+
+def pytest_runtest_setup(item: pytest.Function) -> None:
+    needs_ticketrail = item.get_closest_marker("differs") or {"cluster", "new_cluster"} & set(item.fixturenames)
+    if needs_ticketrail and item.config.getoption("original"):
+        pytest.skip("only for Ticketrail")
+
+
+@pytest.fixture(scope="session")
+def cluster(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Cluster]:
+    """The shared cluster. A test that stops nodes or creates users takes `new_cluster`."""
+    with Cluster(tmp_path_factory.mktemp("shared"), redis=pytestconfig.getini("redis_port")) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def new_cluster(
+    tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config
+) -> Iterator[Callable[..., Cluster]]:
+    """Starts a cluster for this test alone, with the arguments of `Cluster`."""
+    with contextlib.ExitStack() as started:
+
+        def start(nodes: int = 1, **settings: Any) -> Cluster:
+            folder = tmp_path_factory.mktemp("own")
+            return started.enter_context(Cluster(folder, nodes, redis=pytestconfig.getini("redis_port"), **settings))
+
+        yield start
+
+
+@pytest.fixture
+def judge(request: pytest.FixtureRequest, capsys: pytest.CaptureFixture[str]) -> Judge:
+    return Judge(request.path.parent, request.config, capsys)
