@@ -12,7 +12,7 @@
 //! | `needed_version` | the version of the state machine that each command needs |
 //! | `overload` | who is let in, and who is refused while a node is short of something ([`Admission`]) |
 //! | `bodies` | the bytes of messages, from memory or from the disk |
-//! | `hub` | applied entries meet the calls, sessions and long polls that wait for them |
+//! | `hub` | applied entries meet the calls, sessions, long polls and waiting lines that wait for them |
 //! | `log` | the way of a command to the replicated log and back |
 //! | `access` | logins, and the rights of whoever calls ([`Caller`]) |
 //! | `consuming` | deliveries and settlements |
@@ -22,6 +22,7 @@
 //! | `publishing` | batches, [`Publisher`], producers, transactions |
 //! | `contents` | the messages in a queue, for operators: peek, search, events, leases, keys, changes of single messages |
 //! | `streams` | consumer groups, positions, and reading without a group |
+//! | `operations` | lists and streams by the places of their messages: several [`Operation`]s in one entry, and waiting in line |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
 //! | `users` | calls on users, their secrets and the audit log |
@@ -37,6 +38,7 @@
 //! | publish with confirms | [`AuthorizedBroker::publisher`], then [`Publisher::send`] and [`Publisher::next`] |
 //! | consume | [`AuthorizedBroker::consumer`], then [`Consumer::next`] and [`Consumer::settle`] |
 //! | do either in single calls | [`AuthorizedBroker::publish`], [`AuthorizedBroker::receive`], [`AuthorizedBroker::settle`], [`AuthorizedBroker::transact`] |
+//! | push, pop and read without receipts | [`AuthorizedBroker::perform_together`], and [`AuthorizedBroker::wait_for`] to block |
 //! | declare a queue | [`Name::to_create`] and [`Valid::queue_settings`], then [`AuthorizedBroker::create_queue`] |
 //!
 //! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consumer/mod.rs`.
@@ -56,6 +58,7 @@ mod input;
 pub mod internals;
 mod log;
 mod needed_version;
+mod operations;
 mod overload;
 mod publishing;
 mod runtime;
@@ -71,6 +74,7 @@ pub use access::token::{TokenHash, secret_id};
 pub use access::{Caller, Resource, is_same_secret};
 pub use broker::consuming::Received;
 pub use broker::figures::BrokerFigures;
+pub use broker::popper::Popper;
 pub use broker::state::Committed;
 pub use broker::{AuthorizedBroker, Broker};
 pub use cluster::health::{Health, Unhealthy, has_quorum};
@@ -102,6 +106,7 @@ pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
 pub use log::route::{Forward, Link, LinkError, Urgency};
 pub use needed_version::needed_version;
+pub use operations::*;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
     MessageShare, PublishBudget, RefusalCounts, Share,

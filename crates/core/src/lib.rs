@@ -76,6 +76,7 @@ pub use data::job::{JobPlace, JobRow, JobState, JobTask};
 pub use data::labels::{Labelled, Labels};
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 pub use data::permission::{Permission, Right, pattern_matches};
+pub use data::places::{End, Located, TimedOffset};
 pub use data::quota::{Quota, QuotaUse};
 pub use data::row::{Counters, Row, RowKey};
 pub use data::session_mode::SessionMode;
@@ -96,6 +97,7 @@ pub use data::{
     trace, version, view,
 };
 pub use queries::holders::{HolderCount, HolderView};
+pub use queries::places::{NamedView, PendingView};
 pub use queries::runs::MessageRun;
 pub use queries::survey::{LiveRun, SurveyCursor};
 pub use state::State;

@@ -18,7 +18,7 @@
 //! | `runtime` | threads, time and watch channels, which the simulator replaces |
 //! | `wire` | the messages between replicas, and [`Transport`] |
 //! | `log` | Raft's log, and reads from the disk |
-//! | `state` | the applied state, who waits for it, and the comparison of digests |
+//! | `state` | the applied state, who waits for it, pins on bodies, and the comparison of digests |
 //! | `snapshot` | snapshot files, and the holds of their readers |
 //! | `state_machine` | openraft's state machine over `state` and `snapshot` |
 //! | `compaction` | moving live bodies out of files that are mostly dead |
@@ -75,9 +75,10 @@ pub use replica::Replica;
 pub use runtime::in_order::InOrder;
 pub use runtime::watched::{Look, WatchEnded, WatchInOrder, Watched, Watcher};
 pub use runtime::{Runtime, Stop, Worker};
-pub use state::applied::{AppliedEntry, AppliedSink, Replaced};
+pub use state::applied::{AppliedEntry, AppliedSink, Observer, Replaced};
 pub use state::divergence::DigestCounts;
 pub use state::figures::Figures;
+pub use state::pins::Pinned;
 pub use status::{Leadership, Member, Status, TransferProgress};
 pub use ticketrail_proto::stored::Origin;
 pub use ticketrail_storage::{Histogram, HistogramCounts, Stretch};

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant, Raft};
-use ticketrail_core::{NodeId, State};
+use ticketrail_core::{Located, NodeId, State};
 use ticketrail_proto::peer::{Absence, Acknowledged};
 use ticketrail_storage::{Identity, Log, StorageError, Stretch};
 use tokio::sync::{mpsc, watch};
@@ -34,6 +34,7 @@ use crate::start;
 use crate::state::applied::{AppliedSink, AppliedState, Clock, ReplicaState};
 use crate::state::divergence::DigestCounts;
 use crate::state::figures::Figures;
+use crate::state::pins::Pinned;
 use crate::state_machine::Machine;
 use crate::status::{Leadership, Status};
 use crate::transfer::{Fetcher, Offering, Serving, Source, TransferCounts, Transfers};
@@ -304,6 +305,12 @@ impl Replica {
     /// Runs `look` with the state locked. This blocks apply, so keep it short, and do not call back into the replica.
     pub fn with_state<T>(&self, look: impl FnOnce(&State) -> T) -> T {
         look(&self.shared.lock().state)
+    }
+
+    /// Keeps the bodies of messages readable. Call it while `_locked` is the state that has them, or that they have just left.
+    #[must_use]
+    pub fn pin(&self, _locked: &State, messages: Arc<[Located]>) -> Pinned {
+        self.shared.pins.pin(messages)
     }
 
     /// Subscribes to the current leader and to changes of leadership.

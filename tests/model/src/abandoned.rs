@@ -33,9 +33,11 @@ impl Model {
             ..4 => due,
             _ => due.plus_ms(limits::ABANDONED_WAIT_MS_MAX),
         };
-        self.queue_mut(id)
+        let queue = self.queue_mut(id);
+        queue
             .abandoned
             .get_or_insert(Abandoned { due, waits_until });
+        queue.expires_at = None;
     }
 
     /// A use that also saves a queue which has only lost its consumers.

@@ -60,12 +60,16 @@ impl Model {
             let found = self.queue(namespace, name);
             found.is_some_and(|q| q.exclusive.is_some() || is_brief(&q.settings))
         };
+        let is_list = |namespace: &str, name: &str| {
+            let found = self.queue(namespace, name);
+            found.is_some_and(|q| q.entrance.is_some())
+        };
         let exchange = |namespace: &str, name: &str| {
             let found = self.exchange(namespace, name);
             found.is_some_and(|e| e.settings.auto_delete)
         };
         let binding = |namespace: &str, binding: &Binding| match &binding.to {
-            Destination::Queue(name) => queue(namespace, name),
+            Destination::Queue(name) => queue(namespace, name) && !is_list(namespace, name),
             Destination::Exchange(name) => exchange(namespace, name),
         };
         match command {
@@ -74,7 +78,10 @@ impl Model {
                 self.is_for_replies(&creation.clone().into(), loses_messages)
             }
             Command::CreateQueue(c) => is_brief(&c.settings),
-            Command::DeleteQueue(c) => queue(&c.namespace, &c.queue),
+            Command::Push(c) => c.end.is_some(),
+            Command::DeleteQueue(c) => {
+                is_list(&c.namespace, &c.queue) && !loses_messages || queue(&c.namespace, &c.queue)
+            }
             Command::CreateExchange(c) => c.settings.auto_delete,
             Command::DeleteExchange(c) => exchange(&c.namespace, &c.exchange),
             Command::CreateBinding(c) => binding(&c.namespace, &c.binding),
@@ -121,6 +128,7 @@ fn did_nothing(command: &Command, outcome: &Outcome) -> bool {
     match outcome {
         Outcome::Rejected(_) | Outcome::TransactionRefused { .. } => true,
         Outcome::Published { accepted, .. } => accepted.is_empty(),
+        Outcome::Pushed { created, .. } => !created,
         Outcome::UserChanged { changed, .. } | Outcome::TlsPolicySet { changed } => !changed,
         Outcome::Queue { created: false, .. } | Outcome::Declared { created: false } => matches!(
             command,

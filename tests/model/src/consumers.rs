@@ -34,7 +34,9 @@ impl Model {
             return Err(invalid("priority"));
         }
         let known = self.sessions.get(&c.session);
-        if known.is_some_and(|session| session.user != c.user) {
+        if known.is_some_and(|session| session.user != c.user)
+            || self.named.contains_key(&c.session)
+        {
             self.reached("session of another user");
             return Err(Rejection::SessionNotFound);
         }
@@ -145,9 +147,17 @@ impl Model {
         found.ok_or(Rejection::SessionNotFound)
     }
 
+    /// The same, unless it is a named consumer.
+    fn served(&self, session: SessionId, owner: Owner) -> Result<Session, Rejection> {
+        match self.named.contains_key(&session) {
+            true => Err(Rejection::SessionNotFound),
+            false => self.owned(session, owner),
+        }
+    }
+
     /// The same, if that connection is not lost.
     pub(super) fn connected(&self, session: SessionId, owner: Owner) -> Result<Session, Rejection> {
-        let found = Some(self.owned(session, owner)?).filter(|s| s.grace.is_none());
+        let found = Some(self.served(session, owner)?).filter(|s| s.grace.is_none());
         found.ok_or(Rejection::SessionNotFound)
     }
 
@@ -173,7 +183,7 @@ impl Model {
     }
 
     pub(super) fn detach(&mut self, c: &DetachConsumer) -> Answer {
-        self.owned(c.session, c.owner)?;
+        self.served(c.session, c.owner)?;
         if c.release && self.give_back_part(c.session, None) {
             return Ok(Outcome::PartlyDeleted {
                 messages: 0,
@@ -231,7 +241,7 @@ impl Model {
 
     fn start_grace_of(&mut self, gone: impl Fn(Owner) -> bool) {
         let all = self.sessions.iter();
-        let lost = all.filter(|(_, session)| gone(session.owner));
+        let lost = all.filter(|(id, session)| gone(session.owner) && !self.named.contains_key(id));
         let lost: Vec<SessionId> = lost.map(|(id, _)| *id).collect();
         for session in lost {
             self.start_grace(session, false);
@@ -356,6 +366,7 @@ impl Model {
     pub(super) fn forget_session(&mut self, session: SessionId, why: SessionEnd) {
         self.leave_line(session);
         self.end_active(session);
+        self.named.remove(&session);
         let gone = self.sessions.remove(&session).expect("just seen");
         if !gone.mode.passive {
             self.lose_consumer(gone.queue);

@@ -25,6 +25,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("place", KEY_PLACES),
     ("place", USER_PLACES),
     ("place", RABBITMQ_PLACES),
+    ("place", REDIS_PLACES),
     (
         "check",
         &[
@@ -62,7 +63,8 @@ names! {
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
     RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
-    DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch
+    DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
+    Expire, AsConsumer, AcknowledgePending
 }
 
 names! {
@@ -79,7 +81,7 @@ names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
     Producer, Published, Received, Attached, Settled, Removed, PositionMoved, Transacted, TransactionRefused, TlsPolicySet,
-    UserChanged, Fetched
+    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held
 }
 
 names! {
@@ -293,6 +295,33 @@ const RABBITMQ_PLACES: &[&str] = &[
     "priority clamped",
     "queue gone with its last consumer",
     "unused exclusive queue deleted",
+];
+
+/// The same for what clients of Redis need.
+const REDIS_PLACES: &[&str] = &[
+    "claim meets a cut message",
+    "claim meets a deleted message",
+    "claim that leaves a rest",
+    "claimed",
+    "cut because it is deleted",
+    "cut by a trim",
+    "deleted by its expiry",
+    "empty list deleted",
+    "empty list loses its expiry",
+    "empty list makes way for a stream",
+    "empty list spared",
+    "list trimmed",
+    "named consumer leaves in parts",
+    "pending message acknowledged",
+    "pending message gone with its consumer",
+    "pending message read again",
+    "popped",
+    "popped into another queue",
+    "popped into its own queue",
+    "popped with a key",
+    "push that deletes its queue again",
+    "read by name",
+    "read by name in several turns",
 ];
 
 /// Counts of what a run reached.

@@ -282,7 +282,7 @@ impl Model {
         queue.last_fence += 1;
         let fence = Fence(queue.last_fence);
         let message = queue.message_mut(offset);
-        message.deliveries += 1;
+        message.deliveries = message.deliveries.saturating_add(1);
         message.fence = Some(fence);
         message.granted_at = granted_at;
         message.phase = Phase::Leased { deadline, holder };
@@ -362,6 +362,20 @@ impl Model {
         Ok(Outcome::Received { grants })
     }
 
+    /// What a `Receive` of up to `most` would lease if its answer had no limit on bytes.
+    pub(super) fn unbounded_turn(&mut self, id: QueueId, most: usize, to: Recipient) -> Vec<Grant> {
+        self.pass_over_all(id);
+        let queue = &self.queues[&id];
+        let alone = queue.is_alone_next();
+        let most = queue.deliveries_allowed().min(if alone { 1 } else { most });
+        let rest = |model: &Self, got: &[Grant]| {
+            let ready = model.grantable(id, alone).into_iter();
+            let ready = ready.take_while(|m| alone || !model.queues[&id].is_alone_before(m));
+            ready.take(most - got.len()).map(|m| m.offset).collect()
+        };
+        self.lease_all(id, (alone, most), limits::LEASE_MS_MAX, to, rest)
+    }
+
     /// What a `Receive` gets beyond what it has got, and whether it would be more if the answer had room.
     fn answer_of(
         &self,
@@ -436,7 +450,7 @@ fn show(message: &Message, queue: QueueId, now: LeaseTime) -> Grant {
         first_fence: Fence(0),
         first_message_id: message.id,
         body: message.body,
-        delivery_count: message.deliveries + 1,
+        delivery_count: message.deliveries.saturating_add(1),
         delivered_before: message.deliveries > 0 || message.has_uncounted_delivery,
         deadline: now,
         published_at: message.published_at,

@@ -37,7 +37,8 @@ impl Model {
 
     pub(super) fn use_queue(&mut self, id: QueueId) {
         let now = self.lease_now;
-        self.queue_mut(id).used_at = now;
+        let queue = self.queue_mut(id);
+        (queue.used_at, queue.disposed_at) = (now, None);
     }
 
     /// Since version 3 the end of a delay or of a pause, and a letter that arrives, are uses.
@@ -66,6 +67,8 @@ impl Model {
     pub(super) fn unused_at(&self, queue: &Queue) -> Option<LeaseTime> {
         match (queue.abandoned, queue.exclusive) {
             (Some(abandoned), _) => Some(abandoned.due),
+            _ if queue.expires_at.is_some() => queue.expires_at,
+            _ if queue.disposed_at.is_some() => queue.disposed_at,
             (None, Some(owner)) if !self.sessions[&owner].mode.passive => None,
             _ => Some(queue.used_at.plus_ms(queue.settings.idle_expiry_ms?)),
         }
@@ -76,6 +79,13 @@ impl Model {
         let queue = &self.queues[&id];
         if queue.abandoned.is_some() {
             return self.wait_for_letters(id);
+        }
+        if queue.expires_at.is_some() {
+            self.reached("deleted by its expiry");
+            return false;
+        }
+        if queue.disposed_at.is_some() {
+            return self.spare_list(id);
         }
         if !self.consumers(id).is_empty() || queue.messages.iter().any(super::Message::is_leased) {
             self.reached("unused queue that somebody has messages of");
@@ -96,6 +106,10 @@ impl Model {
     pub(super) fn end_unused(&mut self, id: QueueId) -> usize {
         if self.spare_queue(id) {
             return 0;
+        }
+        if self.queues[&id].stream.is_some() {
+            self.delete_in_parts(id);
+            return limits::EXPIRIES_PER_ENTRY_MAX;
         }
         if self.delete_some_holders(id).is_some() {
             self.reached("abandoned queue loses its leases in parts");
@@ -118,7 +132,7 @@ impl Model {
                 .filter(|m| has_target && m.waits_for_target());
             count = letters.filter(|m| first.contains(&m.offset)).count();
         }
-        if self.version >= 3 && count > 0 {
+        if self.version >= 3 && count > 0 && queue.expires_at.is_none() {
             self.events.push(Event::RemovedUnused {
                 namespace: queue.namespace.clone(),
                 name: queue.name.clone(),

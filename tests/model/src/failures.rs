@@ -19,7 +19,7 @@ impl Model {
     ) {
         let message = self.queue_mut(id).message_mut(offset);
         let deliveries = message.deliveries;
-        let count = deliveries.max(message.failed() + 1);
+        let count = deliveries.max(message.failed().saturating_add(1));
         self.record_failure(id, offset, count, kind, said);
         if self.version >= 3 && deliveries >= 2 {
             self.reached("failed again");

@@ -14,6 +14,7 @@ mod names;
 mod producers;
 mod queues;
 mod rabbitmq;
+mod redis;
 mod streams;
 mod tls;
 mod transactions;
@@ -23,6 +24,7 @@ mod wild_keys;
 mod wild_labels;
 mod wild_letters;
 mod wild_rabbitmq;
+mod wild_redis;
 mod wild_routing;
 mod wild_streams;
 mod wild_users;
@@ -61,6 +63,9 @@ const USERS_EVERY: u64 = 8;
 
 /// Of eleven episodes, so many have what clients of RabbitMQ need.
 const RABBITMQ_OF_ELEVEN: u64 = 4;
+
+/// Of thirteen episodes, so many have what clients of Redis need.
+const REDIS_OF_THIRTEEN: u64 = 4;
 
 /// What an episode is like.
 #[derive(Clone, Debug)]
@@ -105,6 +110,8 @@ struct Habits {
     streams: bool,
     /// Sessions have modes, and most queues and exchanges follow RabbitMQ's rules.
     rabbitmq: bool,
+    /// There are lists and named consumers.
+    redis: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
     keys: Option<KeyHabits>,
 }
@@ -184,6 +191,7 @@ impl Generator {
             newest: !dice.one_in(4),
             streams: seed.is_multiple_of(STREAMS_EVERY),
             rabbitmq: seed % 11 < RABBITMQ_OF_ELEVEN,
+            redis: seed % 13 < REDIS_OF_THIRTEEN,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
                 .then(|| KeyHabits::new(&mut dice)),
@@ -273,6 +281,7 @@ impl Generator {
             }
             let operator = self.operator(model);
             commands.extend(operator.map(|command| self.with_keys(model, command)));
+            commands.extend(self.redis(model));
         }
         commands.extend(self.tls_policy(model));
         let acts = Vec::new();

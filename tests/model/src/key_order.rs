@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ticketrail_core::command::{Command, Entry, Holder};
+use ticketrail_core::command::{AsConsumer, Command, Entry, Holder};
 use ticketrail_core::{
-    Event, Fence, Grant, KeyHash, MessageId, MessageState, Offset, Outcome, Peeked, QueueId,
-    SessionId, State, split_group,
+    Event, Fence, Grant, KeyHash, Located, MessageId, MessageState, Offset, Outcome, Peeked,
+    QueueId, SessionId, State, join_group, split_group,
 };
 
 use super::normal;
@@ -69,6 +69,9 @@ impl KeyOrder {
                     for grant in grants {
                         queues.extend(self.see_grant(grant, &holder, c.key_prefetch));
                     }
+                }
+                (Command::AsConsumer(c), Outcome::Held { messages, .. }) => {
+                    queues.extend(self.see_held(state, c, messages));
                 }
                 _ => {}
             }
@@ -140,6 +143,22 @@ impl KeyOrder {
             }
         }
         queue
+    }
+
+    /// The group, if it is still there. A named consumer learns no fences, so any later grant counts as new.
+    fn see_held(&mut self, state: &State, c: &AsConsumer, messages: &[Located]) -> Option<QueueId> {
+        let id = state
+            .queue(&c.namespace, &join_group(&c.stream, &c.group))?
+            .id;
+        for message in messages {
+            let lease = Lease {
+                fence: Fence(0),
+                holder: Holder::Attempt(c.consumer.clone().into()),
+                key_prefetch: 1,
+            };
+            self.leases.insert((id, message.at.offset), lease);
+        }
+        Some(id)
     }
 
     fn check(&self, state: &State, id: QueueId) -> Result<u64, String> {

@@ -43,6 +43,8 @@ mod holders;
 mod jobs;
 mod keys;
 mod labels;
+mod lists;
+mod named_consumers;
 mod parked;
 mod producers;
 mod publish;
@@ -118,6 +120,7 @@ impl Model {
         }
         self.note_acts(entry, &outcomes, &routine);
         self.fire_timers();
+        self.time_lists();
         self.delete_unbound_exchanges();
         self.forget_attempts();
         self.forget_labels();
@@ -183,6 +186,14 @@ impl Model {
             Command::Fetch(c) => self.fetch(c),
             Command::DetachConsumer(c) => self.detach(c),
             Command::Settle(c) => self.settle(position.place, c),
+            Command::Push(c) => self.push(position, c),
+            Command::Pop(c) => self.pop(position, c),
+            Command::TrimList(c) => self.trim_list(c),
+            Command::TrimStream(c) => self.trim_stream(c),
+            Command::DeleteFromStream(c) => self.delete_from_stream(c),
+            Command::Expire(c) => self.set_expiry(c),
+            Command::AsConsumer(c) => self.act_as_consumer(position, c),
+            Command::AcknowledgePending(c) => self.acknowledge_pending(c),
             Command::NodeBooted(c) => self.node_booted(c),
             Command::SessionsLost(c) => self.sessions_lost(c),
             Command::AdmitNode(c) => self.admit_node(c),

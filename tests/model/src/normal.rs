@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::event::Event;
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection, SettleException};
-use ticketrail_core::{BodyRef, Fence, Grant, MessageId, Traced};
+use ticketrail_core::{BodyRef, Fence, Grant, Located, MessageId, Traced};
 
 /// `InvalidField` without words.
 pub(super) fn invalid(field: &'static str) -> Rejection {
@@ -74,6 +74,22 @@ pub fn outcome(outcome: &Outcome) -> Outcome {
             // Fates only report decisions that are compared by their effects.
             fates: Vec::new(),
         },
+        Outcome::Held {
+            created,
+            messages,
+            next,
+        } => {
+            // A corrected message that is gone may be shown with either of its ids.
+            let shown = |m: &Located| Located {
+                id: m.body.map_or(MessageId(0), |_| m.id),
+                ..*m
+            };
+            Outcome::Held {
+                created: *created,
+                messages: messages.iter().map(shown).collect(),
+                next: *next,
+            }
+        }
         other => other.clone(),
     }
 }

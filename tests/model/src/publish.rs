@@ -81,7 +81,11 @@ impl Judged {
 
 impl Model {
     pub(super) fn publish(&mut self, position: Position, c: &Publish) -> Answer {
-        self.check_publish(c)?;
+        self.check_publish(c, limits::PUBLISH_MESSAGES_MAX)?;
+        self.publish_checked(position, c)
+    }
+
+    pub(super) fn publish_checked(&mut self, position: Position, c: &Publish) -> Answer {
         self.need_namespace(&c.namespace)?;
         let request = c.request.filter(|_| self.serves_programs());
         if let Some(answer) = request.and_then(|request| self.asked_before(&c.namespace, request)) {
@@ -119,9 +123,9 @@ impl Model {
         Ok(answer)
     }
 
-    pub(super) fn check_publish(&self, c: &Publish) -> Result<(), Rejection> {
+    pub(super) fn check_publish(&self, c: &Publish, most: usize) -> Result<(), Rejection> {
         let messages: u64 = c.runs.iter().map(|run| u64::from(run.count)).sum();
-        if messages == 0 || messages > limits::PUBLISH_MESSAGES_MAX as u64 {
+        if messages == 0 || messages > most as u64 {
             return Err(invalid("runs"));
         }
         if c.runs.iter().any(|run| run.count == 0) {

@@ -206,6 +206,9 @@ impl Model {
             has_lost_owner: false,
             abandoned: None,
             used_at: self.lease_now,
+            entrance: None,
+            disposed_at: None,
+            expires_at: None,
             messages: Vec::new(),
             next_offset: 0,
             last_fence: 0,
@@ -299,19 +302,25 @@ impl Model {
         if c.if_empty && messages > 0 && !counts_as_empty {
             return Err(Rejection::QueueNotEmpty { messages });
         }
+        Ok(self.delete_in_parts(id))
+    }
+
+    /// Deletes a queue with its groups, or as much of them as one command may.
+    pub(super) fn delete_in_parts(&mut self, id: QueueId) -> Outcome {
+        let messages = self.queues[&id].size() as u64;
         for group in self.groups_of(id) {
             if self.delete_part_of_queue(group).is_some() {
                 let (messages, bindings) = (0, 0);
-                return Ok(Outcome::PartlyDeleted { messages, bindings });
+                return Outcome::PartlyDeleted { messages, bindings };
             }
             self.reached("group gone with its stream");
             self.remove_queue(group);
         }
         if let Some(part) = self.delete_part_of_queue(id) {
-            return Ok(part);
+            return part;
         }
         let bindings = self.remove_queue(id);
-        Ok(Outcome::Deleted { messages, bindings })
+        Outcome::Deleted { messages, bindings }
     }
 
     /// Removes a queue with all that is on it; how many bindings led to it.

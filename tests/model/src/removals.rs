@@ -1,7 +1,7 @@
 //! Single messages that an operator deletes or moves.
 
 use ticketrail_core::command::{MessageAt, RemoveMessages};
-use ticketrail_core::{JobId, Outcome, QueueId, Removal, limits};
+use ticketrail_core::{JobId, Offset, Outcome, QueueId, Removal, limits};
 
 use super::state::Model;
 use super::{Answer, normal::invalid};
@@ -56,8 +56,13 @@ impl Model {
             return Removal::TargetFull;
         }
         self.reached("moved by an operator");
-        let mut message = self.take_letter(at.queue, at.offset);
-        if self.queues[&at.queue].group.is_some() {
+        self.move_message(at.queue, at.offset, target);
+        Removal::Done
+    }
+
+    pub(super) fn move_message(&mut self, id: QueueId, offset: Offset, target: QueueId) {
+        let mut message = self.take_letter(id, offset);
+        if self.queues[&id].group.is_some() {
             self.moved_from_groups.push(message.body);
         }
         message.failures = None;
@@ -67,11 +72,10 @@ impl Model {
             message.history.round.clear();
             message.restore_route();
         }
-        self.queue_mut(at.queue).tally.moved += 1;
-        self.trace_move(at.queue, &message, target, None);
+        self.queue_mut(id).tally.moved += 1;
+        self.trace_move(id, &message, target, None);
         self.arrive(target, message);
         self.queue_mut(target).tally.redriven_in += 1;
         self.came_at_last(target);
-        Removal::Done
     }
 }

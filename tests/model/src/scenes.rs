@@ -7,6 +7,7 @@ mod letters;
 mod parts;
 mod programs;
 mod rabbitmq;
+mod redis;
 pub(super) mod stage;
 mod streams;
 mod times;
@@ -29,7 +30,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 36] = [
+pub const SCENES: [(&str, Scene); 38] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -114,6 +115,8 @@ pub const SCENES: [(&str, Scene); 36] = [
     ),
     ("a dead letter that keeps its new key", rabbitmq::second_hop),
     ("an exchange with very many sources", rabbitmq::many_sources),
+    ("empty lists", redis::empty_lists),
+    ("a named consumer that leaves in parts", redis::long_leave),
 ];
 
 fn all_namespaces() -> Played {

@@ -7,9 +7,9 @@ use std::net::SocketAddr;
 use ticketrail_core::command::SetTlsPolicy;
 use ticketrail_core::event::Event;
 use ticketrail_core::outcome::AcceptedRange;
-use ticketrail_core::row::Counters;
+use ticketrail_core::row::{Counters, Named};
 use ticketrail_core::{
-    AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, ExchangeId,
+    AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, End, ExchangeId,
     ExchangeSettings, Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime,
     MessageId, NodeId, Offset, Owner, ProducerId, QueueId, QueueSettings, Quota, SessionId,
     SessionMode, Traced, UserId, WallTime,
@@ -50,6 +50,8 @@ pub struct Model {
     pub labels: BTreeMap<(String, ticketrail_core::Labelled), BTreeMap<String, String>>,
     /// All sessions.
     pub sessions: BTreeMap<SessionId, Session>,
+    /// The sessions that are named consumers.
+    pub named: BTreeMap<SessionId, Named>,
     /// All producers.
     pub producers: BTreeMap<ProducerId, Producer>,
     /// Requests to publish that are known again, oldest first.
@@ -134,6 +136,12 @@ pub struct Queue {
     pub abandoned: Option<Abandoned>,
     /// When its idle time begins.
     pub used_at: LeaseTime,
+    /// The end of its newest element, if it is a list.
+    pub entrance: Option<End>,
+    /// When it is deleted because it is a disposable list.
+    pub disposed_at: Option<LeaseTime>,
+    /// When it is deleted because of an `Expire`.
+    pub expires_at: Option<LeaseTime>,
     /// What it keeps, if it is a stream.
     pub stream: Option<Stream>,
     /// Where it reads, if it is a consumer group.

@@ -1,15 +1,22 @@
 //! Streams: what they keep, and what they cut. Each of their groups gets a copy of every message at once.
 
-use ticketrail_core::outcome::Rejection;
+use std::collections::BTreeSet;
+
+use ticketrail_core::command::{DeleteFromStream, Keep, TrimStream};
+use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{History, Offset, QueueId, StreamPosition, WallTime, limits};
 
+use super::Answer;
+use super::lists::check_count;
 use super::state::{Message, Model, Phase, Queue};
 
 /// What a stream has beside its delayed messages, which wait as in a work queue.
 #[derive(Clone, Debug, Default)]
 pub struct Stream {
-    /// What it keeps, by offset.
+    /// What it keeps, by offset. Deleted messages are among them.
     pub kept: Vec<Message>,
+    /// Which of these are deleted.
+    pub deleted: BTreeSet<Offset>,
     /// Offset of the next message.
     pub end: Offset,
     /// The time of the last message that was cut.
@@ -36,6 +43,10 @@ impl Stream {
             StreamPosition::Latest => Ok(self.end),
             StreamPosition::Offset(at) if (self.first()..=self.end).contains(&at) => Ok(at),
             StreamPosition::Offset(_) => Err(self.out_of_range()),
+            StreamPosition::From(at) => {
+                let first = self.kept.iter().find(|m| m.timed_offset() >= at);
+                Ok(first.map_or(self.end, |m| m.offset))
+            }
         }
     }
 
@@ -62,9 +73,14 @@ impl Queue {
         self.stream.as_ref().map_or(&[], |stream| &stream.kept)
     }
 
+    pub(super) fn undeleted(&self) -> impl Iterator<Item = &Message> {
+        let is_deleted = |m: &Message| self.stream.iter().any(|s| s.deleted.contains(&m.offset));
+        self.kept().iter().filter(move |m| !is_deleted(m))
+    }
+
     /// How many messages it has, kept or in any other state.
     pub(super) fn size(&self) -> usize {
-        self.messages.len() + self.kept().len()
+        self.messages.len() + self.undeleted().count()
     }
 
     /// The offset of the next message that comes, unless that is delayed in a stream.
@@ -217,7 +233,7 @@ impl Model {
 
     /// Cuts all that a queue keeps; how many messages that were.
     pub(super) fn purge_kept(&mut self, id: QueueId) -> u64 {
-        let count = self.queues[&id].kept().len() as u64;
+        let count = self.queues[&id].undeleted().count() as u64;
         for _ in 0..count {
             self.reached("cut by a purge");
             self.cut_oldest(id);
@@ -226,9 +242,76 @@ impl Model {
         count
     }
 
+    pub(super) fn trim_stream(&mut self, c: &TrimStream) -> Answer {
+        let id = self.need_named_stream(&c.namespace, &c.stream)?;
+        let all = self.queues[&id].undeleted();
+        let surplus = match c.keep {
+            Keep::Newest(count) => (all.count() as u64).saturating_sub(count),
+            Keep::From(at) => all.filter(|m| m.timed_offset() < at).count() as u64,
+        };
+        let messages = surplus.min(c.limit);
+        for _ in 0..messages {
+            self.reached("cut by a trim");
+            self.cut_oldest(id);
+        }
+        self.queue_mut(id).tally.purged += messages;
+        Ok(Outcome::Purged {
+            messages,
+            rest: None,
+        })
+    }
+
+    pub(super) fn delete_from_stream(&mut self, c: &DeleteFromStream) -> Answer {
+        check_count("messages", c.messages.len())?;
+        let id = self.need_named_stream(&c.namespace, &c.stream)?;
+        let named = self.queues[&id]
+            .undeleted()
+            .filter(|m| c.messages.contains(&m.timed_offset()));
+        let named: Vec<Offset> = named.map(|m| m.offset).collect();
+        let messages = named.len() as u64;
+        for holder in self.groups_of(id).into_iter().chain([id]) {
+            let queue = self.queue_mut(holder);
+            let copies = queue
+                .stream
+                .as_mut()
+                .map_or(&mut queue.messages, |it| &mut it.kept);
+            for copy in copies.iter_mut().filter(|m| named.contains(&m.offset)) {
+                copy.expires_at = Some(WallTime(0));
+            }
+        }
+        self.stream_mut(id).deleted.extend(named);
+        self.queue_mut(id).tally.moved += messages;
+        self.cut_deleted(id);
+        Ok(Outcome::Purged {
+            messages,
+            rest: None,
+        })
+    }
+
+    /// Whether a stream, or the stream of a group, keeps a deleted message there.
+    pub(super) fn is_deleted(&self, id: QueueId, offset: Offset) -> bool {
+        let stream = &self.queues[&self.queues[&id].group.map_or(id, |group| group.stream)].stream;
+        stream
+            .as_ref()
+            .is_some_and(|stream| stream.deleted.contains(&offset))
+    }
+
     fn cut_oldest(&mut self, id: QueueId) {
+        self.cut_one(id);
+        self.cut_deleted(id);
+    }
+
+    fn cut_deleted(&mut self, id: QueueId) {
+        while self.is_deleted(id, self.stream(id).first()) {
+            self.reached("cut because it is deleted");
+            self.cut_one(id);
+        }
+    }
+
+    fn cut_one(&mut self, id: QueueId) {
         let stream = self.stream_mut(id);
         let oldest = stream.kept.remove(0);
+        stream.deleted.remove(&oldest.offset);
         stream.last_cut = Some(oldest.published_at);
         for group in self.groups_of(id) {
             self.lose_to_cut(group, oldest.offset);

@@ -97,7 +97,7 @@ impl Model {
         }
         match p.runs.is_empty() {
             true => Ok(()),
-            false => self.check_publish(p),
+            false => self.check_publish(p, limits::PUBLISH_MESSAGES_MAX),
         }
     }
 

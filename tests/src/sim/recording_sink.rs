@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use ticketrail_core::State;
-use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
+use ticketrail_raft::{AppliedEntry, AppliedSink, Observer, Origin, Replaced};
 
 use super::history::History;
 
@@ -19,6 +19,10 @@ pub(crate) struct RecordingSink {
 }
 
 impl AppliedSink for RecordingSink {
+    fn observer(&self, origins: &[Option<Origin>]) -> Option<Observer> {
+        self.broker.observer(origins)
+    }
+
     fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
         let last = {
             let mut last = self.last.lock().expect("no panic under this lock");

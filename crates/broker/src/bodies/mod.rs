@@ -178,7 +178,8 @@ impl Bodies {
         }
     }
 
-    async fn read(&self, index: u64, until: Instant) -> Result<Entry, NotRead> {
+    /// Reads an entry, from the disk if need be.
+    pub(crate) async fn read(&self, index: u64, until: Instant) -> Result<Entry, NotRead> {
         if let Some(entry) = self.at_hand(index) {
             return Ok(entry);
         }

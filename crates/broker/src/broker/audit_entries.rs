@@ -3,7 +3,8 @@
 //! An entry contains names and numbers, but never content: no filter text, and no header or label values.
 
 use ticketrail_core::command::{
-    CreateLabelled, Declare, Holder, RemoveMessages, SetQuota, StartJob, UpdateLabels, UpdateQueue,
+    ConsumerAction, CreateLabelled, Declare, Holder, RemoveMessages, SetQuota, StartJob,
+    UpdateLabels, UpdateQueue,
 };
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{
@@ -133,6 +134,17 @@ fn description(command: &Command) -> Option<Description> {
         }
         Command::RemoveMessages(c) => removal(c),
         Command::StartJob(c) => job(c),
+        // Lists come and go with their elements, and trims are part of how programs use them.
+        Command::Push(c) if c.end.is_none() && c.create.is_some() => {
+            Description::new("CreateQueue", &c.publish.namespace, &c.queue)
+                .with(["a stream, by a push".to_owned()])
+        }
+        Command::AsConsumer(c) if c.action == ConsumerAction::Leave => Description::new(
+            "DeleteMessages",
+            &c.namespace,
+            &join_group(&c.stream, &c.group),
+        )
+        .with([format!("those pending for consumer `{}`", c.consumer)]),
         _ => return None,
     })
 }
@@ -227,6 +239,7 @@ fn position(position: StreamPosition) -> String {
         StreamPosition::Earliest => "the earliest message".to_owned(),
         StreamPosition::Latest => "the end".to_owned(),
         StreamPosition::Offset(offset) => format!("offset {offset}"),
+        StreamPosition::From(at) => format!("message {}-{} or the next", at.time.0, at.offset),
     }
 }
 

@@ -11,8 +11,9 @@ mod cluster;
 pub(crate) mod consuming;
 pub(crate) mod figures;
 mod logins;
+pub(crate) mod popper;
 mod receipts;
-mod removal_log;
+pub(crate) mod removal_log;
 pub(crate) mod required_rights;
 pub(crate) mod settle;
 pub(crate) mod state;
@@ -68,8 +69,13 @@ impl Broker {
     }
 
     /// The source of bodies for messages that are browsed or worked on.
-    pub(crate) fn browsed(&self) -> &Bodies {
+    pub(crate) fn browsed(&self) -> &Arc<Bodies> {
         &self.parts.browsed
+    }
+
+    /// The source of bodies for messages that consumers get.
+    pub(crate) fn delivered(&self) -> &Arc<Bodies> {
+        &self.parts.deliverer.bodies
     }
 
     /// 128 random bits.

@@ -36,16 +36,31 @@ impl AuthorizedBroker {
     }
 }
 
-impl RemovalLog<'_> {
+impl<'a> RemovalLog<'a> {
+    /// Names a group of the stream.
+    pub(crate) fn of_group(mut self, group: &'a str) -> Self {
+        self.resource.group = group;
+        self
+    }
+
     /// Awaits the removal. If its outcome is unknown, for example because the client disconnects, it is logged as possibly done.
     pub(crate) async fn outcome<T>(
         &mut self,
         work: impl Future<Output = Result<T, Problem>>,
     ) -> Result<T, Problem> {
-        self.is_unknown = true;
+        self.begin();
         let outcome = work.await;
-        self.is_unknown = outcome.as_ref().is_err_and(may_be_done);
+        self.end(outcome.as_ref().err());
         outcome
+    }
+
+    /// The first half of [`Self::outcome`], for several removals that await one answer.
+    pub(crate) fn begin(&mut self) {
+        self.is_unknown = true;
+    }
+
+    pub(crate) fn end(&mut self, problem: Option<&Problem>) {
+        self.is_unknown = problem.is_some_and(may_be_done);
     }
 
     /// Logs a completed removal, with the number of its messages if it has one.

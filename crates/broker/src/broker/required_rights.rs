@@ -1,7 +1,9 @@
-//! The rights that each administrative command needs: one table for single calls and for the parts of a topology.
+//! The rights that each administrative command needs: one table for single calls, for the parts of a topology, and for
+//! operations on lists and streams.
 
 use ticketrail_core::command::{
-    CreateBinding, CreateLabelled, Declare, DeleteQueue, PurgeQueue, UpdateQueue,
+    ConsumerAction, CreateBinding, CreateLabelled, Declare, DeleteQueue, Pop, PurgeQueue,
+    UpdateQueue,
 };
 use ticketrail_core::view::SessionView;
 use ticketrail_core::{
@@ -124,6 +126,28 @@ impl RequiredRights {
         }
     }
 
+    /// Adds the rights to store messages in a queue, and to create it.
+    fn pushing(mut self, queue: &str, stores: bool, creates: bool) -> Self {
+        for (right, is_needed) in [(Right::Publish, stores), (Right::Configure, creates)] {
+            if is_needed {
+                self = self.and(right, queue);
+            }
+        }
+        self
+    }
+
+    fn to_pop(pop: &Pop) -> Self {
+        let consume = |name: &String| Requirement::On(Right::Consume, name.clone());
+        let rights = Self {
+            namespace: pop.namespace.clone(),
+            all: pop.queues.iter().map(consume).collect(),
+        };
+        match &pop.to {
+            Some(to) => rights.pushing(&to.queue, true, to.create),
+            None => rights,
+        }
+    }
+
     /// The rights to change the labels of something that exists.
     pub(crate) fn to_label(namespace: &str, subject: &Labelled) -> Self {
         match subject {
@@ -206,6 +230,31 @@ impl AuthorizedBroker {
                 RequiredRights::on(right_for_job(&c.task), &c.namespace, &c.queue)
                     .sending(&c.queue, target)
             }
+            Command::Push(c) => {
+                let none = RequiredRights {
+                    namespace: c.publish.namespace.clone(),
+                    all: Vec::new(),
+                };
+                let stores = !c.publish.runs.is_empty();
+                none.pushing(&c.queue, stores, c.create.is_some() || !stores)
+            }
+            Command::Pop(c) => RequiredRights::to_pop(c),
+            Command::TrimList(c) => operate(&c.namespace, &c.queue),
+            Command::TrimStream(c) => operate(&c.namespace, &c.stream),
+            Command::DeleteFromStream(c) => operate(&c.namespace, &c.stream),
+            Command::Expire(c) => RequiredRights::on(Right::Configure, &c.namespace, &c.queue),
+            Command::AsConsumer(c) => {
+                let right = match c.action {
+                    ConsumerAction::Leave => Right::Operate,
+                    _ => Right::Consume,
+                };
+                RequiredRights::on(right, &c.namespace, &join_group(&c.stream, &c.group))
+            }
+            Command::AcknowledgePending(c) => RequiredRights::on(
+                Right::Consume,
+                &c.namespace,
+                &join_group(&c.stream, &c.group),
+            ),
             _ => RequiredRights::of("", Requirement::Admin),
         }
     }

@@ -78,7 +78,8 @@ fn owners(replica: &Replica) -> Vec<(NodeId, BootId)> {
     replica.with_state(|state| {
         let mut owners: Vec<_> = state
             .sessions()
-            .filter(|session| session.connected)
+            // No process serves a named consumer.
+            .filter(|session| session.connected && state.named_view(session.session).is_none())
             .map(|session| (session.owner.node, session.owner.boot))
             .collect();
         owners.sort_unstable();

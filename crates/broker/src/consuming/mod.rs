@@ -38,7 +38,7 @@ pub(crate) struct Deliverer {
     log: Arc<Log>,
     admission: Arc<Admission>,
     /// Fetches the bodies of messages that are delivered to consumers.
-    bodies: Bodies,
+    pub(crate) bodies: Arc<Bodies>,
     pub(crate) drain: Drain,
     roster: Mutex<Roster>,
     next_connection: AtomicU64,
@@ -54,7 +54,11 @@ impl Deliverer {
         enclose: Enclose,
     ) -> Self {
         Self {
-            bodies: Bodies::new(log.replica.clone(), &enclose, Arc::clone(&log.hub.recent)),
+            bodies: Arc::new(Bodies::new(
+                log.replica.clone(),
+                &enclose,
+                Arc::clone(&log.hub.recent),
+            )),
             roster: Mutex::new(Roster::new(log.wall_now())),
             log,
             admission,

@@ -291,6 +291,7 @@ impl PeekFilter<'_> {
         found.truncate(limit);
         let last = found.last().filter(|_| !is_all);
         let next = last.map(|message| message.offset.plus(1));
+        found.retain(|message| !state.is_deleted(queue, message.offset));
         (found, next)
     }
 

@@ -6,9 +6,9 @@ use ticketrail_core::Command;
 use ticketrail_raft::Histogram;
 use tokio::time::Instant;
 
-/// Histogram buckets for the number of commands per entry. The last bound is the proposer's limit.
+/// Histogram buckets for the number of commands per entry. The last bound is the proposer's limit, which only commands that stay together exceed.
 const ENTRY_COMMANDS_BOUNDS: &[u64] = &[0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
-/// Histogram buckets for the size of an entry. An entry above 512 KiB contains a single command.
+/// Histogram buckets for the size of an entry. An entry above 512 KiB contains the commands of a single call.
 const ENTRY_BYTES_BOUNDS: &[u64] = &[
     1 << 10,
     4 << 10,
@@ -49,9 +49,11 @@ impl Counts {
     /// Records the latency of a command that arrived at `since` and has now been applied on this node.
     pub(crate) fn note_confirm(&self, command: &Command, since: Instant) {
         let histogram = match command {
-            Command::Publish(_) => &self.publishes,
+            Command::Publish(_) | Command::Push(_) => &self.publishes,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => &self.publishes,
-            Command::Settle(_) | Command::Transact(_) => &self.settles,
+            Command::Settle(_) | Command::Transact(_) | Command::AcknowledgePending(_) => {
+                &self.settles
+            }
             _ => &self.others,
         };
         histogram.record_duration(since.elapsed());

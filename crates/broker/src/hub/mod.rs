@@ -6,36 +6,40 @@
 //! The hub also keeps records: `counts` and `recent_losses` for metrics, `given_up_log` for the operator's log,
 //! `event_ring` for message histories, and `dead_letter_news` for the dead-letter worker.
 //!
-//! Start at `applied` in this file, then `waiters` and `sessions`.
+//! Start at `applied` in this file, then `waiters` and `sessions`. `witness` and `lines` serve the operations on lists and streams.
 
 pub(crate) mod counts;
 pub(crate) mod dead_letter_news;
 pub(crate) mod event_ring;
 pub(crate) mod given_up_log;
+pub(crate) mod lines;
 mod progress;
 pub(crate) mod queue_signal;
 pub(crate) mod recent_losses;
 pub(crate) mod sessions;
 mod traffic;
 pub(crate) mod waiters;
+pub(crate) mod witness;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use ticketrail_core::{Event, Owner, Position, QueueId, SessionId, State};
-use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
+use ticketrail_core::{Event, Owner, QueueId, SessionId, State};
+use ticketrail_raft::{AppliedEntry, AppliedSink, Observer, Origin, Replaced};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
 
 use self::counts::Counts;
 use self::dead_letter_news::News;
 use self::event_ring::EventRing;
+use self::lines::Lines;
 use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
 use self::traffic::Traffic;
-use self::waiters::{Answer, AppliedCommand, Waiters};
+use self::waiters::{Answer, Waiters};
+use self::witness::Witness;
 use crate::bodies::{BacklogThrottle, DELIVERED_BYTES_MAX, RecentEntries};
 use crate::runtime::lock;
 
@@ -49,6 +53,8 @@ pub(crate) struct Hub {
     polls: Mutex<BTreeMap<QueueId, Arc<Notify>>>,
     /// The number of long polls on consumer groups. Each holds a second signal (its stream's), which metrics must not count.
     second_signals: AtomicUsize,
+    /// The number of waiters whose witness reads between their commands.
+    observing: AtomicUsize,
     next_correlation: AtomicU64,
     applied_term: AtomicU64,
     state_version: AtomicU32,
@@ -64,6 +70,8 @@ pub(crate) struct Hub {
     sought_at: Mutex<Option<Instant>>,
     /// When a session of this node last lost leases.
     lost_at: Mutex<Option<Instant>>,
+    /// The clients that wait for their turn at a list or stream.
+    pub(crate) lines: Lines,
     /// This node's metrics.
     pub(crate) counts: Counts,
     /// Counts of the messages that queues gave up on, for the operator's log.
@@ -91,6 +99,7 @@ impl Hub {
             sessions: Mutex::default(),
             polls: Mutex::default(),
             second_signals: AtomicUsize::new(0),
+            observing: AtomicUsize::new(0),
             next_correlation: AtomicU64::new(1),
             applied_term: AtomicU64::new(0),
             state_version: AtomicU32::new(0),
@@ -103,6 +112,7 @@ impl Hub {
             applied_at: AtomicU64::new(0),
             sought_at: Mutex::default(),
             lost_at: Mutex::default(),
+            lines: Lines::default(),
             counts: Counts::default(),
             given_up: given_up_log::Notes::default(),
             losses: RecentLosses::default(),
@@ -134,7 +144,7 @@ impl Hub {
         lock(&self.waiters).len()
     }
 
-    /// The number of waiting long polls.
+    /// The number of waiting long polls, and of clients in waiting lines.
     pub(crate) fn polling(&self) -> usize {
         // The map holds one reference to each signal; the others are long polls.
         let polls = lock(&self.polls);
@@ -142,13 +152,16 @@ impl Hub {
             .values()
             .map(|signal| Arc::strong_count(signal) - 1)
             .sum();
-        held.saturating_sub(self.second_signals.load(Ordering::Relaxed))
+        held.saturating_sub(self.second_signals.load(Ordering::Relaxed)) + self.lines.len()
     }
 
-    /// Registers a waiter. Returns its correlation number and the receiver of its answer.
-    pub(crate) fn wait(&self) -> (u64, oneshot::Receiver<Answer>) {
+    /// Registers a waiter; with a witness, for several commands. Returns its correlation number and the receiver of its answer.
+    pub(crate) fn wait(
+        &self,
+        witness: Option<Arc<dyn Witness>>,
+    ) -> (u64, oneshot::Receiver<Answer>) {
         let correlation = self.next_correlation.fetch_add(1, Ordering::Relaxed);
-        (correlation, lock(&self.waiters).wait(correlation))
+        (correlation, lock(&self.waiters).wait(correlation, witness))
     }
 
     /// Removes a waiter. Returns whether the command surely never was and never will be
@@ -193,26 +206,33 @@ impl Hub {
         })
     }
 
-    fn answer(&self, applied: &AppliedEntry<'_>) {
+    /// The commands of an entry that this process has submitted, as (place, correlation number).
+    fn own(&self, origins: &[Option<Origin>]) -> impl Iterator<Item = (usize, u64)> {
+        let is_own =
+            |origin: &Origin| (origin.node, origin.boot) == (self.owner.node, self.owner.boot);
+        let origins = origins.iter().enumerate();
+        origins.filter_map(move |(place, origin)| Some((place, origin.filter(is_own)?.correlation)))
+    }
+
+    fn answer(&self, state: &State, applied: &AppliedEntry<'_>) {
         let mut waiters = lock(&self.waiters);
-        for (place, origin) in applied.origins.iter().enumerate() {
-            let Some(origin) = origin else { continue };
-            if origin.node != self.owner.node || origin.boot != self.owner.boot {
-                continue;
-            }
-            let position = Position {
-                index: applied.index,
-                place: place as u32,
-            };
-            let outcome = applied.outcomes[place].clone();
-            let answer = Answer::Applied(AppliedCommand { position, outcome });
-            waiters.answer(origin.correlation, answer);
+        for (place, correlation) in self.own(applied.origins) {
+            waiters.complete(
+                correlation,
+                applied.index,
+                &applied.outcomes[..=place],
+                state,
+            );
         }
         waiters.applied(applied.term);
     }
 }
 
 impl AppliedSink for Hub {
+    fn observer(&self, origins: &[Option<Origin>]) -> Option<Observer> {
+        self.observer_of(origins)
+    }
+
     fn applied(&self, state: &State, mut applied: AppliedEntry<'_>) {
         let now = Instant::now();
         self.throttle
@@ -229,7 +249,8 @@ impl AppliedSink for Hub {
         self.losses.applied(state, applied.events);
         self.events.applied(state, &applied);
         self.note_progress(state, applied.term);
-        self.answer(&applied);
+        self.lines.applied(state, applied.events);
+        self.answer(state, &applied);
     }
 
     fn replaced(&self, state: &State, replaced: Replaced) {
@@ -238,6 +259,7 @@ impl AppliedSink for Hub {
             signal.notify_waiters();
         }
         self.note_progress(state, replaced.term);
+        self.lines.replaced(state);
         self.letters.parked_somewhere();
         self.losses.replaced(state);
         self.events.replaced(state);

@@ -2,7 +2,7 @@ use bytes::Bytes;
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::{
     BodyRef, BootId, Entry, Event, Fence, Grant, LeaseTime, MessageId, NodeId, Offset, Outcome,
-    Stamps, WallTime,
+    Position, Stamps, WallTime,
 };
 use ticketrail_proto::stored::{Bodies, Origin};
 
@@ -72,7 +72,7 @@ fn origin(boot: u64, correlation: u64) -> Option<Origin> {
 #[tokio::test]
 async fn a_command_is_answered_by_its_own_applied_entry() {
     let hub = Hub::new(OWNER);
-    let (correlation, answer) = hub.wait();
+    let (correlation, answer) = hub.wait(None);
     assert!(hub.hand_over(correlation, 3));
     apply(
         &hub,
@@ -97,9 +97,9 @@ async fn a_command_is_answered_by_its_own_applied_entry() {
 #[tokio::test]
 async fn a_command_is_lost_only_when_a_later_term_comes_without_it() {
     let hub = Hub::new(OWNER);
-    let (old, mut old_answer) = hub.wait();
-    let (new, mut new_answer) = hub.wait();
-    let (queued, mut queued_answer) = hub.wait();
+    let (old, mut old_answer) = hub.wait(None);
+    let (new, mut new_answer) = hub.wait(None);
+    let (queued, mut queued_answer) = hub.wait(None);
     assert!(hub.hand_over(old, 3));
     assert!(hub.hand_over(new, 4));
     apply(&hub, 10, 3, &[]);
@@ -124,10 +124,10 @@ async fn a_command_is_lost_only_when_a_later_term_comes_without_it() {
 #[tokio::test]
 async fn giving_up_tells_whether_it_may_have_been_proposed() {
     let hub = Hub::new(OWNER);
-    let (queued, _answer) = hub.wait();
+    let (queued, _answer) = hub.wait(None);
     assert!(hub.give_up(queued), "surely not proposed");
     assert!(!hub.hand_over(queued, 1), "nobody waits any more");
-    let (handed, _answer) = hub.wait();
+    let (handed, _answer) = hub.wait(None);
     assert!(hub.hand_over(handed, 1));
     assert!(!hub.give_up(handed), "may be proposed");
 }
@@ -155,9 +155,9 @@ async fn a_session_of_this_boot_hears_of_entries_that_look_replayed() {
 #[tokio::test]
 async fn a_snapshot_leaves_those_in_doubt_whose_entry_it_may_have_passed_over() {
     let hub = Hub::new(OWNER);
-    let (handed, mut handed_answer) = hub.wait();
-    let (later, mut later_answer) = hub.wait();
-    let (_queued, mut queued_answer) = hub.wait();
+    let (handed, mut handed_answer) = hub.wait(None);
+    let (later, mut later_answer) = hub.wait(None);
+    let (_queued, mut queued_answer) = hub.wait(None);
     assert!(hub.hand_over(handed, 3));
     assert!(hub.hand_over(later, 4));
     let replaced = Replaced { index: 50, term: 3 };

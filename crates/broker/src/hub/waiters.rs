@@ -1,9 +1,12 @@
 //! Commands that wait for their outcome, keyed by their correlation number.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use ticketrail_core::{Outcome, Position};
+use ticketrail_core::{Outcome, Position, State};
 use tokio::sync::oneshot;
+
+use super::witness::Witness;
 
 /// How a command that was handed to the log ended, as far as this node can know.
 #[derive(Debug)]
@@ -34,6 +37,8 @@ pub(crate) struct Waiters {
 struct Waiter {
     stage: Stage,
     answer: oneshot::Sender<Answer>,
+    /// Set if the command is the last of several that stay together.
+    witness: Option<Arc<dyn Witness>>,
 }
 
 /// Where a waiting command is.
@@ -50,12 +55,52 @@ impl Waiters {
     }
 
     /// Adds a waiter for a command that has not been sent to the leader yet.
-    pub(crate) fn wait(&mut self, correlation: u64) -> oneshot::Receiver<Answer> {
+    pub(crate) fn wait(
+        &mut self,
+        correlation: u64,
+        witness: Option<Arc<dyn Witness>>,
+    ) -> oneshot::Receiver<Answer> {
         let (answer, receiver) = oneshot::channel();
         let stage = Stage::Queued;
-        let waiter = Waiter { stage, answer };
+        let waiter = Waiter {
+            stage,
+            answer,
+            witness,
+        };
         self.by_correlation.insert(correlation, waiter);
         receiver
+    }
+
+    pub(crate) fn witness(&self, correlation: u64) -> Option<&Arc<dyn Witness>> {
+        self.by_correlation.get(&correlation)?.witness.as_ref()
+    }
+
+    /// Answers a command that was applied. `outcomes` are those of its entry up to its own.
+    pub(crate) fn complete(
+        &mut self,
+        correlation: u64,
+        index: u64,
+        outcomes: &[Outcome],
+        state: &State,
+    ) {
+        let Some(waiter) = self.by_correlation.remove(&correlation) else {
+            return;
+        };
+        let place = outcomes.len() - 1;
+        if let Some(witness) = &waiter.witness {
+            witness.applied(
+                state,
+                &outcomes[outcomes.len().saturating_sub(witness.commands())..],
+            );
+        }
+        let position = Position {
+            index,
+            place: place as u32,
+        };
+        let outcome = outcomes[place].clone();
+        let _ = waiter
+            .answer
+            .send(Answer::Applied(AppliedCommand { position, outcome }));
     }
 
     /// Removes a waiter. Returns `true` if its command had not been sent to the leader yet.

@@ -1,6 +1,7 @@
 //! Two channels with one receiver. Commands that free space have priority over publishes.
 
 use ticketrail_core::Command;
+use ticketrail_proto::stored::StoredCommand;
 use tokio::sync::mpsc;
 
 /// How many reserved-lane items are taken before one publish-lane item, when both lanes have items waiting.
@@ -21,8 +22,16 @@ impl Lane {
         match command {
             Command::Publish(_) => Self::Publish,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => Self::Publish,
+            Command::Push(push) if !push.publish.runs.is_empty() => Self::Publish,
             _ => Self::Reserved,
         }
+    }
+
+    /// The lane of commands that travel together.
+    pub(crate) fn of_all<'a>(commands: impl IntoIterator<Item = &'a StoredCommand>) -> Self {
+        let mut lanes = commands.into_iter().map(|stored| Self::of(&stored.command));
+        let publish = lanes.find(|lane| *lane == Self::Publish);
+        publish.unwrap_or(Self::Reserved)
     }
 }
 

@@ -5,7 +5,7 @@
 //! the committed entry, and the hub completes the call. So an answer always comes from this node's own applied state. A command whose
 //! term ended without it is known to be lost, and is tried again.
 //!
-//! Start at [`Log::submit`].
+//! Start at [`Log::submit`]. `together` submits several commands for one entry.
 
 pub(crate) mod chain;
 pub(crate) mod clock;
@@ -15,6 +15,7 @@ pub(crate) mod proposer;
 pub(crate) mod route;
 pub(crate) mod submit;
 pub(crate) mod suggestions;
+mod together;
 mod version;
 pub(crate) mod visibility;
 
@@ -193,7 +194,7 @@ impl Log {
                 LinkError::NotTaken
             })?);
         }
-        let lane = lane_of(&commands);
+        let lane = Lane::of_all(&commands);
         let bytes = commands.iter().map(StoredCommand::bytes_max).sum();
         let share = self.forwarded.of(lane).try_take(bytes);
         let proposal = Proposal {
@@ -219,11 +220,4 @@ impl Log {
         // Sending fails only if this node is shutting down.
         let _ = self.forwarder.of(Lane::Reserved).send(proposal).await;
     }
-}
-
-/// The lane of a forwarded batch. All commands in a batch belong to the same lane.
-fn lane_of(commands: &[StoredCommand]) -> Lane {
-    let mut lanes = commands.iter().map(|stored| Lane::of(&stored.command));
-    let publish = lanes.find(|lane| *lane == Lane::Publish);
-    publish.unwrap_or(Lane::Reserved)
 }

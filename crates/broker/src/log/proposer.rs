@@ -7,6 +7,7 @@
 //! ([`Urgency::WithOthers`]) wait up to [`ACKS_HELD_MAX`] to share another command's entry.
 //!
 //! An entry is limited by [`ENTRY_COMMANDS_MAX`], [`ENTRY_BYTES_MAX`] and the size of a log segment; a larger command gets its own entry.
+//! Commands that stay together (see `together`) count as one large command.
 //! Applying an entry blocks all later ones, so its estimated work is also limited, by [`ENTRY_EFFORT_MAX`].
 //! When a deadline arrives and no traffic advances replicated time, the leader proposes an empty entry (a tick).
 //! An idle cluster writes nothing once it has no pending deadlines and remembers no request ids.
@@ -266,8 +267,8 @@ impl Proposer {
         // Leave a quarter of the largest entry for framing, which needs less.
         let bytes_max = ENTRY_BYTES_MAX.min(self.replica.entry_bytes_max() / 4 * 3);
         let mut commands: Vec<StoredCommand> = Vec::new();
-        let (mut bytes, mut effort) = (0, 0);
-        let effort_of = |command: &StoredCommand| self.effort(command, stamps.lease_now);
+        let (mut bytes, mut effort) = (0, None);
+        let effort_of = |commands: &[StoredCommand]| self.effort(commands, stamps.lease_now);
         while let Some(mut next) = held.pop().or_else(|| proposals.try_recv()) {
             if next.term < tenure.term {
                 continue;
@@ -277,23 +278,23 @@ impl Proposer {
                 break;
             }
             let mut taken = 0;
-            for command in &next.commands {
-                let (count, with_it) = (commands.len() + taken, bytes + command.bytes_max());
-                // A single command is always proposed, so its effort need not be estimated.
+            for call in calls(&next.commands) {
+                let count = commands.len() + taken;
+                let with_it = bytes + call.iter().map(StoredCommand::bytes_max).sum::<usize>();
+                // A single call is always proposed, so its effort need not be estimated.
                 if count > 0 {
-                    if count == ENTRY_COMMANDS_MAX || with_it > bytes_max {
+                    if count + call.len() > ENTRY_COMMANDS_MAX || with_it > bytes_max {
                         break;
                     }
-                    if count == 1 {
-                        effort = effort_of(commands.first().unwrap_or(&next.commands[0]));
-                    }
-                    effort += effort_of(command);
-                    if effort > ENTRY_EFFORT_MAX {
+                    let first = || effort_of(&commands) + effort_of(&next.commands[..taken]);
+                    let effort = effort.get_or_insert_with(first);
+                    *effort += effort_of(call);
+                    if *effort > ENTRY_EFFORT_MAX {
                         break;
                     }
                 }
                 bytes = with_it;
-                taken += 1;
+                taken += call.len();
             }
             commands.extend(next.commands.drain(..taken));
             if !next.commands.is_empty() {
@@ -309,10 +310,24 @@ impl Proposer {
         payload
     }
 
-    fn effort(&self, stored: &StoredCommand, now: LeaseTime) -> u64 {
-        self.replica
-            .with_state(|state| state.effort(&stored.command, stored, now))
+    fn effort(&self, commands: &[StoredCommand], now: LeaseTime) -> u64 {
+        let of = |stored: &StoredCommand| {
+            self.replica
+                .with_state(|state| state.effort(&stored.command, stored, now))
+        };
+        commands.iter().map(of).sum()
     }
+}
+
+/// Splits commands where an entry may end. One without an origin stays with the next that has one, or else is alone.
+fn calls(commands: &[StoredCommand]) -> impl Iterator<Item = &[StoredCommand]> {
+    let has_origin = |stored: &StoredCommand| stored.origin.is_some();
+    let end = commands
+        .iter()
+        .rposition(has_origin)
+        .map_or(0, |last| last + 1);
+    let (awaited, others) = commands.split_at(end);
+    awaited.split_inclusive(has_origin).chain(others.chunks(1))
 }
 
 /// When to propose a tick (an empty entry that advances replicated time): at the earliest deadline `due`, and at least every second.
@@ -394,6 +409,21 @@ mod tests {
         assert_eq!(after(5_001), TICK_MIN);
         assert_eq!(after(5_300), Duration::from_millis(300));
         assert_eq!(after(90_000), TICK_MAX);
+    }
+
+    #[test]
+    fn commands_without_an_origin_stay_with_the_next_that_has_one() {
+        let origin = stored::Origin {
+            node: ticketrail_core::NodeId(1),
+            boot: ticketrail_core::BootId(1),
+            correlation: 1,
+        };
+        let mut commands = proposal(1, Urgency::Now, 7).commands;
+        for place in [0, 3, 4] {
+            commands[place].origin = Some(origin);
+        }
+        let lengths: Vec<_> = calls(&commands).map(<[_]>::len).collect();
+        assert_eq!(lengths, [1, 3, 1, 1, 1]);
     }
 
     #[test]

@@ -17,7 +17,7 @@ use crate::hub::Hub;
 use crate::overload::Share;
 use crate::runtime::in_flight::InFlight;
 
-/// The maximum number of commands in one batch for the leader.
+/// The number of commands at which a batch for the leader is full.
 const BATCH_COMMANDS_MAX: usize = 512;
 /// The maximum size of a batch in bytes, unless it holds a single larger command.
 const BATCH_BYTES_MAX: usize = 512 * 1024;
@@ -75,7 +75,11 @@ pub enum LinkError {
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     pub(crate) correlation: u64,
+    /// Commands without an origin that go directly before `command`, into the same entry.
+    pub(crate) before: Vec<StoredCommand>,
     pub(crate) command: Box<StoredCommand>,
+    /// The sum of their [`StoredCommand::bytes_max`].
+    pub(crate) bytes: usize,
     pub(crate) urgency: Urgency,
     pub(crate) place: Option<ChainPlace>,
     /// The command's permit from this node's byte budget for waiting commands.
@@ -224,7 +228,7 @@ impl Route {
                 held.waiting.push_back(next);
                 continue;
             }
-            let with_next = bytes + next.command.bytes_max();
+            let with_next = bytes + next.bytes;
             let is_full = !proposal.commands.is_empty() && with_next > BATCH_BYTES_MAX;
             if is_full {
                 held.next.push_front(next);
@@ -243,10 +247,11 @@ impl Route {
                 }
                 bytes = with_next;
                 correlations.push(next.correlation);
+                proposal.commands.extend(next.before);
                 proposal.commands.push(*next.command);
                 proposal.urgency = proposal.urgency.max(next.urgency);
             }
-            if proposal.commands.len() == BATCH_COMMANDS_MAX {
+            if proposal.commands.len() >= BATCH_COMMANDS_MAX {
                 break;
             }
         }
@@ -355,9 +360,11 @@ mod tests {
             place: Option<ChainPlace>,
             bytes: usize,
         ) -> oneshot::Receiver<Answer> {
-            let (correlation, answer) = self.hub.wait();
+            let (correlation, answer) = self.hub.wait(None);
             let outgoing = Outgoing {
                 correlation,
+                before: Vec::new(),
+                bytes,
                 command: Box::new(
                     Command::CreateNamespace(CreateNamespace {
                         namespace: "n".repeat(bytes),

@@ -15,6 +15,7 @@ use super::chain::ChainPlace;
 use super::lane::Lane;
 use super::route::{Outgoing, Urgency};
 use crate::hub::waiters::{Answer, AppliedCommand};
+use crate::hub::witness::Witness;
 use crate::needed_version::needed_version;
 
 /// Pause before a command that is known to be lost is proposed again, unless a leader shows up
@@ -151,29 +152,46 @@ impl Log {
         place: Option<ChainPlace>,
         deadline: Instant,
     ) -> Result<Attempt, Problem> {
-        let (correlation, answer) = self.hub.wait();
+        let command = Box::new(StoredCommand {
+            origin: None,
+            command: command.clone(),
+            messages: messages.to_vec(),
+            act: act.map(|act| Box::new(act.shortened())),
+        });
+        self.attempt_all(Vec::new(), command, None, urgency, place, deadline)
+            .await
+    }
+
+    /// Like [`Self::attempt`], with the commands that go directly before `command`, and the witness of them all.
+    pub(super) async fn attempt_all(
+        &self,
+        before: Vec<StoredCommand>,
+        mut command: Box<StoredCommand>,
+        witness: Option<Arc<dyn Witness>>,
+        urgency: Urgency,
+        place: Option<ChainPlace>,
+        deadline: Instant,
+    ) -> Result<Attempt, Problem> {
+        let (correlation, answer) = self.hub.wait(witness);
         let owner = self.hub.owner();
-        let origin = Origin {
+        command.origin = Some(Origin {
             node: owner.node,
             boot: owner.boot,
             correlation,
-        };
-        let may_repeat = is_idempotent(command);
-        let lane = Lane::of(command);
-        let act = act.map(|act| Box::new(act.shortened()));
-        let command = Box::new(StoredCommand {
-            origin: Some(origin),
-            command: command.clone(),
-            messages: messages.to_vec(),
-            act,
         });
+        let may_repeat = before.is_empty() && is_idempotent(&command.command);
+        let lane = Lane::of_all(before.iter().chain([&*command]));
+        let bytes =
+            before.iter().map(StoredCommand::bytes_max).sum::<usize>() + command.bytes_max();
         let waiting = async {
             // This permit limits the bytes of commands waiting on this node. It is held until the answer arrives or,
             // if the caller gives up, until the command leaves the route's queue.
-            let share = Arc::new(self.waiting.of(lane).take(command.bytes_max()).await);
+            let share = Arc::new(self.waiting.of(lane).take(bytes).await);
             let outgoing = Outgoing {
                 correlation,
+                before,
                 command,
+                bytes,
                 urgency,
                 place,
                 _share: Some(Arc::clone(&share)),

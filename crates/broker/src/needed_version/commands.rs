@@ -16,7 +16,7 @@ use ticketrail_core::{
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
 
-use super::kinds::{self, A_GROUP, A_JOB, A_USER, AN_EXCHANGE, ENDING_LEASES};
+use super::kinds::{self, A_GROUP, A_JOB, A_USER, AN_EXCHANGE, ENDING_LEASES, OVER_REDIS};
 use super::needs::{Needs, each, since};
 use super::settings::{of_changes, of_settings};
 use crate::input::message::NewMessage;
@@ -86,6 +86,15 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         // `consuming/settle.rs` sets `session` and `owner` only in versions that know them, and versions before 3 ignore `reasons`.
         Command::Settle(Settle { session: _, owner: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),
+
+        Command::Push(Push { queue: _, end, create: _, only_if_filled: _, publish }) => OVER_REDIS.and(each(*end, kinds::end)).and(of_publish(publish)),
+        Command::Pop(Pop { namespace: _, queues: _, end, count: _, to }) => kinds::end(*end).and(each(to, |PopTarget { queue: _, end, create: _ }| kinds::end(*end))),
+        Command::TrimStream(TrimStream { namespace: _, stream: _, keep, limit: _ }) => kinds::keep(*keep),
+        Command::AsConsumer(AsConsumer { namespace: _, stream: _, group: _, consumer: _, action }) => kinds::consumer_action(action),
+        Command::TrimList(TrimList { namespace: _, queue: _, start: _, stop: _ })
+        | Command::DeleteFromStream(DeleteFromStream { namespace: _, stream: _, messages: _ })
+        | Command::Expire(Expire { namespace: _, queue: _, after_ms: _, when: ExpireWhen { unset: _, later: _, sooner: _ } })
+        | Command::AcknowledgePending(AcknowledgePending { namespace: _, stream: _, group: _, messages: _ }) => OVER_REDIS,
 
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })

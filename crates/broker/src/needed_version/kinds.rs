@@ -1,13 +1,15 @@
 //! The state machine version that introduced each enum variant. Give a new variant its own match arm, with an unreleased version and a
 //! name that identifies it in errors: ``since(HASH_EXCHANGES, "`settings.type` HASH")``.
 
-use ticketrail_core::command::{Holder, JobChange, ProducerPast, SettleKind};
+use ticketrail_core::command::{
+    Among, Claim, ConsumerAction, Deliveries, Holder, JobChange, Keep, ProducerPast, SettleKind,
+};
 use ticketrail_core::version::{
-    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, NARROW_RIGHTS,
-    STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
+    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, LISTS_AND_NAMES,
+    NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
 };
 use ticketrail_core::{
-    DeadLetter, Deduplication, Destination, ExchangeType, JobTask, OnKeyFailure, OnReject,
+    DeadLetter, Deduplication, Destination, End, ExchangeType, JobTask, OnKeyFailure, OnReject,
     Overflow, QueueKind, Right, StreamPosition, TlsPolicy,
 };
 use ticketrail_proto::v1::DeathReason;
@@ -21,6 +23,7 @@ pub(super) const A_JOB: Needs = since(DEAD_LETTERS, "work on dead letters");
 pub(super) const ENDING_LEASES: Needs = since(DEAD_LETTERS, "the end of somebody's leases");
 pub(super) const A_GROUP: Needs = since(STREAMS, "a consumer group");
 pub(super) const A_USER: Needs = since(USERS, "a user");
+pub(super) const OVER_REDIS: Needs = since(LISTS_AND_NAMES, "a change over the Redis port");
 
 pub(super) fn queue_kind(kind: QueueKind) -> Needs {
     match kind {
@@ -32,6 +35,35 @@ pub(super) fn queue_kind(kind: QueueKind) -> Needs {
 pub(super) fn stream_position(position: StreamPosition) -> Needs {
     match position {
         StreamPosition::Earliest | StreamPosition::Latest | StreamPosition::Offset(_) => A_GROUP,
+        StreamPosition::From(_) => OVER_REDIS,
+    }
+}
+
+pub(super) fn end(end: End) -> Needs {
+    match end {
+        End::Left | End::Right => OVER_REDIS,
+    }
+}
+
+pub(super) fn keep(keep: Keep) -> Needs {
+    match keep {
+        Keep::Newest(_) | Keep::From(_) => OVER_REDIS,
+    }
+}
+
+#[rustfmt::skip]
+pub(super) fn consumer_action(action: &ConsumerAction) -> Needs {
+    match action {
+        ConsumerAction::Join
+        | ConsumerAction::Leave
+        | ConsumerAction::Read { count: _, acknowledge: _ }
+        | ConsumerAction::Reread { from: _, count: _ }
+        | ConsumerAction::Claim(Claim {
+            among: Among::Messages(_) | Among::From { from: _, count: _ },
+            idle_ms_min: _,
+            idle_ms: _,
+            deliveries: Deliveries::OneMore | Deliveries::Same | Deliveries::Exactly(_),
+        }) => OVER_REDIS,
     }
 }
 

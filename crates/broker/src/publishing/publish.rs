@@ -272,7 +272,7 @@ pub(crate) fn command(
 }
 
 /// Builds a publish and its bytes, for use inside another command.
-pub(super) fn publish_of(
+pub(crate) fn publish_of(
     namespace: &str,
     publishing: Publishing<'_>,
     messages: Vec<NewMessage>,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ticketrail_core::State;
-use ticketrail_raft::{AppliedEntry, AppliedSink, Replaced};
+use ticketrail_raft::{AppliedEntry, AppliedSink, Observer, Origin, Replaced};
 
 use crate::access::directory::Directory;
 use crate::hub::Hub;
@@ -15,6 +15,10 @@ pub(super) struct Sinks {
 }
 
 impl AppliedSink for Sinks {
+    fn observer(&self, origins: &[Option<Origin>]) -> Option<Observer> {
+        self.hub.observer(origins)
+    }
+
     fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
         self.directory.applied(state, &applied.entry.commands);
         self.hub.applied(state, applied);

@@ -1,6 +1,6 @@
 //! Stream positions as clients specify them. A command cannot carry a time as a position, so the serving node resolves it to an offset.
 
-use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, WallTime};
+use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, TimedOffset, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::stream_position::Kind;
@@ -58,6 +58,12 @@ impl<'a> Stream<'a> {
                 format!("offset {at} is beyond the end")
             }
             StartPosition::At(StreamPosition::Offset(at)) => return Ok(at),
+            StartPosition::At(StreamPosition::From(from)) => {
+                let next = self
+                    .state
+                    .stream_range(self.id, from..=TimedOffset::MAX, false, 1);
+                return Ok(next.first().map_or(end, |next| next.at.offset));
+            }
             StartPosition::Time(time) if is_ahead(time, now) => AHEAD.to_owned(),
             StartPosition::Time(time) => {
                 match self.state.offset_at_time(self.namespace, self.name, time) {

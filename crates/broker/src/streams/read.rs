@@ -27,6 +27,9 @@ use crate::input::namespace::namespace_or_default;
 use crate::overload::Share;
 use crate::runtime::half_way;
 
+/// How many deleted messages are passed per lock of the state.
+const DELETED_PASSED_MAX: u64 = 10_000;
+
 /// A checked [`v1::ReadStreamRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadStream<'a> {
@@ -74,7 +77,7 @@ pub struct StreamPage {
     pub stream: QueueId,
     /// Its id: see [`ticketrail_core::State::stream_id`].
     pub stream_id: u64,
-    /// The messages in offset order, without a gap.
+    /// The messages in offset order. Only deleted ones are left out.
     pub messages: Vec<PeekedMessage>,
     /// The offset at which the next read begins.
     pub next_offset: Offset,
@@ -124,11 +127,16 @@ impl AuthorizedBroker {
             if page.is_at_end() {
                 return Ok(page);
             }
+            let from = page.next_offset;
             self.fill(&mut page, request.max_messages, deadline).await?;
             if !page.messages.is_empty() {
                 return Ok(page);
             }
-            // Retention has just removed the page's first message. The next iteration reports that, or finds the new beginning.
+            if page.next_offset > from {
+                request.start = StartPosition::At(StreamPosition::Offset(page.next_offset));
+            }
+            // The page had only deleted messages, or retention has just removed its first one. The next iteration reports that, or finds
+            // the new beginning.
             if Instant::now() >= deadline {
                 return Err(NotRead::Late.into_problem());
             }
@@ -269,15 +277,27 @@ impl AuthorizedBroker {
     }
 
     /// Peeks at up to `most` messages that follow `page`. Returns none if retention has removed the next message.
-    fn look_ahead(&self, page: &StreamPage, most: usize) -> Vec<Peeked> {
-        let (from, only) = (page.next_offset, Some(MessageState::Kept));
-        let mut found = self
-            .replica()
-            .with_state(|state| state.peek(page.stream, only, from, most.min(LOOK_MESSAGES)));
-        if found.first().is_some_and(|first| first.offset != from) {
-            found.clear();
-        }
-        found
+    /// First moves the page past deleted messages, or past a part of them if they are very many.
+    fn look_ahead(&self, page: &mut StreamPage, most: usize) -> Vec<Peeked> {
+        self.replica().with_state(|state| {
+            let (stream, only) = (page.stream, Some(MessageState::Kept));
+            let last = page
+                .end_offset
+                .min(page.next_offset.plus(DELETED_PASSED_MAX));
+            while page.next_offset < last && state.is_deleted(stream, page.next_offset) {
+                page.next_offset = page.next_offset.plus(1);
+            }
+            let mut found = state.peek(stream, only, page.next_offset, most.min(LOOK_MESSAGES));
+            if page.is_at_end()
+                || found
+                    .first()
+                    .is_some_and(|first| first.offset != page.next_offset)
+            {
+                found.clear();
+            }
+            found.retain(|one| !state.is_deleted(stream, one.offset));
+            found
+        })
     }
 }
 

@@ -7,6 +7,7 @@ mod handle;
 mod letters;
 mod many;
 mod names;
+mod operations;
 mod parts;
 mod permissions;
 mod protocol;
@@ -43,8 +44,8 @@ use ticketrail_core::{
 use ticketrail_proto::public::duration_to_proto;
 use ticketrail_proto::v1;
 use ticketrail_raft::{
-    AppliedEntry, AppliedSink, Folders, PeerAddress, PeerRequest, PeerResponse, Replaced, Replica,
-    ReplicaConfig, Transport, TransportError,
+    AppliedEntry, AppliedSink, Folders, Observer, Origin, PeerAddress, PeerRequest, PeerResponse,
+    Replaced, Replica, ReplicaConfig, Transport, TransportError,
 };
 use tokio::time::Instant;
 
@@ -93,6 +94,10 @@ struct Ear {
 }
 
 impl AppliedSink for Ear {
+    fn observer(&self, origins: &[Option<Origin>]) -> Option<Observer> {
+        self.broker.observer(origins)
+    }
+
     fn applied(&self, state: &State, applied: AppliedEntry<'_>) {
         let mut versions = self.versions.lock().unwrap();
         versions.push(state.version());

@@ -27,7 +27,7 @@ impl Node {
         (node, held.remove(0))
     }
 
-    fn entries(&self) -> u64 {
+    pub(crate) fn entries(&self) -> u64 {
         self.broker.node.replica().with_state(State::applied_index)
     }
 }

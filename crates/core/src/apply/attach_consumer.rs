@@ -40,7 +40,7 @@ impl State {
             "be -1,000 to 1,000",
         )?;
         let there = self.context.sessions.get(&command.session);
-        if there.is_some_and(|session| session.row.user != command.user) {
+        if there.is_some_and(|session| session.row.user != command.user || session.is_named()) {
             return Err(Rejection::SessionNotFound);
         }
         if command.exclusive && there.is_none() && self.has(ENDING_QUEUES) {
@@ -62,7 +62,7 @@ impl State {
             false => Cow::Owned(without_priorities(command)),
         };
         let there = self.context.sessions.get(&command.session);
-        match there.map(|session| session.row) {
+        match there.map(|session| session.row.clone()) {
             Some(row) => self.move_session(queue, &row, command),
             None => self.add_session(queue, command),
         }
@@ -132,11 +132,12 @@ impl State {
             left_in_order: false,
             user: command.user,
             mode: command.mode,
+            named: None,
         });
         if let Some((queue, context)) = self.change(queue) {
-            context.sessions.insert(command.session, session);
             let group = &mut queue.group;
-            group.add_session(command.session, command.mode);
+            group.add_session(command.session, &session.row);
+            context.sessions.insert(command.session, session);
             group.join_line(command.session, context);
             match command.mode.passive {
                 true => queue.note_use(context),

@@ -25,7 +25,7 @@ pub(super) enum Subject {
     Quota(Quota),
     Job(JobState),
     Permissions(usize),
-    /// A queue with `auto_delete` or a short idle expiry. Deleting it is routine only while it is empty.
+    /// A list, or a queue with `auto_delete` or a short idle expiry. Deleting it is routine only while it is empty.
     ReplyQueue,
     /// Something else that programs create and delete as they come and go.
     Temporary,
@@ -49,6 +49,7 @@ impl State {
             Command::ChangeJob(c) => Subject::Job(self.job(c.job)?.state),
             Command::DeleteUser(c) => Subject::Permissions(self.user(&c.name)?.permissions.len()),
             Command::CreateQueue(c) => temporary_by(&c.settings)?,
+            Command::Push(c) if c.end.is_some() => Subject::Temporary,
             Command::DeleteQueue(c) => self.temporary_queue(&c.namespace, &c.queue)?,
             Command::CreateExchange(c) if c.settings.auto_delete => Subject::Temporary,
             Command::DeleteExchange(c) => self.temporary_exchange(&c.namespace, &c.exchange)?,
@@ -66,6 +67,7 @@ impl State {
         let queue = self.queue(namespace, name)?;
         match queue.exclusive {
             true => Some(Subject::Temporary),
+            false if queue.entrance.is_some() => Some(Subject::ReplyQueue),
             false => temporary_by(queue.settings),
         }
     }
@@ -78,6 +80,8 @@ impl State {
 
     fn temporary_binding(&self, namespace: &str, binding: &Binding) -> Option<Subject> {
         match &binding.to {
+            // A binding keeps a list.
+            Destination::Queue(name) if self.queue(namespace, name)?.entrance.is_some() => None,
             Destination::Queue(name) => self.temporary_queue(namespace, name),
             Destination::Exchange(name) => self.temporary_exchange(namespace, name),
         }
@@ -146,6 +150,7 @@ impl Command {
         match outcome {
             Outcome::Rejected(_) | Outcome::TransactionRefused { .. } => false,
             Outcome::Published { accepted, .. } => !accepted.is_empty(),
+            Outcome::Pushed { created, .. } => *created,
             Outcome::UserChanged { changed, .. } | Outcome::TlsPolicySet { changed } => *changed,
             Outcome::Queue { created, .. } | Outcome::Declared { created } => {
                 let only_declares = matches!(

@@ -10,7 +10,7 @@ use crate::state::State;
 impl State {
     pub(super) fn detach_consumer(&mut self, command: &DetachConsumer) -> Answer {
         let there = self.context.sessions.get(&command.session);
-        let Some(session) = there.filter(|session| session.row.owner == command.owner) else {
+        let Some(session) = there.filter(|session| session.is_served_by(command.owner)) else {
             return Err(Rejection::SessionNotFound);
         };
         let connected = session.connected();

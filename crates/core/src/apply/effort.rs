@@ -3,8 +3,12 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::command::{Command, CreateLabelled, Declare, Publish, Settle, SettleKind};
+use crate::command::{
+    AcknowledgePending, Among, Command, ConsumerAction, CreateLabelled, Declare, DeleteFromStream,
+    Publish, Settle, SettleKind,
+};
 use crate::data::exchange::{Destination, MessageHeaders};
+use crate::data::group_name::join_group;
 use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
 use crate::data::limits;
 use crate::data::limits::ENTRY_EFFORT_MAX;
@@ -29,7 +33,7 @@ impl State {
     pub fn effort(&self, command: &Command, headers: &dyn MessageHeaders, now: LeaseTime) -> u64 {
         let named =
             |namespace: &str, name: &str| self.queues.get(&self.find_queue(namespace, name).ok()?);
-        let messages = |namespace, name| {
+        let messages = |namespace: &str, name: &str| {
             named(namespace, name).map_or(0, |queue| queue.message_count(&self.context.messages))
         };
         let effort = match command {
@@ -41,6 +45,28 @@ impl State {
                     + c.settle.ranges.len() as u64
                     + self.effort_to_publish(&c.publish, headers)
             }
+            Command::Push(c) => self.effort_to_publish(&c.publish, headers),
+            Command::Pop(c) => c.queues.len() as u64 + u64::from(c.count),
+            Command::TrimList(c) => named(&c.namespace, &c.queue).map_or(0, |queue| {
+                let kept = queue.ages_of(c.start, c.stop);
+                queue.group.ready.len() - (kept.end - kept.start)
+            }),
+            Command::DeleteFromStream(DeleteFromStream { messages, .. })
+            | Command::AcknowledgePending(AcknowledgePending { messages, .. }) => {
+                messages.len() as u64
+            }
+            Command::AsConsumer(c) => match &c.action {
+                ConsumerAction::Join => 0,
+                ConsumerAction::Leave => limits::DELETED_PER_COMMAND_MAX as u64,
+                ConsumerAction::Read { count, .. } => {
+                    messages(&c.namespace, &join_group(&c.stream, &c.group)).min((*count).into())
+                }
+                ConsumerAction::Reread { count, .. } => (*count).into(),
+                ConsumerAction::Claim(claim) => match &claim.among {
+                    Among::Messages(messages) => messages.len() as u64,
+                    Among::From { count, .. } => 2 * u64::from(*count),
+                },
+            },
             Command::Receive(c) => messages(&c.namespace, &c.queue).min(c.max_messages.into()),
             Command::AttachConsumer(c) => messages(&c.namespace, &c.queue)
                 .min(c.prefetch.into())
@@ -104,6 +130,8 @@ impl State {
             | Command::CreateExchange(_)
             | Command::DeleteBinding(_)
             | Command::Fetch(_)
+            | Command::TrimStream(_)
+            | Command::Expire(_)
             | Command::StartJob(_)
             | Command::ChangeJob(_)
             | Command::OpenProducer(_)

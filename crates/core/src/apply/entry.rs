@@ -54,6 +54,21 @@ impl State {
         entry: &Entry,
         headers: &dyn MessageHeaders,
     ) -> Result<EntryEffects, Halt> {
+        self.apply_observed(index, entry, headers, &mut |_, _| {})
+    }
+
+    /// Like [`Self::apply`], and shows the state to `observer` before each command, with its place, and after the last, with the next place.
+    /// So a node can answer reads that lie between the writes of one client, although the log has only the writes.
+    ///
+    /// # Errors
+    /// As [`Self::apply`].
+    pub fn apply_observed(
+        &mut self,
+        index: u64,
+        entry: &Entry,
+        headers: &dyn MessageHeaders,
+        observer: &mut dyn FnMut(u32, &Self),
+    ) -> Result<EntryEffects, Halt> {
         self.admit(index, entry)?;
         self.advance_clocks(entry.stamps);
         self.begin_entry();
@@ -63,6 +78,7 @@ impl State {
         let mut routine = Vec::new();
         for (place, command) in entry.commands.iter().enumerate() {
             let place = saturating_u32(place as u64);
+            observer(place, self);
             let subject = entry.acts.first().and_then(|_| self.subject_of(command));
             let outcome = self.command(Position { index, place }, command, headers);
             if let Ok(
@@ -83,6 +99,7 @@ impl State {
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
             self.hand_out_between(command, entry.commands.get(outcomes.len()));
         }
+        observer(saturating_u32(outcomes.len() as u64), self);
         self.record_acts(entry, &outcomes, &routine);
         self.fire_due();
         self.forget_due();
@@ -196,6 +213,7 @@ impl State {
             let reason = format!("the counts of queue {id} do not add up");
             self.context.halt(&reason);
         }
+        queue.watch_list(&mut self.context);
         queue.group.is_handing_out = queue.left_to_hand_out(&self.context) == 0;
         queue.group.handed_out = 0;
         if queue.group.is_handing_out {

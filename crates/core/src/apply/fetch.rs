@@ -33,7 +33,7 @@ impl State {
 fn deliver_one(queue: &mut Queue, id: SessionId, context: &mut ApplyContext) -> Option<()> {
     let session = context.sessions.get(&id)?;
     let mut credit = Credit::for_one_more(queue.group.begin_receive(), session);
-    let (row, becomes_full) = (session.row, session.credit() == 1);
+    let (row, becomes_full) = (session.row.clone(), session.credit() == 1);
     let deadline = queue.deadline_for(id, &row, context);
     let grant = queue.grant_front(&mut credit, deadline, Some(id), context)?;
     queue.deliver(id, &row, grant, &credit, context);

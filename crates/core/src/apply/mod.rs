@@ -25,13 +25,17 @@ mod detach_consumer;
 mod effort;
 mod end_leases;
 pub(crate) mod entry;
+mod expire;
 mod fetch;
 mod forward_dead_letters;
+mod named_consumers;
 mod node_booted;
 mod note_declaration;
 mod open_producer;
+mod pop;
 mod publish;
 mod purge_queue;
+mod push;
 mod receive;
 mod remove_messages;
 mod retire_node;
@@ -46,6 +50,7 @@ mod settings;
 mod settle;
 mod start_job;
 mod transact;
+mod trim;
 mod update_exchange;
 mod update_labels;
 mod update_queue;
@@ -109,6 +114,14 @@ impl State {
             Command::DetachConsumer(command) => self.detach_consumer(command),
             Command::Settle(command) => self.settle(at.place, command),
             Command::Transact(command) => self.transact(at, command, headers),
+            Command::Push(command) => self.push(at, command, headers),
+            Command::Pop(command) => self.pop(command),
+            Command::TrimList(command) => self.trim_list(command),
+            Command::TrimStream(command) => self.trim_stream(command),
+            Command::DeleteFromStream(command) => self.delete_from_stream(command),
+            Command::Expire(command) => self.expire(command),
+            Command::AsConsumer(command) => self.as_consumer(at, command),
+            Command::AcknowledgePending(command) => self.acknowledge_pending(command),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),
@@ -147,6 +160,12 @@ fn check(good: bool, field: &'static str, must: &'static str) -> Result<(), Reje
         return Ok(());
     }
     Err(Rejection::InvalidField { field, must })
+}
+
+/// Checks how many messages a command takes or names by their places.
+fn check_places(field: &'static str, count: usize) -> Result<(), Rejection> {
+    let is_in_bounds = (1..=limits::PLACES_PER_COMMAND_MAX).contains(&count);
+    check(is_in_bounds, field, "be 1 to 10,000")
 }
 
 /// `TooMany` if `count` has reached the cap `max`, so that nothing can be added.

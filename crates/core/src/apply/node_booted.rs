@@ -19,7 +19,9 @@ impl State {
     pub(crate) fn disconnect_all(&mut self, lost: impl Fn(Owner) -> bool) {
         let sessions = self.context.sessions.iter();
         let sessions: Vec<SessionId> = sessions
-            .filter(|(_, session)| session.connected() && lost(session.row.owner))
+            .filter(|(_, session)| {
+                session.connected() && !session.is_named() && lost(session.row.owner)
+            })
             .map(|(id, _)| *id)
             .collect();
         for session in sessions {

@@ -26,7 +26,8 @@ impl State {
             return Ok(Outcome::Done);
         };
         queue.check_shared()?;
-        if queue.settings.idle_expiry_ms.is_some()
+        let is_disposable = queue.ends_when_empty() && queue.unused_at().is_some();
+        if (is_disposable || queue.settings.idle_expiry_ms.is_some())
             && let Some((queue, context)) = self.change(id)
         {
             queue.note_use(context);

@@ -17,7 +17,10 @@ impl State {
             "be 0 to 65,536",
         )?;
         check_prefetch_bytes(command.prefetch_bytes)?;
-        let row = self.connected_session(command.session, command.owner)?.row;
+        let row = self
+            .connected_session(command.session, command.owner)?
+            .row
+            .clone();
         let prefetch_bytes = command.prefetch_bytes.filter(|_| self.has(PRIORITIES));
         if let Some((queue, context)) = self.change(row.queue) {
             let (id, prefetch) = (command.session, command.prefetch);
@@ -42,7 +45,7 @@ impl State {
     ) -> Result<&Session, Rejection> {
         let there = self.context.sessions.get(&id);
         there
-            .filter(|session| session.connected() && session.row.owner == owner)
+            .filter(|session| session.connected() && session.is_served_by(owner))
             .ok_or(Rejection::SessionNotFound)
     }
 }

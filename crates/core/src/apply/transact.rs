@@ -6,7 +6,7 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use super::publish::{IncomingLoad, PendingEffects, PendingKeys, count_messages};
+use super::publish::{IncomingLoad, PendingEffects, PendingKeys, check_publish};
 use super::settle::is_in_bounds;
 use super::{Answer, check};
 use crate::command::{Settle, SettleKind, SettleRange, Transact};
@@ -144,5 +144,5 @@ fn check_shape(command: &Transact, version: u32) -> Result<(), Rejection> {
         return check(is_plain && !has_marks, "publish", must);
     }
     check(is_plain, "publish", must)?;
-    count_messages(publish, version).map(drop)
+    check_publish(publish, version)
 }

@@ -450,7 +450,7 @@ fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
     let Some(queue) = state.queues.get_mut(&session.row.queue) else {
         return false;
     };
-    queue.group.add_session(id, session.row.mode);
+    queue.group.add_session(id, &session.row);
     if let Some(lapse) = session.row.lapse {
         queue.group.lapsed.insert(lapse.last_fence, (id, lapse));
     }

@@ -24,7 +24,7 @@ impl State {
             }
         }
         for (id, session) in self.context.sessions.iter() {
-            rows.push((RowKey::Session(*id), Row::Session(session.row)));
+            rows.push((RowKey::Session(*id), Row::Session(session.row.clone())));
         }
         for queue in self.queues.values() {
             queue.rows(&self.context.messages, &mut rows);
@@ -108,7 +108,7 @@ impl State {
         self.labels.drain_changes(rows_left, &mut tell_new);
         self.context.reasons.drain_changes(rows_left, &mut tell_new);
         self.context.sessions.drain_dirty(rows_left, |id, session| {
-            let row = session.map(|session| Row::Session(session.row));
+            let row = session.map(|session| Row::Session(session.row.clone()));
             tell_new(RowKey::Session(*id), row);
         });
         self.nodes.drain_dirty(rows_left, |id, node| {

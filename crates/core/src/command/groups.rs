@@ -3,6 +3,7 @@
 use alloc::string::String;
 
 use crate::data::id::Offset;
+use crate::data::places::TimedOffset;
 use crate::data::settings::QueueSettings;
 
 /// A place in a stream.
@@ -14,6 +15,8 @@ pub enum StreamPosition {
     Latest,
     /// This offset. An offset before the oldest retained message or past the end is rejected with `PositionOutOfRange`.
     Offset(Offset),
+    /// The first kept message at or after this place, or else the stream's end. Requires state version 4.
+    From(TimedOffset),
 }
 
 /// Creates a consumer group of a stream. Answer: `Queue`.

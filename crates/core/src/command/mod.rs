@@ -124,7 +124,9 @@ mod cluster;
 mod consuming;
 mod dead_letters;
 mod groups;
+mod lists;
 mod messages;
+mod named_consumers;
 mod publishing;
 mod topology;
 mod transactions;
@@ -140,7 +142,9 @@ pub use self::cluster::*;
 pub use self::consuming::*;
 pub use self::dead_letters::*;
 pub use self::groups::*;
+pub use self::lists::*;
 pub use self::messages::*;
+pub use self::named_consumers::*;
 pub use self::publishing::*;
 pub use self::topology::*;
 pub use self::transactions::*;
@@ -160,7 +164,7 @@ pub struct Entry {
     ///
     /// * `Rejected`, `TransactionRefused`, or `Published` with nothing accepted;
     /// * `UserChanged` or `TlsPolicySet` with `changed` false;
-    /// * `created` false, for `CreateQueue`, `CreateGroup`, `CreateExchange`, `CreateBinding` or `Declare`.
+    /// * `created` false, for `Push`, `CreateQueue`, `CreateGroup`, `CreateExchange`, `CreateBinding` or `Declare`.
     ///
     /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and the following are ignored, too:
     ///
@@ -168,7 +172,8 @@ pub struct Entry {
     /// * the creation of a queue with `auto_delete`, or with an idle expiry of up to an hour and no dead-letter target, and its deletion
     ///   while it is empty;
     /// * the creation and deletion of an exchange with `auto_delete`, and the deletion of an exclusive queue;
-    /// * the creation and deletion of a binding that leads to any of these queues or exchanges.
+    /// * the creation and deletion of a binding that leads to any of these queues or exchanges, unless that is a list;
+    /// * a `Push` that creates a list, and the deletion of an empty list.
     ///
     /// A creation may also be a `CreateLabelled` or a `Declare`. That of a queue or exchange is judged by the settings in the command.
     pub acts: Vec<(u32, Act)>,
@@ -275,6 +280,22 @@ pub enum Command {
     Settle(Settle),
     /// Ends leases and stores messages, all or nothing.
     Transact(Transact),
+    /// Stores messages in a list or stream, which it may create.
+    Push(Push),
+    /// Takes messages from an end of a work queue.
+    Pop(Pop),
+    /// Removes the messages at both ends of a work queue.
+    TrimList(TrimList),
+    /// Cuts the oldest messages of a stream.
+    TrimStream(TrimStream),
+    /// Deletes single messages of a stream.
+    DeleteFromStream(DeleteFromStream),
+    /// Sets when a list or stream is deleted.
+    Expire(Expire),
+    /// Reads or claims messages for a consumer that has a name and no connection.
+    AsConsumer(AsConsumer),
+    /// Acknowledges messages of such consumers by their offsets.
+    AcknowledgePending(AcknowledgePending),
     /// A node's process started.
     NodeBooted(NodeBooted),
     /// A node's process is gone, as the leader sees it.
@@ -302,12 +323,13 @@ pub enum Command {
 }
 
 impl Command {
-    /// The publish inside a `Publish` or `Transact` command. Both commands locate their message bodies in the log in the same way.
+    /// The publish inside a `Publish`, `Transact` or `Push`. These commands locate their message bodies in the log in the same way.
     #[must_use]
     pub fn publish(&self) -> Option<&Publish> {
         match self {
             Self::Publish(publish) => Some(publish),
             Self::Transact(transact) => Some(&transact.publish),
+            Self::Push(push) => Some(&push.publish),
             _ => None,
         }
     }

@@ -2,7 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
-use crate::data::id::{Fence, LeaseTime, Offset, SessionId};
+use crate::data::id::{Fence, LeaseTime, Offset, Owner, SessionId};
 use crate::data::row::SessionRow;
 use crate::data::view::SessionView;
 
@@ -32,6 +32,15 @@ impl Session {
 
     pub(crate) fn connected(&self) -> bool {
         self.row.grace_until.is_none()
+    }
+
+    /// Whether this is a named consumer, which no node serves.
+    pub(crate) fn is_named(&self) -> bool {
+        self.row.named.is_some()
+    }
+
+    pub(crate) fn is_served_by(&self, owner: Owner) -> bool {
+        self.row.owner == owner && !self.is_named()
     }
 
     /// How many more messages the session may hold. The credit is not used while it holds a message that was granted alone.

@@ -10,6 +10,7 @@ use crate::data::id::{LeaseTime, Owner, Position, WallTime};
 use crate::data::outcome::{
     AcceptedRange, Outcome, RefusedItem, Rejection, Removal, SettleException, SettleStatus,
 };
+use crate::data::places::Located;
 use crate::data::user::UserRow;
 
 /// Folds one word into a digest.
@@ -243,6 +244,31 @@ impl Fold {
                 self.each(items, Self::refused);
             }
             Outcome::Fetched { granted, ready } => self.words([23, u64::from(*granted), *ready]),
+            Outcome::Pushed {
+                created,
+                first,
+                length,
+            } => self.words([
+                24,
+                u64::from(*created),
+                first.time.0,
+                first.offset.0,
+                *length,
+            ]),
+            Outcome::Popped { queue, messages } => {
+                self.words([25, u64::from(*queue)]);
+                self.each(messages, Self::located);
+            }
+            Outcome::ExpirySet { changed } => self.words([26, u64::from(*changed)]),
+            Outcome::Held {
+                created,
+                messages,
+                next,
+            } => {
+                self.words([27, u64::from(*created)]);
+                self.each(messages, Self::located);
+                self.each(next.as_slice(), |digest, next| digest.word(next.offset.0));
+            }
             Outcome::TlsPolicySet { changed } => self.words([21, u64::from(*changed)]),
             Outcome::UserChanged { user, changed } => {
                 self.word(22);
@@ -270,6 +296,11 @@ impl Fold {
             fold.word(u64::from(secret.kind.0));
             fold.word(secret.ends_at.map_or(u64::MAX, |end| end.0));
         });
+    }
+
+    fn located(&mut self, message: &Located) {
+        let is_there = u64::from(message.body.is_some());
+        self.words([message.at.offset.0, message.id.0, is_there]);
     }
 
     fn accepted(&mut self, range: &AcceptedRange) {

@@ -251,6 +251,14 @@ pub const EXPIRIES_PER_ENTRY_MAX: usize = 1_000;
 pub const PURGE_SPANS_MAX: usize = 1_000;
 /// Maximum number of messages that one `PurgeQueue` removes: each may come from a different publish.
 pub const PURGE_MESSAGES_MAX: u64 = 10_000;
+/// The maximum number of messages that one command takes, claims or names by their places.
+pub const PLACES_PER_COMMAND_MAX: usize = 10_000;
+/// The maximum number of queues that one `Pop` looks at.
+pub const POP_QUEUES_MAX: usize = 1_000;
+/// The maximum number of elements that one `TrimList` removes.
+pub const TRIMMED_PER_COMMAND_MAX: u64 = 100_000;
+/// How long an empty list is kept, so that one which workers keep empty is not made anew for each message.
+pub const EMPTY_LIST_MS: u64 = 60_000;
 /// How many consumer groups of a stream are woken in one batch. Their grants are charged to the entry's budget before the next batch.
 pub const WOKEN_TOGETHER_MAX: u64 = 16;
 /// One entry's budget for waking consumer groups: each woken group and each grant by a group costs 1. Other groups wait for the next entry.

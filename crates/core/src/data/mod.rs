@@ -17,6 +17,7 @@ pub mod labels;
 pub mod limits;
 pub mod outcome;
 pub(crate) mod permission;
+pub(crate) mod places;
 pub(crate) mod quota;
 pub mod row;
 pub(crate) mod session_mode;

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use crate::data::fate::SettleFate;
 use crate::data::grant::Grant;
 use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId, SecretId};
+use crate::data::places::{Located, TimedOffset};
 use crate::data::user::UserRow;
 
 /// Answer to one command.
@@ -128,6 +129,36 @@ pub enum Outcome {
     Received {
         /// The leased messages, in queue order.
         grants: Vec<Grant>,
+    },
+    /// The result of a `Push`.
+    Pushed {
+        /// Whether the command created the queue.
+        created: bool,
+        /// The wall time, and the offset that the first message has got or would have got.
+        first: TimedOffset,
+        /// The number of a work queue's elements before it hands any out; for a stream, 0.
+        length: u64,
+    },
+    /// The result of a `Pop`.
+    Popped {
+        /// The index of the queue in the command; 0 if there are no messages.
+        queue: u32,
+        /// The messages, in the order in which they were taken. Their bodies may be dead.
+        messages: Vec<Located>,
+    },
+    /// The result of an `Expire`.
+    ExpirySet {
+        /// Whether one of the command's cases applied.
+        changed: bool,
+    },
+    /// The result of an `AsConsumer`.
+    Held {
+        /// Whether the command made the consumer.
+        created: bool,
+        /// The messages that it read or claimed, and the deleted ones that it met, in that order of events.
+        messages: Vec<Located>,
+        /// Where a claim would go on.
+        next: Option<TimedOffset>,
     },
     /// The result of a `Fetch`.
     Fetched {

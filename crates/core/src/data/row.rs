@@ -15,7 +15,9 @@ mod queues;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use self::consumers::{Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Renewal, SessionRow};
+pub use self::consumers::{
+    Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, SessionRow,
+};
 pub(crate) use self::messages::share;
 pub use self::messages::{ParkedRow, Run, RunSeries, StoredSpan};
 pub use self::publishers::{

@@ -116,6 +116,9 @@ pub const GROUP_REPAIRS: u32 = RELEASE_0_4_0;
 /// A queue whose settings were changed remembers the settings that it was declared with.
 pub const EARLIER_DECLARATIONS: u32 = RELEASE_0_4_0;
 
+/// Lists, deleted messages in streams, expiry times of queues, and named consumers exist.
+pub const LISTS_AND_NAMES: u32 = RELEASE_0_4_0;
+
 /// The log stores the commands of many calls as one, which earlier releases cannot decode.
 pub const MERGED_CALLS: u32 = RELEASE_0_4_0;
 

@@ -10,6 +10,7 @@ use crate::data::id::{
     BodyRef, ExchangeId, JobId, KeyHash, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
     SessionId, UserId, WallTime,
 };
+use crate::data::places::End;
 use crate::data::row::Counters;
 use crate::data::session_mode::SessionMode;
 use crate::data::settings::QueueSettings;
@@ -83,6 +84,10 @@ pub struct QueueView<'a> {
     pub unused_at: Option<LeaseTime>,
     /// When its owner or its last consumer left, if it is to be deleted for that.
     pub abandoned_at: Option<LeaseTime>,
+    /// The end at which it is filled, if it is a list.
+    pub entrance: Option<End>,
+    /// Whether `unused_at` was set by an `Expire`, so that no use moves it.
+    pub expires: bool,
     /// Deduplication ids that it remembers.
     pub deduplication_ids: u64,
     /// The number of messages that have failed at least twice in this queue and have not been given up.
@@ -108,15 +113,17 @@ pub struct StreamView {
     pub last_time: Option<WallTime>,
     /// The bytes of the messages that it keeps.
     pub bytes: u64,
+    /// How many offsets between its first and its end are those of deleted messages.
+    pub deleted: u64,
     /// How many consumer groups it has.
     pub groups: u64,
 }
 
 impl StreamView {
-    /// How many messages it keeps.
+    /// How many messages it keeps, without the deleted ones.
     #[must_use]
     pub fn kept(&self) -> u64 {
-        self.end_offset.0.saturating_sub(self.first_offset.0)
+        (self.end_offset.0.saturating_sub(self.first_offset.0)).saturating_sub(self.deleted)
     }
 }
 

@@ -139,7 +139,7 @@ impl State {
         let Some(session) = self.context.sessions.get(&id) else {
             return;
         };
-        let (row, mut left) = (session.row, limits::DELETED_PER_COMMAND_MAX);
+        let (row, mut left) = (session.row.clone(), limits::DELETED_PER_COMMAND_MAX);
         let starts: alloc::vec::Vec<Offset> =
             session.leases.iter().copied().take(left + 1).collect();
         if let Some((queue, context)) = self.change(row.queue) {
@@ -168,18 +168,15 @@ impl State {
     /// Ends a session. With `release`, its leased messages return without penalty; otherwise their deliveries count as failed.
     pub(crate) fn end_session(&mut self, id: SessionId, why: SessionEnd, release: bool) {
         let there = self.context.sessions.get(&id);
-        if let Some((queue, mode)) = there.map(|session| (session.row.queue, session.row.mode))
-            && let Some((queue, context)) = self.change(queue)
+        if let Some(row) = there.map(|session| session.row.clone())
+            && let Some((queue, context)) = self.change(row.queue)
         {
             let group = &mut queue.group;
             let session = group.leave_line(id, context);
             if let Some(lapse) = session.and_then(|session| session.row.lapse) {
                 group.lapsed.remove(&lapse.last_fence);
             }
-            group.sessions.remove(&id);
-            if !mode.passive {
-                group.remove_consumer(id);
-            }
+            group.remove_session(id, &row);
         }
         let Some(session) = self.context.sessions.remove(&id) else {
             return;

@@ -3,9 +3,12 @@
 //! All messages from the position to the stream's end are ready by definition: they are the group's *tail*. Below the position, the group
 //! tracks only its *exceptions*: messages that are leased, waiting for a retry or for their key, ready again, or parked. The rest are done.
 
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
+
 use crate::collections::tracked::Tracked;
 use crate::data::history::History;
-use crate::data::id::{Fence, Offset};
+use crate::data::id::{Fence, Offset, SessionId};
 use crate::data::row::{CursorRow, Run};
 use crate::group::ConsumerGroup;
 
@@ -16,6 +19,8 @@ pub(crate) struct Cursor {
     pub(crate) histories: Tracked<Offset, History>,
     /// Replacement messages that only this group sees, by the offset they replace; each is a run of length 1. See `queue/corrections.rs`.
     pub(crate) corrections: Tracked<Offset, Run>,
+    /// The sessions of the named consumers. Derived from their rows.
+    pub(crate) named: BTreeMap<Arc<str>, SessionId>,
     /// The keys under which the stream's indexes list this group.
     pub(crate) listed: ReaderIndexEntry,
 }
@@ -37,6 +42,7 @@ impl Cursor {
             row,
             histories: Tracked::new(),
             corrections: Tracked::new(),
+            named: BTreeMap::new(),
             listed: ReaderIndexEntry::default(),
         }
     }

@@ -141,6 +141,13 @@ impl Ready {
         found.min_by_key(|(first, _)| *first)
     }
 
+    /// The last range of ready messages before `end`, of any priority.
+    pub(crate) fn before(&self, end: Offset) -> Option<core::ops::Range<Offset>> {
+        let kinds = self.levels().flat_map(|(_, level)| level.kinds());
+        let found = kinds.filter_map(|spans| spans.before(end));
+        found.max_by_key(|range| range.start)
+    }
+
     /// The first range of ready messages with this priority at or after `at`, as (first offset, count).
     pub(crate) fn of_priority(&self, priority: u8, at: Offset) -> Option<(Offset, u64)> {
         self.level(priority)?.at_or_after(at)

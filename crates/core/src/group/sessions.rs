@@ -1,6 +1,7 @@
 //! The sessions of a queue, and which of them count as consumers.
 
 use crate::data::id::SessionId;
+use crate::data::row::SessionRow;
 use crate::data::session_mode::SessionMode;
 use crate::group::ConsumerGroup;
 
@@ -10,12 +11,30 @@ impl ConsumerGroup {
         mode.passive || self.consumers == 0 || !(mode.sole || self.has_sole)
     }
 
-    pub(crate) fn add_session(&mut self, id: SessionId, mode: SessionMode) {
+    pub(crate) fn add_session(&mut self, id: SessionId, row: &SessionRow) {
         self.sessions.insert(id);
-        if !mode.passive {
+        if !row.mode.passive {
             self.consumers += 1;
-            self.has_sole = mode.sole;
+            self.has_sole = row.mode.sole;
         }
+        if let (Some(named), Some(cursor)) = (&row.named, &mut self.cursor) {
+            cursor.named.insert(named.name.clone(), id);
+        }
+    }
+
+    pub(crate) fn remove_session(&mut self, id: SessionId, row: &SessionRow) {
+        self.sessions.remove(&id);
+        if !row.mode.passive {
+            self.remove_consumer(id);
+        }
+        if let (Some(named), Some(cursor)) = (&row.named, &mut self.cursor) {
+            cursor.named.remove(&named.name);
+        }
+    }
+
+    /// The session of the named consumer with this name.
+    pub(crate) fn named(&self, name: &str) -> Option<SessionId> {
+        self.cursor.as_ref()?.named.get(name).copied()
     }
 
     /// Notes that a consumer has ended or turned passive.

@@ -2,12 +2,13 @@
 //! Nothing here knows about consumers.
 //!
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
-//! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `meters` adds up the bytes of each namespace.
+//! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `places` finds them by time and offset. `meters` adds up the bytes of each namespace.
 
 pub(crate) mod freeing;
 pub(crate) mod keys;
 mod live_counts;
 pub(crate) mod meters;
+mod places;
 pub(crate) mod priority;
 mod rows;
 pub(crate) mod runs;

@@ -5,11 +5,13 @@
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
+use super::places::DELETED;
 use super::store::{MessageStore, Source};
 use super::{Messages, RunPart};
 use crate::collections::on_demand::Empty;
 use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
+use crate::data::places::TimedOffset;
 use crate::data::row::{Run, StreamRow};
 use crate::data::settings::QueueSettings;
 use crate::data::view::{QueueView, StreamView};
@@ -27,6 +29,8 @@ pub(crate) struct Stream {
     last_cut_time: Option<WallTime>,
     /// The expiry times of messages that have their own time to live. An expired message stays in the stream, but groups skip it.
     pub(crate) expiries: Spans<WallTime>,
+    /// The kept messages that are deleted. Derived from `expiries`: see `places`.
+    pub(super) deleted: Spans<()>,
     /// The number of the stream's consumer groups.
     pub(crate) groups: u64,
     /// For each message that the stream has trimmed, how many groups still have it leased.
@@ -91,9 +95,9 @@ impl Stream {
 }
 
 impl Messages {
-    /// How many messages a stream keeps.
+    /// How many messages a stream keeps, without the deleted ones.
     pub(crate) fn kept(&self) -> u64 {
-        self.next_offset.0.saturating_sub(self.first_offset.0)
+        self.next_offset.0.saturating_sub(self.first_offset.0) - self.deleted().len()
     }
 
     /// See [`Stream::expiries`]; empty for a work queue.
@@ -114,6 +118,16 @@ impl Messages {
     pub(crate) fn has_cut(&self, time: WallTime) -> bool {
         let stream = self.stream.as_deref();
         stream.is_some_and(|stream| stream.last_cut_time >= Some(time))
+    }
+
+    /// See [`crate::State::timed_offset_before`].
+    pub(crate) fn timed_offset_before(&self, end: Offset) -> Option<TimedOffset> {
+        let offset = Offset(end.0.checked_sub(1)?);
+        let time = match offset < self.first_offset {
+            true => self.stream.as_deref()?.last_cut_time?,
+            false => self.get(offset)?.published_at,
+        };
+        Some(TimedOffset { time, offset })
     }
 
     /// The offset of the first retained message with a timestamp at or after `time`, or the end offset if there is none.
@@ -197,6 +211,7 @@ impl Messages {
         self.first_offset = below;
         if let Some(stream) = self.stream.as_deref_mut() {
             stream.bytes_before_first = bytes_before;
+            stream.deleted.remove(Offset(0), below);
             (stream.last_cut_time, stream.first_time) = (Some(last_cut_time), first_time);
             let passed = stream.marks.iter().take_while(|mark| mark.offset <= below);
             stream.marks.drain(..passed.count());
@@ -216,6 +231,7 @@ impl Messages {
                 first_time: stream.map(|stream| stream.first_time),
                 last_time: stream.map(|stream| stream.last_time),
                 bytes,
+                deleted: self.deleted().len(),
                 groups: self.stream.as_deref().map_or(0, |stream| stream.groups),
             }),
             ..view
@@ -237,6 +253,12 @@ impl Messages {
             return false;
         };
         let (from, mut is_in_order) = (self.first_offset, true);
+        for (first, span) in stream.expiries.iter() {
+            let (first, end) = (first.max(from), first.plus(span.count));
+            if span.value == DELETED && first < end {
+                stream.deleted.insert(first, end.0 - first.0, ());
+            }
+        }
         self.runs.each_run_in(from, self.next_offset, |start, run| {
             let (first, count) = (start.max(from), run.count);
             if first == from {

@@ -66,6 +66,7 @@ impl State {
         match at {
             StreamPosition::Earliest => Ok(first_offset),
             StreamPosition::Latest => Ok(end_offset),
+            StreamPosition::From(place) => Ok(kept.offset_from(place)),
             StreamPosition::Offset(at) if (first_offset..=end_offset).contains(&at) => Ok(at),
             StreamPosition::Offset(_) => Err(Rejection::PositionOutOfRange {
                 first_offset,

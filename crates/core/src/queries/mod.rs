@@ -4,6 +4,7 @@ pub(crate) mod explain_route;
 mod groups;
 pub(crate) mod holders;
 mod keys;
+pub(crate) mod places;
 pub(crate) mod runs;
 mod streams;
 pub(crate) mod survey;

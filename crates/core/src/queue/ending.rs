@@ -1,4 +1,5 @@
-//! Schedules the automatic deletion of a queue: when it is abandoned by its owner or its last consumer, or when it has been idle for too long.
+//! Schedules the automatic deletion of a queue: when it is abandoned by its owner or its last consumer, when it has been idle or, as a list,
+//! empty for too long, or when an `Expire` says so.
 //! `timers/idle_queues.rs` performs the deletion.
 
 use alloc::boxed::Box;
@@ -6,11 +7,14 @@ use alloc::boxed::Box;
 use crate::context::ApplyContext;
 use crate::data::id::{LeaseTime, SessionId, WallTime};
 use crate::data::limits::{
-    ABANDONED_CHECK_MS, ABANDONED_WAIT_MS_MAX, BACKLOG_AGE_MS_MIN, IDLE_EXPIRY_MS_MIN,
+    ABANDONED_CHECK_MS, ABANDONED_WAIT_MS_MAX, BACKLOG_AGE_MS_MIN, EMPTY_LIST_MS,
+    IDLE_EXPIRY_MS_MIN,
 };
 use crate::data::outcome::Rejection;
+use crate::data::places::End;
 use crate::data::row::QueueRow;
 use crate::data::session_mode::SessionMode;
+use crate::data::settings::QueueSettings;
 use crate::data::version::{AUTO_DELETE, PENDING_IS_USE};
 use crate::queue::Queue;
 
@@ -23,6 +27,10 @@ pub(crate) struct Ending {
     pub(crate) unused_at: Option<LeaseTime>,
     /// See [`QueueRow::abandoned_at`].
     pub(crate) abandoned_at: Option<LeaseTime>,
+    /// See [`QueueRow::entrance`].
+    entrance: Option<End>,
+    /// See [`QueueRow::expires`].
+    expires: bool,
 }
 
 impl Ending {
@@ -32,8 +40,11 @@ impl Ending {
             exclusive: row.exclusive,
             unused_at: row.unused_at,
             abandoned_at: row.abandoned_at,
+            entrance: row.entrance,
+            expires: row.expires,
         };
-        let is_any = ending.exclusive.is_some() || ending.unused_at.is_some();
+        let is_any =
+            ending.exclusive.is_some() || ending.unused_at.is_some() || ending.entrance.is_some();
         is_any.then(|| Box::new(ending))
     }
 }
@@ -51,6 +62,64 @@ impl Queue {
 
     pub(crate) fn abandoned_at(&self) -> Option<LeaseTime> {
         self.ending.as_deref()?.abandoned_at
+    }
+
+    /// The end at which the queue is filled, if it is a list.
+    pub(crate) fn entrance(&self) -> Option<End> {
+        self.ending.as_deref()?.entrance
+    }
+
+    pub(crate) fn is_empty_list(&self) -> bool {
+        self.entrance().is_some() && self.group.ready.len() == 0
+    }
+
+    /// Whether this is a list that nobody would miss, apart from the bindings to it.
+    pub(crate) fn is_disposable(&self) -> bool {
+        self.entrance().is_some()
+            && self.group.messages() == 0
+            && self.group.sessions.is_empty()
+            && *self.settings == QueueSettings::default()
+    }
+
+    /// Whether the deletion time of a list, if it has one, comes only from its being empty.
+    pub(crate) fn ends_when_empty(&self) -> bool {
+        self.entrance().is_some()
+            && !(self.expires() || self.settings.idle_expiry_ms.is_some() || self.is_abandoned())
+    }
+
+    /// Lets a queue that `is_new`, or a list without elements, begin as a list.
+    pub(crate) fn begin_list(&mut self, entrance: End, is_new: bool, context: &mut ApplyContext) {
+        if is_new || self.entrance().is_some() {
+            self.ending.get_or_insert_default().entrance = Some(entrance);
+        }
+        if self.expires() {
+            self.expire_at(None, context);
+        }
+    }
+
+    /// Gives a list its deletion time, or takes that away, at the end of an entry that changed it.
+    pub(crate) fn watch_list(&mut self, context: &mut ApplyContext) {
+        if self.entrance().is_some() && self.expires() && self.group.messages() == 0 {
+            self.expire_at(None, context);
+        }
+        if self.ends_when_empty() && self.is_disposable() != self.unused_at().is_some() {
+            let at = context.lease_now.plus_ms(EMPTY_LIST_MS);
+            self.end_at(self.unused_at().is_none().then_some(at), context);
+        }
+    }
+
+    /// Whether an `Expire` has set the deletion time.
+    pub(crate) fn expires(&self) -> bool {
+        self.ending.as_deref().is_some_and(|ending| ending.expires)
+    }
+
+    /// Sets a deletion time that no use moves. `None` goes back to the queue's idle expiry, if it has one.
+    pub(crate) fn expire_at(&mut self, at: Option<LeaseTime>, context: &mut ApplyContext) {
+        self.ending.get_or_insert_default().expires = at.is_some();
+        match at {
+            Some(_) => self.end_at(at, context),
+            None => self.note_use(context),
+        }
     }
 
     /// Whether the queue is to be deleted, whatever it holds.
@@ -95,7 +164,7 @@ impl Queue {
 
     fn restart_idle_timer(&mut self, idle_ms: Option<u64>, context: &mut ApplyContext) {
         let unused_at = idle_ms.map(|ms| context.lease_now.plus_ms(ms));
-        if unused_at == self.unused_at() || self.is_abandoned() {
+        if unused_at == self.unused_at() || self.is_abandoned() || self.expires() {
             return;
         }
         // A queue whose owner consumes is never idle.
@@ -135,8 +204,9 @@ impl Queue {
     fn abandon(&mut self, context: &mut ApplyContext) {
         if self.abandoned_at().is_none() {
             let now = context.lease_now;
-            self.ending.get_or_insert_default().abandoned_at =
-                context.has(AUTO_DELETE).then_some(now);
+            let ending = self.ending.get_or_insert_default();
+            (ending.abandoned_at, ending.expires) =
+                (context.has(AUTO_DELETE).then_some(now), false);
             self.end_at(Some(now), context);
         }
     }

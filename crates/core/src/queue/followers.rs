@@ -93,7 +93,7 @@ impl Queue {
             if self.overdue_stream(context).is_some() {
                 return false;
             }
-            let row = session.row;
+            let row = session.row.clone();
             let deadline = self.deadline_for(id, &row, context);
             let granted = self.grant_followers(followers, &mut credit, deadline, Some(id), context);
             let Some(grant) = granted else {

@@ -81,7 +81,7 @@ impl Queue {
             return context.halt("a consumer in line has no session");
         };
         let mut credit = Credit::of_consumer(turn, session);
-        let row = session.row;
+        let row = session.row.clone();
         let deadline = self.deadline_for(id, &row, context);
         if !alone && self.group.rivals(row.priority, 1) > 0 {
             let share = self.share(&row, turns_left, context);

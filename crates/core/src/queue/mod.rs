@@ -2,7 +2,7 @@
 //!
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
 //! Start here, then read `grant`, which leases messages. `tail`, `cut`, `seek` and `corrections` have what is special about the group of a stream.
-//! `keys` and `followers` keep the order of each key.
+//! `keys` and `followers` keep the order of each key. `places` and `pending` serve lists and named consumers.
 
 pub(crate) mod capacity;
 mod corrections;
@@ -18,6 +18,8 @@ mod histories;
 mod isolation;
 pub(crate) mod keys;
 pub(crate) mod peek;
+mod pending;
+pub(crate) mod places;
 pub(crate) mod purge;
 pub(crate) mod rate;
 pub(crate) mod retry;
@@ -131,6 +133,8 @@ impl Queue {
             owner: self.exclusive(),
             unused_at: self.unused_at(),
             abandoned_at: self.abandoned_at(),
+            entrance: self.entrance(),
+            expires: self.expires(),
             deduplication_ids: context.deduplication.count_of(self.id),
             failing: group.failed.failing(),
             first_failing: self.first_failing(context),

@@ -45,25 +45,39 @@ impl Queue {
             let Some((first, count)) = self.group.purgeable(below, wanted) else {
                 return (messages, true);
             };
-            let count = count.min(max);
-            // End this step after the first range that has a key: updating a key's order costs as much as removing a span.
-            let keyed = context.messages[self.source].key_part(first, first.plus(count));
-            let count = keyed.map_or(count, |part| part.end.0 - first.0);
-            if count == 0 {
+            if max == 0 || context.broken.is_some() {
                 break;
             }
-            if self.take_out(first, count, context) != count {
-                context.halt("a message is not where it was seen");
-                break;
-            }
-            if wanted.ids {
-                self.withdraw_ids(first, first.plus(count), context);
-            }
-            self.forget(first, count, context);
+            let count = self.purge_part(first, first.plus(count.min(max)), wanted.ids, context);
             messages = messages.saturating_add(count);
         }
         let rest = self.group.purgeable(below, wanted);
         (messages, rest.is_none())
+    }
+
+    /// Removes the first of the messages `first..end`, none of which is in flight, and with `ids` their deduplication ids. Returns how many.
+    pub(crate) fn purge_part(
+        &mut self,
+        first: Offset,
+        end: Offset,
+        ids: bool,
+        context: &mut ApplyContext,
+    ) -> u64 {
+        // End this step after the first range that has a key: updating a key's order costs as much as removing a span.
+        let keyed = context.messages[self.source].key_part(first, end);
+        let count = self.take_out(
+            first,
+            keyed.map_or(end, |part| part.end).0 - first.0,
+            context,
+        );
+        if count == 0 {
+            context.halt("a message is not where it was seen");
+        }
+        if ids {
+            self.withdraw_ids(first, first.plus(count), context);
+        }
+        self.forget(first, count, context);
+        count
     }
 
     /// Frees the deduplication ids of messages that are about to be removed on request. Otherwise a replacement that is published with the

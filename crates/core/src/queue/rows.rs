@@ -39,6 +39,8 @@ impl Queue {
             exclusive: self.exclusive(),
             unused_at: self.unused_at(),
             abandoned_at: self.abandoned_at(),
+            entrance: self.entrance(),
+            expires: self.expires(),
             stream: self.kept.and_then(|kept| store[kept].stream_row()),
             cursor: self.group.cursor_row(),
         }))

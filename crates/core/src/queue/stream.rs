@@ -104,21 +104,28 @@ impl Queue {
 
     /// Purges all retained messages of a stream. Returns how many.
     pub(crate) fn purge_kept(&mut self, context: &mut ApplyContext) -> u64 {
+        self.purge_below(Offset(u64::MAX), context)
+    }
+
+    /// Purges the retained messages of a stream before an offset. Returns how many.
+    pub(crate) fn purge_below(&mut self, below: Offset, context: &mut ApplyContext) -> u64 {
         let Some(kept) = self.kept else {
             return 0;
         };
-        let count = self.cut_stream(kept, context.messages[kept].next_offset, context);
+        let count = self.cut_stream(kept, below.min(context.messages[kept].next_offset), context);
         self.counters.purged = self.counters.purged.saturating_add(count);
         count
     }
 
+    /// Also cuts the deleted messages that would be at the front. Returns how many of the cut ones were not deleted.
     fn cut_stream(&self, kept: Source, below: Offset, context: &mut ApplyContext) -> u64 {
-        let count = context.messages.cut(kept, below);
-        context.messages.watch_age(kept, self.settings.max_age_ms);
-        if count > 0 {
+        let before = context.messages[kept].kept();
+        let below = context.messages[kept].past_deleted(below);
+        if context.messages.cut(kept, below) > 0 {
             context.changed_streams.insert(self.id);
         }
-        count
+        context.messages.watch_age(kept, self.settings.max_age_ms);
+        before - context.messages[kept].kept()
     }
 
     /// Checks that every message that entered the stream is still retained or delayed, or was counted as trimmed, purged or cancelled.

@@ -16,6 +16,8 @@ mod keys;
 mod keys_in_groups;
 mod keys_prefetch;
 mod labels;
+mod lists;
+mod named_consumers;
 mod owners;
 mod priorities;
 mod programs;

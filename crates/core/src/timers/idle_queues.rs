@@ -1,7 +1,7 @@
 //! Deletes expired queues. Their expiry time is set in `queue/ending.rs`.
 
 use crate::data::event::Event;
-use crate::data::id::QueueId;
+use crate::data::id::{ExchangeId, QueueId};
 use crate::data::limits::DELETED_PER_COMMAND_MAX;
 use crate::data::row::RouteTarget;
 use crate::data::version::{AUTO_DELETE, PENDING_IS_USE, SHORT_ENTRIES};
@@ -34,17 +34,30 @@ impl State {
                 && jobs.any(|job| job.queue == queue.id && !job.has_ended())
     }
 
+    /// Whether a queue is a disposable list to which no binding leads.
+    pub(crate) fn is_disposable(&self, id: QueueId) -> bool {
+        let mut bindings = (self.edges).bindings_to(RouteTarget::Queue(id), (ExchangeId(0), 0));
+        self.queues
+            .get(&id)
+            .is_some_and(|queue| queue.is_disposable())
+            && bindings.next().is_none()
+    }
+
     /// Restarts the timer of an expired queue that must not be deleted yet. Returns whether it did.
     fn postpone_end(&mut self, id: QueueId) -> bool {
         let queue = self.queues.get(&id).filter(|_| self.has(PENDING_IS_USE));
         let has_pending = queue.is_some_and(|queue| self.has_pending(queue));
-        let Some((queue, context)) = self.change(id) else {
+        let is_disposable = self.is_disposable(id);
+        let Some((queue, context)) = self.change(id).filter(|(queue, _)| !queue.expires()) else {
             return false;
         };
         if queue.is_abandoned() {
             return queue.wait_for_letters(context);
         }
-        let is_used = queue.group.consumers > 0 || queue.group.in_flight > 0 || has_pending;
+        let is_used = queue.group.consumers > 0
+            || queue.group.in_flight > 0
+            || has_pending
+            || queue.ends_when_empty() && !is_disposable;
         if is_used {
             queue.note_lasting_use(context);
         }
@@ -55,6 +68,12 @@ impl State {
     fn end_unused(&mut self, id: QueueId) -> usize {
         if self.postpone_end(id) {
             return 0;
+        }
+        if self.queues.get(&id).is_some_and(|queue| queue.is_stream()) {
+            if self.delete_part_of_queue(id).is_none() {
+                self.remove_with_all(id);
+            }
+            return DELETED_PER_COMMAND_MAX;
         }
         if self.delete_some_holders(id).is_some() {
             return DELETED_PER_COMMAND_MAX;
@@ -72,7 +91,9 @@ impl State {
         let (mut removed, is_empty) = queue.purge_all(context);
         let held = queue.group.in_flight + queue.group.sessions.len() as u64;
         // An abandoned queue is meant to lose its own messages, but not the letters for its dead-letter target.
-        let lost = if !queue.is_abandoned() {
+        let lost = if queue.expires() {
+            0
+        } else if !queue.is_abandoned() {
             removed
         } else if queue.settings.dead_letter.is_some() && context.has(AUTO_DELETE) {
             letters.saturating_sub(queue.group.parked.unheld.len()) as u64

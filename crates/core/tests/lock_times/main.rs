@@ -13,4 +13,5 @@ mod ids;
 mod keys;
 mod leases;
 mod messages;
+mod places;
 mod streams;

@@ -4,6 +4,7 @@ mod labels;
 mod letters;
 mod programs;
 mod rabbitmq;
+mod redis;
 pub(crate) mod routing;
 mod streams;
 mod transactions;
@@ -53,6 +54,8 @@ pub(crate) struct Generator {
     has_users: bool,
     /// Whether to generate what clients of RabbitMQ need, once the state has its version.
     has_rabbitmq: bool,
+    /// The same for clients of Redis.
+    has_redis: bool,
     grants: Vec<Grant>,
     fresh: u128,
 }
@@ -67,6 +70,7 @@ impl Generator {
             has_streams: false,
             has_users: seed % 10 == 4,
             has_rabbitmq: seed % 7 < 3,
+            has_redis: seed % 11 < 4,
             grants: Vec::new(),
             fresh: 100,
         }
@@ -102,6 +106,9 @@ impl Generator {
         };
         if self.has_rabbitmq && state.version() >= version::RABBITMQ_RULES {
             self.add_rabbitmq(state, &mut entry);
+        }
+        if self.has_redis && state.version() >= version::LISTS_AND_NAMES {
+            entry.commands.push(self.redis(state));
         }
         if self.has_users && state.version() >= version::USERS {
             self.add_users(&mut entry);

@@ -9,13 +9,15 @@ pub(crate) const WANTED: &str = "
     outcome PositionMoved, event PositionMoved, rejected GroupNotFound, rejected GroupRequired, rejected NotAStream,
     rejected PositionOutOfRange, row KeptRuns, row KeptDeaths, row KeptExpirySpans, row KeptKeySpans, row AsideSpans, row Held,
     group cut, group replayed, group skipped, group expired, group dead letter, group parked, group redriven,
-    group moved, group holds what is cut";
+    group moved, group holds what is cut, outcome Held";
 
 /// What the answers said of each group so far.
 #[derive(Default)]
 pub(crate) struct Ledger {
     /// How many messages each group's seeks replayed and skipped.
     sought: BTreeMap<QueueId, (u64, u64)>,
+    /// How many messages were deleted in all. Those of named consumers that left count as skipped, too.
+    left: u64,
     /// The first kept offset of its stream before the entry.
     first_kept: BTreeMap<QueueId, Offset>,
     /// Where each group began.
@@ -42,14 +44,21 @@ impl Ledger {
             let start = stream.end_offset.0 - c.published;
             assert_eq!(*self.start.entry(view.id).or_insert(start), start, "{at}");
             let sought = self.sought.get(&view.id).copied().unwrap_or_default();
-            assert_eq!((c.replayed, c.skipped), sought, "{at}");
+            assert_eq!(c.replayed, sought.0, "{at}");
+            assert!(
+                (sought.1..=sought.1 + self.left).contains(&c.skipped),
+                "{at}"
+            );
             assert_eq!(
                 group.lag,
                 view.ready + view.delayed + view.in_flight,
                 "{at}"
             );
             let tail = stream.end_offset.0 - group.next_offset.0;
-            assert!(tail <= stream.kept() && tail <= view.ready, "{at}");
+            assert!(
+                tail <= stream.kept() + stream.deleted && tail <= view.ready,
+                "{at}"
+            );
             self.first_kept.insert(view.id, stream.first_offset);
             let counts = [
                 ("cut", c.cut),
@@ -71,6 +80,11 @@ impl Ledger {
     }
 
     fn note(&mut self, applied: &EntryEffects, at: &str) {
+        for outcome in &applied.outcomes {
+            if let Outcome::Deleted { messages, .. } = outcome {
+                self.left += messages;
+            }
+        }
         let mut answers = applied.outcomes.iter().filter_map(|outcome| match outcome {
             Outcome::PositionMoved {
                 replayed, skipped, ..

@@ -180,6 +180,7 @@ const WANTED: &str = "
     outcome Transacted, outcome TransactionRefused, transaction repeated, row Transactions, count deduplicated, row WindowIds,
     row UntilDoneIds, row KeySpans, row AsideSpans, row FollowerSpans, row Held, outcome TlsPolicySet, row TlsRule,
     outcome UserChanged, rejected LastAdmin, row User, row Audit, outcome Fetched, rejected QueueInUse,
+    outcome Pushed, outcome Popped, outcome ExpirySet,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";
@@ -330,7 +331,9 @@ fn check_views(state: &State, seed: u64) {
             of(MessageState::Parked),
             of(MessageState::Kept),
         ];
-        let kept = queue.stream.map_or(0, |stream| stream.kept());
+        let kept = queue
+            .stream
+            .map_or(0, |stream| stream.kept() + stream.deleted);
         let counted = [
             queue.ready,
             queue.delayed,

@@ -53,7 +53,7 @@ impl StoredBody<'_> {
 }
 
 impl Bodies {
-    /// Message number `item` of the publish or transaction at index `place` in the entry, if it exists.
+    /// Message number `item` of the command at index `place` in the entry, if it exists.
     #[must_use]
     pub fn get(&self, place: u32, item: u32) -> Option<StoredBody<'_>> {
         let after = self

@@ -173,6 +173,13 @@ fn own_words(call: &mut StoredCommand, swap: &mut impl FnMut(u64) -> u64) {
             settle_words(&mut transact.settle, swap);
             publish_words(&mut transact.publish, swap);
         }
+        Command::Push(push) => publish_words(&mut push.publish, swap),
+        Command::AcknowledgePending(acknowledge) => {
+            if let Some(first) = acknowledge.messages.first_mut() {
+                first.time.0 = swap(first.time.0);
+                first.offset.0 = swap(first.offset.0);
+            }
+        }
         Command::Receive(receive) => {
             if let Some(client) = &mut receive.client {
                 client.set_port(swap(client.port().into()) as u16);

@@ -3,7 +3,9 @@
 mod attach;
 mod groups;
 mod letters;
+mod lists;
 mod messages;
+mod named_consumers;
 mod publish;
 mod settle;
 mod topology;
@@ -12,10 +14,10 @@ mod transact;
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::command::{
-    AdmitNode, Bootstrap, CreateLabelled, Declare, DeleteBinding, DeleteExchange, DeleteNamespace,
-    DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, Fetch, NodeBooted, OpenProducer,
-    ProducerPast, PublishRun, PurgeQueue, PurgeRest, Receive, RetireNode, SessionsLost,
-    SetPrefetch, SetVersion, UpdateExchange, UpdateQueue,
+    AdmitNode, Bootstrap, ConsumerAction, CreateLabelled, Declare, DeleteBinding, DeleteExchange,
+    DeleteNamespace, DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, Fetch, NodeBooted,
+    OpenProducer, ProducerPast, PublishRun, PurgeQueue, PurgeRest, Receive, RetireNode,
+    SessionsLost, SetPrefetch, SetVersion, UpdateExchange, UpdateQueue,
 };
 use ticketrail_core::{
     Act, BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId, UserId,
@@ -53,7 +55,7 @@ pub struct StoredCommand {
     pub origin: Option<Origin>,
     /// What the state machine sees.
     pub command: Command,
-    /// The encoded messages of a publish or a transaction, as many as the sum of its runs' counts. Empty for other commands.
+    /// The encoded messages of [`Command::publish`], as many as the sum of its runs' counts. Empty for other commands.
     pub messages: Vec<Bytes>,
     /// Who requested the command, for the audit log.
     pub act: Option<Box<Act>>,
@@ -77,6 +79,8 @@ impl StoredCommand {
     pub fn bytes_max(&self) -> usize {
         /// Covers the origin, a call's numbers and the framing.
         const FIXED_BYTES: usize = 256;
+        /// A time and an offset, with their framing.
+        const PLACE_BYTES: usize = 24;
         let messages = self.messages.iter().map(|message| message.len() + 6);
         FIXED_BYTES
             + match (&self.command, &self.act) {
@@ -89,12 +93,23 @@ impl StoredCommand {
                 (Command::Receive(c), None) => {
                     c.namespace.len() + c.queue.len() + c.consumer_name.len() + 2 * c.attempt.len()
                 }
+                (Command::Push(c), None) => lists::push_bytes_max(c) + messages.sum::<usize>(),
+                (Command::Pop(c), None) => lists::pop_bytes_max(c),
+                (Command::AsConsumer(c), None) if !matches!(c.action, ConsumerAction::Claim(_)) => {
+                    c.namespace.len() + c.stream.len() + c.group.len() + c.consumer.len()
+                }
+                (Command::AcknowledgePending(c), None) => {
+                    c.namespace.len()
+                        + c.stream.len()
+                        + c.group.len()
+                        + PLACE_BYTES * c.messages.len()
+                }
                 _ => stored_command(self).encoded_len(),
             }
     }
 }
 
-/// Encodes a command. For a publish or a transaction, `messages` holds its encoded messages, as many as the sum of its runs' counts.
+/// Encodes a command. If it has a [`Command::publish`], `messages` holds its encoded messages, as many as the sum of its runs' counts.
 /// For any other command it is empty.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
@@ -124,6 +139,7 @@ pub(super) fn stored_command_from(
     let publish = match &mut stored.kind {
         Some(Kind::Publish(publish)) => Some(publish),
         Some(Kind::Transact(transact)) => transact.publish.as_mut(),
+        Some(Kind::Push(push)) => push.publish.as_mut(),
         _ => None,
     };
     Ok(StoredCommand {
@@ -280,6 +296,14 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         }),
         Command::Settle(c) => Kind::Settle(settle(c)),
         Command::Transact(c) => Kind::Transact(transact(c, messages)),
+        Command::Push(c) => Kind::Push(lists::push(c, messages)),
+        Command::Pop(c) => Kind::Pop(lists::pop(c)),
+        Command::TrimList(c) => Kind::TrimList(lists::trim_list(c)),
+        Command::TrimStream(c) => Kind::TrimStream(lists::trim_stream(c)),
+        Command::DeleteFromStream(c) => Kind::DeleteFromStream(lists::delete(c)),
+        Command::Expire(c) => Kind::Expire(lists::expire(c)),
+        Command::AsConsumer(c) => Kind::AsConsumer(named_consumers::act(c)),
+        Command::AcknowledgePending(c) => Kind::AcknowledgePending(named_consumers::acknowledge(c)),
         Command::NodeBooted(c) => Kind::NodeBooted(store::NodeBooted {
             node_id: c.node.0,
             boot_id: c.boot.0,
@@ -428,6 +452,16 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         }),
         Kind::Settle(c) => Command::Settle(settle_from(c)?),
         Kind::Transact(c) => Command::Transact(transact_from(c)?),
+        Kind::Push(c) => Command::Push(lists::push_from(c)?),
+        Kind::Pop(c) => Command::Pop(lists::pop_from(c)?),
+        Kind::TrimList(c) => Command::TrimList(lists::trim_list_from(c)),
+        Kind::TrimStream(c) => Command::TrimStream(lists::trim_stream_from(c)?),
+        Kind::DeleteFromStream(c) => Command::DeleteFromStream(lists::delete_from(c)),
+        Kind::Expire(c) => Command::Expire(lists::expire_from(c)),
+        Kind::AsConsumer(c) => Command::AsConsumer(named_consumers::act_from(c)?),
+        Kind::AcknowledgePending(c) => {
+            Command::AcknowledgePending(named_consumers::acknowledge_from(c))
+        }
         Kind::NodeBooted(c) => Command::NodeBooted(NodeBooted {
             node: NodeId(c.node_id),
             boot: BootId(c.boot_id),

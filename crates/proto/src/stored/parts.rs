@@ -3,7 +3,9 @@
 use std::net::SocketAddr;
 
 use ticketrail_core::command::MessageAt;
-use ticketrail_core::{BootId, MessageId, NodeId, Offset, Owner, QueueId, SessionMode};
+use ticketrail_core::{
+    BootId, End, MessageId, NodeId, Offset, Owner, QueueId, SessionMode, TimedOffset, WallTime,
+};
 
 use super::error::DecodeError;
 use crate::store;
@@ -48,6 +50,42 @@ pub(crate) fn message_at_from(value: store::MessageAt) -> MessageAt {
         queue: QueueId(value.queue_id),
         offset: Offset(value.offset),
         message: MessageId(value.message_id),
+    }
+}
+
+impl From<TimedOffset> for store::TimedOffset {
+    fn from(value: TimedOffset) -> Self {
+        Self {
+            time_ms: value.time.0,
+            offset: value.offset.0,
+        }
+    }
+}
+
+impl From<store::TimedOffset> for TimedOffset {
+    fn from(value: store::TimedOffset) -> Self {
+        Self {
+            time: WallTime(value.time_ms),
+            offset: Offset(value.offset),
+        }
+    }
+}
+
+pub(crate) fn end(value: Option<End>) -> i32 {
+    let stored = match value {
+        None => store::End::Unspecified,
+        Some(End::Left) => store::End::Left,
+        Some(End::Right) => store::End::Right,
+    };
+    stored.into()
+}
+
+pub(crate) fn end_from(stored: i32, field: &'static str) -> Result<Option<End>, DecodeError> {
+    match store::End::try_from(stored) {
+        Ok(store::End::Unspecified) => Ok(None),
+        Ok(store::End::Left) => Ok(Some(End::Left)),
+        Ok(store::End::Right) => Ok(Some(End::Right)),
+        Err(_) => Err(DecodeError::OutOfRange { field }),
     }
 }
 

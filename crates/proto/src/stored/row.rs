@@ -16,7 +16,7 @@ use super::error::{DecodeError, required};
 use super::exchange::{exchange_type, exchange_type_from, rule, rule_from};
 use super::job::{job, job_from};
 use super::labels::{labels, labels_from};
-use super::parts::{id128, id128_from};
+use super::parts::{end, end_from, id128, id128_from};
 use super::row_columns::{runs, runs_from, spans, spans_from};
 use super::row_consumers::{attempt, attempt_from, lease, lease_from, session, session_from};
 use super::row_deduplication::{until_done_ids, until_done_ids_from, window_ids, window_ids_from};
@@ -198,6 +198,8 @@ fn queue(row: &QueueRow) -> store::QueueRow {
         exclusive_session: row.exclusive.map(|session| id128(session.0)),
         unused_at_ms: row.unused_at.map(|time| time.0),
         abandoned_at_ms: row.abandoned_at.map(|time| time.0),
+        entrance: end(row.entrance),
+        expires: row.expires,
         stream: row.stream.map(stream),
         cursor: row.cursor.map(cursor),
     }
@@ -351,6 +353,8 @@ fn queue_from(row: store::QueueRow) -> Result<QueueRow, DecodeError> {
             .map(|session| SessionId(id128_from(session))),
         unused_at: row.unused_at_ms.map(LeaseTime),
         abandoned_at: row.abandoned_at_ms.map(LeaseTime),
+        entrance: end_from(row.entrance, "QueueRow.entrance")?,
+        expires: row.expires,
         stream: row.stream.map(stream_from),
         cursor: row.cursor.map(cursor_from),
     })

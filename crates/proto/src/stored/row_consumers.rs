@@ -1,6 +1,8 @@
 //! Rows of a checkpoint about consumers: sessions, leases and receive attempts.
 
-use ticketrail_core::row::{Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Renewal, SessionRow};
+use ticketrail_core::row::{
+    Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, SessionRow,
+};
 use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId, UserId};
 
 use super::error::{DecodeError, required};
@@ -34,6 +36,10 @@ pub(super) fn session(row: &SessionRow) -> store::SessionRow {
         key_prefetch: key_prefetch(row.key_prefetch),
         user_id: row.user.0,
         mode: mode(row.mode),
+        named: row.named.as_ref().map(|named| store::Named {
+            name: named.name.to_string(),
+            seen_at_ms: named.seen_at.0,
+        }),
     }
 }
 
@@ -61,6 +67,10 @@ pub(super) fn session_from(row: store::SessionRow) -> Result<SessionRow, DecodeE
         key_prefetch: key_prefetch_from(row.key_prefetch),
         user: UserId(row.user_id),
         mode: mode_from(row.mode),
+        named: row.named.map(|named| Named {
+            name: named.name.into(),
+            seen_at: LeaseTime(named.seen_at_ms),
+        }),
     })
 }
 

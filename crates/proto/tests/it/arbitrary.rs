@@ -2,6 +2,7 @@
 
 mod labels;
 mod letters;
+mod redis;
 mod repeats;
 mod rows;
 mod settings;
@@ -22,6 +23,7 @@ use ticketrail_proto::stored::Origin;
 use self::letters::message_at;
 use self::settings::{changes, settings};
 
+pub(crate) use redis::push;
 pub(crate) use rows::{row, row_key};
 
 /// Boxed, like other widely used strategies: unboxed, the strategy for all commands would not fit on the stack.
@@ -174,6 +176,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         letters::command().boxed(),
         labels::command().boxed(),
         streams::command().boxed(),
+        redis::command().boxed(),
         consuming().boxed(),
         cluster().boxed(),
         users::command().boxed(),

@@ -103,7 +103,18 @@ fn an_act_travels_beside_its_command() {
 
 #[test]
 fn calls_are_one_command_once_all_nodes_can_read_that() {
-    let calls = samples::frequent_calls();
+    let is_of_redis = |call: &StoredCommand| {
+        matches!(
+            call.command,
+            Command::Push(_) | Command::AcknowledgePending(_)
+        )
+    };
+    let (of_redis, others) = samples::frequent_calls().into_iter().partition(is_of_redis);
+    check_merged("store/command_calls", others);
+    check_merged("store/command_calls_of_redis", of_redis);
+}
+
+fn check_merged(name: &str, calls: Vec<StoredCommand>) {
     assert_eq!(
         encode_commands(calls.clone(), MERGED_CALLS - 1).len(),
         calls.len()
@@ -111,10 +122,7 @@ fn calls_are_one_command_once_all_nodes_can_read_that() {
     let [merged] = &encode_commands(calls.clone(), MERGED_CALLS)[..] else {
         panic!("the calls were not merged");
     };
-    assert_eq!(
-        decode_commands(fixture("store/command_calls", merged)).unwrap(),
-        calls
-    );
+    assert_eq!(decode_commands(fixture(name, merged)).unwrap(), calls);
 }
 
 #[test]

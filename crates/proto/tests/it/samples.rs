@@ -7,6 +7,7 @@ mod letters;
 mod messages;
 mod producers;
 mod rabbitmq;
+mod redis;
 mod released;
 mod routing;
 mod rows;
@@ -166,6 +167,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(tls::commands());
     all.extend(users::commands());
     all.extend(rabbitmq::commands());
+    all.extend(redis::commands());
     for (name, command) in commands_with_newer_scalars() {
         all.push((name.leak(), command, Vec::new()));
     }
@@ -212,7 +214,10 @@ pub(crate) fn frequent_calls() -> Vec<StoredCommand> {
     let mut calls = Vec::new();
     for mut call in commands().into_iter().chain(newer_commands()).map(call) {
         if call.command.publish().is_some()
-            || matches!(call.command, Command::Settle(_) | Command::Receive(_))
+            || matches!(
+                call.command,
+                Command::Settle(_) | Command::Receive(_) | Command::AcknowledgePending(_)
+            )
         {
             calls.push(call.clone());
             call.origin.as_mut().unwrap().correlation = calls.len() as u64;

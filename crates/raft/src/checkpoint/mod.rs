@@ -495,12 +495,14 @@ impl Checkpointer {
         Ok(())
     }
 
-    /// The segments that Raft no longer needs and the state does not refer to.
+    /// The segments that Raft no longer needs, and that neither the state nor a pin refers to.
     fn dead(&self, applied: &AppliedState) -> DeadSegments {
         let (Some(purged), Some(last)) = (self.log.state().purged, applied.last) else {
             return DeadSegments::default();
         };
-        let is_dead = |first, last| !applied.state.body_is_live(first, last);
+        let is_dead = |first, last| {
+            !applied.state.body_is_live(first, last) && !self.shared.pins.any_in(first, last)
+        };
         let segments = self.log.segments().into_iter();
         let segments = segments.filter_map(|segment| segment.indexes);
         let bodies = self.log.body_segments().into_iter();

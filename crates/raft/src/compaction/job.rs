@@ -130,6 +130,8 @@ impl Job {
             for body in moved {
                 want(body, 1);
             }
+            // A later pin can only be on bodies that are live now.
+            shared.pins.each_body(|body| want(body, 1));
             self.wanted.values_mut().for_each(normalise);
             self.stage = Stage::Waiting(index);
             return Progress::Continues;

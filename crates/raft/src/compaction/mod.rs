@@ -4,7 +4,7 @@
 //! checkpoints:
 //!
 //! 1. A *survey* (a scan of the state) measures how much of each file is live, and the emptiest files are chosen (`choose`).
-//! 2. A second survey lists the live messages in the chosen files.
+//! 2. A second survey lists the live messages in the chosen files. Pinned ones count as live (see `pins`).
 //! 3. The job waits for a durable checkpoint at or after the end of that survey. A state recovered after a crash then
 //!    refers to no other messages in these files.
 //! 4. The live bodies are rewritten into body segments and synced.

@@ -20,6 +20,7 @@ use super::commit_notices::Commits;
 use super::disk_space::DiskSpace;
 use super::divergence::{Digests, Diverged};
 use super::figures::Counts;
+use super::pins::Pins;
 use super::read_confirmation::Answered;
 use super::rows;
 use crate::runtime::watched::Watched;
@@ -27,8 +28,13 @@ use crate::status::Leadership;
 use crate::types::{Answer, Entry, LogId, StoredMembership, term_of};
 
 /// Is notified of every applied entry, in log order, on every node. Its methods are called with the state locked: they must
-/// be short, must not block, and must not call back into the replica.
+/// be short, must not block, and must not call back into the replica, except for [`crate::Replica::pin`].
 pub trait AppliedSink: Send + Sync + 'static {
+    /// Called before an entry is applied, with the origins of its commands. Returns whoever must see the states between them.
+    fn observer(&self, _origins: &[Option<Origin>]) -> Option<Observer> {
+        None
+    }
+
     /// Called after each entry is applied, with the resulting state.
     fn applied(&self, state: &State, applied: AppliedEntry<'_>);
 
@@ -38,6 +44,9 @@ pub trait AppliedSink: Send + Sync + 'static {
     /// Whether a client on this node waits for messages to become ready. If so, the leader reports its commits at once.
     fn polls(&self) -> bool;
 }
+
+/// Sees the state before the command at each place of an entry, and after the last one: see [`State::apply_observed`].
+pub type Observer = Box<dyn FnMut(u32, &State)>;
 
 /// The last entry of a snapshot that has replaced the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +102,7 @@ pub(crate) struct ReplicaState {
     pub(crate) disk_space: DiskSpace,
     pub(crate) commits: Commits,
     pub(crate) answered: Answered,
+    pub(crate) pins: Arc<Pins>,
     applied: Mutex<AppliedState>,
     pub(crate) digests: Digests,
     pub(crate) on_divergence: OnceLock<OnDivergence>,
@@ -175,6 +185,7 @@ impl ReplicaState {
             disk_space: DiskSpace::default(),
             commits: Commits::default(),
             answered: Answered::default(),
+            pins: Arc::default(),
             applied: Mutex::new(applied),
             digests: Digests::default(),
             on_divergence: OnceLock::new(),
@@ -226,9 +237,11 @@ impl ReplicaState {
             // Move the timestamp past the state's clock, since an earlier one would be ignored and cause no divergence.
             stamp.0 = applied.state.wall_now().max(*stamp).0 + 1;
         }
-        let result = applied
-            .state
-            .apply(id.index, &decoded.entry, &decoded.bodies);
+        let (state, entry, headers) = (&mut applied.state, &decoded.entry, &decoded.bodies);
+        let result = match self.sink.observer(&decoded.origins) {
+            Some(mut observer) => state.apply_observed(id.index, entry, headers, &mut observer),
+            None => state.apply(id.index, entry, headers),
+        };
         let result = result.map_err(|halt| halt.to_string())?;
         let outcomes: Arc<[Outcome]> = result.outcomes.into();
         applied.bytes += payload.len() as u64;
@@ -349,6 +362,7 @@ impl ReplicaState {
         go_on: impl FnOnce(),
     ) {
         let mut applied = self.lock();
+        self.pins.break_all();
         go_on();
         let old = std::mem::replace(&mut applied.state, state);
         applied.last = last;

@@ -14,7 +14,8 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::{
     Binding, BindingRule, BodyRef, Command, DeadLetter, Destination, ExchangeSettings,
-    ExchangeType, Grant, NodeId, Offset, Outcome, Position, QueueSettings, STATE_VERSION, Stamps,
+    ExchangeType, Grant, Located, NodeId, Offset, Outcome, Position, QueueSettings, STATE_VERSION,
+    Stamps, TimedOffset,
 };
 use ticketrail_proto::stored::{StoredCommand, decode_bodies, encode_entry, encode_message};
 use ticketrail_raft::{DiskUse, Replica, ReplicaConfig};
@@ -351,6 +352,36 @@ async fn messages_that_stay_do_not_keep_the_files_of_those_that_went() {
     // When the stragglers go as well, so do their files.
     for queue in queues {
         scene.delete(queue).await;
+    }
+    scene.freed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn pinned_bodies_outlast_their_messages_until_the_pin_is_dropped() {
+    let mut scene = Scene::start(13).await;
+    let mut pins = Vec::new();
+    // Nothing stays in the state, so only the pins keep these files from being recycled, and give compaction something to move.
+    for round in 0..200 {
+        scene.publish().await;
+        for grant in scene.receive("work").await {
+            let message = Located {
+                at: TimedOffset::default(),
+                id: grant.first_message_id,
+                body: Some(grant.body),
+            };
+            if round % 3 == 0 {
+                let replica = scene.replica();
+                pins.push(replica.with_state(|state| replica.pin(state, [message].into())));
+            }
+            scene.settle(&grant, 0, grant.count, SettleKind::Ack).await;
+        }
+    }
+    assert!(scene.compacted().await.body_bytes > 0);
+    for pinned in pins {
+        let body = pinned.messages()[0].body.unwrap();
+        let bodies = decode_bodies(scene.replica().body(body.position.index).unwrap()).unwrap();
+        let found = bodies.get(body.position.place, body.item).unwrap();
+        assert_eq!(found.message, &scene.published[&body]);
     }
     scene.freed().await;
 }

@@ -23,6 +23,7 @@ impl Pair {
             first_time: stream.kept.first().map(|m| m.published_at),
             last_time: stream.kept.last().map(|m| m.published_at),
             bytes: u64::try_from(stream.bytes()).unwrap_or(u64::MAX),
+            deleted: stream.deleted.len() as u64,
             groups: self.model.groups_of(queue.id).len() as u64,
         });
         equal_in(|| format!("stream {}", queue.id), &stream, &view.stream)?;

@@ -119,6 +119,8 @@ impl Pair {
             &queue.exclusive.is_some(),
             &view.exclusive,
         )?;
+        equal_in(|| of("entrance"), &queue.entrance, &view.entrance)?;
+        equal_in(|| of("expiry"), &queue.expires_at.is_some(), &view.expires)?;
         equal_in(|| of("owner"), &queue.exclusive, &view.owner)?;
         equal_in(|| of("end"), &self.model.unused_at(queue), &view.unused_at)?;
         equal_in(
@@ -175,6 +177,7 @@ impl Pair {
             self.compare_letters(queue, &all)?;
             self.compare_holders(queue)?;
             self.compare_keys(queue)?;
+            self.compare_places(queue)?;
             for attempt in queue.attempts.iter().take(50) {
                 let recalled = self.model.recalls(attempt, &attempt.id);
                 let core = self.core.remembers_attempt(queue.id, &attempt.id);

@@ -4,7 +4,7 @@ use ticketrail_core::command::{
     Command, CreateGroup, CreateQueue, Publish, SeekGroup, Stamps, StartJob, StreamPosition, Taken,
     Timing, UpdateQueue,
 };
-use ticketrail_core::version::STREAMS;
+use ticketrail_core::version::{LISTS_AND_NAMES, STREAMS};
 use ticketrail_core::{
     DeadLetter, JobState, JobTask, Offset, Overflow, QueueChanges, QueueKind, QueueSettings,
     WallTime, join_group, limits, split_group,
@@ -152,7 +152,11 @@ impl Generator {
     }
 
     /// Mostly one of the wanted queues.
-    fn one_of(&mut self, model: &Model, wanted: fn(&&Queue) -> bool) -> (String, String) {
+    pub(super) fn one_of(
+        &mut self,
+        model: &Model,
+        wanted: fn(&&Queue) -> bool,
+    ) -> (String, String) {
         let there: Vec<&Queue> = model.queues.values().filter(wanted).collect();
         if there.is_empty() || self.wrong() {
             return self.some_queue(model);
@@ -161,7 +165,7 @@ impl Generator {
         (queue.namespace.clone(), queue.name.clone())
     }
 
-    fn create_group(&mut self, model: &Model) -> Command {
+    pub(super) fn create_group(&mut self, model: &Model) -> Command {
         let (namespace, stream) = self.one_of(model, |queue| queue.stream.is_some());
         let group = match self.wrong() {
             true => self.bad_name(),
@@ -224,6 +228,9 @@ impl Generator {
         let stream = stream.and_then(|queue| queue.stream.as_ref());
         let ends = |stream: &Stream| (stream.first().0.saturating_sub(1), stream.end.0 + 1);
         let (first, last) = stream.map_or((0, 1), ends);
+        if self.habits.redis && model.version >= LISTS_AND_NAMES && self.dice.one_in(3) {
+            return StreamPosition::From(self.place_among(stream.map_or(&[], |it| &it.kept)));
+        }
         match self.dice.below(5) {
             0 => StreamPosition::Earliest,
             1 => StreamPosition::Latest,

@@ -15,8 +15,8 @@ use ticketrail_core::{
 
 use super::super::dice::Dice;
 use super::{
-    tls, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_routing, wild_streams,
-    wild_users,
+    tls, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis, wild_routing,
+    wild_streams, wild_users,
 };
 
 /// An entry in which every field is drawn for itself.
@@ -32,6 +32,9 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
         for command in &mut commands {
             wild_rabbitmq::change(dice, command);
         }
+    }
+    if version >= ticketrail_core::version::LISTS_AND_NAMES {
+        wild_redis::add_to(dice, &mut commands);
     }
     if version >= ticketrail_core::version::LABELS {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));

@@ -44,7 +44,7 @@ pub(super) fn age(dice: &mut Dice) -> u64 {
     }
 }
 
-fn likely(dice: &mut Dice, usual: &str) -> String {
+pub(super) fn likely(dice: &mut Dice, usual: &str) -> String {
     dice.maybe(3, name).unwrap_or_else(|| usual.to_owned())
 }
 

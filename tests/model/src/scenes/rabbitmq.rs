@@ -200,7 +200,7 @@ fn disconnect(session: u128) -> Command {
     })
 }
 
-fn bind(exchange: &str, to: Destination, key: usize) -> Command {
+pub(super) fn bind(exchange: &str, to: Destination, key: usize) -> Command {
     let rule = BindingRule {
         key: key.to_string(),
         ..BindingRule::default()

@@ -2,12 +2,13 @@
 
 use ticketrail_core::command::{
     AttachConsumer, Bootstrap, Command, CreateQueue, Entry, ProducerSequence, Publish, PublishRun,
-    PurgeQueue, Receive, SetVersion, Settle, SettleKind, SettleRange, Stamps, StartJob, Timing,
+    PurgeQueue, Push, Receive, SetVersion, Settle, SettleKind, SettleRange, Stamps, StartJob,
+    Timing,
 };
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{
-    DeadLetter, JobId, JobTask, LeaseTime, Offset, Owner, QueueId, QueueSettings, STATE_VERSION,
-    SessionId, SessionMode, UserId, WallTime, limits,
+    DeadLetter, End, JobId, JobTask, Labels, LeaseTime, Offset, Owner, QueueId, QueueSettings,
+    STATE_VERSION, SessionId, SessionMode, UserId, WallTime, limits,
 };
 
 use super::super::compare::{Difference, Life, Pair, Script};
@@ -201,6 +202,20 @@ pub(crate) fn publish(queue: &str, count: u32, producer: Option<ProducerSequence
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
     })
+}
+
+/// A push that creates its queue.
+pub(crate) fn push(queue: &str, end: Option<End>, count: u32) -> Push {
+    Push {
+        queue: queue.to_owned(),
+        end,
+        create: Some(Labels::default()),
+        only_if_filled: false,
+        publish: publish(queue, count, None)
+            .publish()
+            .expect("it is one")
+            .clone(),
+    }
 }
 
 /// A consumer whose connection has this number.

@@ -78,6 +78,15 @@ impl StreamGuard {
             Listed::Nowhere => {}
         }
     }
+
+    /// Like [`Self::got`], for messages that a caller took without a lease.
+    pub(crate) fn took(&self, messages: usize) {
+        if let Listed::Call(queue, identity) = &self.listed {
+            self.deliverer
+                .roster()
+                .call_took(*queue, identity, messages);
+        }
+    }
 }
 
 impl Drop for StreamGuard {

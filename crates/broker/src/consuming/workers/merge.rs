@@ -4,11 +4,11 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::limits::ROWS_PER_HOLD;
-use ticketrail_core::{QueueId, QueueView, SessionView, State};
+use ticketrail_core::{NamedView, QueueId, QueueView, SessionView, State, WallTime};
 use tokio::time::sleep;
 
 use super::report::BETWEEN_PARTS;
-use super::roster::ROWS_PER_QUEUE;
+use super::roster::{RECEIVER_IDLE_MAX, ROWS_PER_QUEUE};
 use super::{
     Identity, QueueWorkers, ServedQueue, Worker, WorkerQuery, WorkerReport, WorkerScope, consumes,
 };
@@ -85,15 +85,20 @@ pub(super) fn part(
         }
         let mut unreported = Merged::default();
         let merged = merged.get_mut(&view.id).unwrap_or(&mut unreported);
-        if is_named || view.consumers > 0 || merged.receivers > 0 || merged.last.is_some() {
-            let workers = merged.listed(state, &view, query.per_queue as usize);
+        let named = named_workers(state, &view);
+        rows += named.len();
+        let receivers = merged.receivers + named.len() as u64;
+        if is_named || view.consumers > 0 || receivers > 0 || merged.last.is_some() {
+            let most = query.per_queue as usize;
+            let mut workers = merged.listed(state, &view, most);
+            workers.extend(named.into_iter().take(most - workers.len()));
             rows += workers.len();
             found.push(QueueWorkers {
                 queue: view.id,
                 namespace: view.namespace.to_owned(),
                 name: QueueName::of(&view),
                 streams: view.consumers,
-                receivers: merged.receivers,
+                receivers,
                 workers,
                 last: merged.last.take(),
             });
@@ -147,6 +152,22 @@ impl Merged {
         listed.extend(unreported.map(|session| with_session(&session, Worker::default())));
         listed
     }
+}
+
+/// The named consumers of a group that hold messages or have lately asked for some. No node serves them, so only the state knows them.
+fn named_workers(state: &State, group: &QueueView<'_>) -> Vec<Worker> {
+    let worker = |view: NamedView<'_>| {
+        let idle_ms = state.lease_now().0.saturating_sub(view.named.seen_at.0);
+        let is_there = view.held > 0 || u128::from(idle_ms) < RECEIVER_IDLE_MAX.as_millis();
+        is_there.then(|| Worker {
+            name: view.named.name.clone(),
+            session: Some(view.session),
+            seen_at: WallTime(state.wall_now().0.saturating_sub(idle_ms)),
+            in_flight: view.held,
+            ..Worker::default()
+        })
+    };
+    state.named_consumers(group.id).filter_map(worker).collect()
 }
 
 /// Splits workers into (streaming consumers, programs that call `Receive`). Each program's counts are summed across nodes.

@@ -118,7 +118,7 @@ pub struct QueueWorkers {
     pub name: QueueName,
     /// The number of streaming consumers, including disconnected ones in their grace period.
     pub streams: u64,
-    /// Programs that call `Receive`.
+    /// Programs that call `Receive`, and named consumers.
     pub receivers: u64,
     /// Streaming consumers and programs that call `Receive`, oldest first.
     pub workers: Vec<Worker>,

@@ -151,6 +151,12 @@ impl Roster {
         }
     }
 
+    pub(super) fn call_took(&mut self, queue: QueueId, identity: &Identity, messages: usize) {
+        if let Some(receiver) = receiver(&mut self.queues, queue, identity) {
+            receiver.tally.add(messages, Instant::now());
+        }
+    }
+
     pub(super) fn call_ended(&mut self, queue: QueueId, identity: &Identity, at: WallTime) {
         if let Some(receiver) = receiver(&mut self.queues, queue, identity) {
             receiver.calls = receiver.calls.saturating_sub(1);

@@ -357,7 +357,8 @@ impl Broker {
         let look = |state: &State| {
             let view = state.queue_by_id(queue)?;
             let peeked = state.peek(queue, None, offset, 1).pop();
-            let peeked = peeked.filter(|peeked| peeked.offset == offset)?;
+            let peeked = peeked
+                .filter(|peeked| peeked.offset == offset && !state.is_deleted(queue, offset))?;
             let (letters, _) = state.dead_letters(queue, offset, 1, 1);
             let is_dead_letter = letters.iter().any(|letter| letter.offset == offset);
             let names = (view.namespace.to_owned(), view.name.to_owned());

@@ -69,7 +69,7 @@ impl EventRing {
             }
         }
         for traced in applied.trace {
-            ring.add(now, traced, applied.entry);
+            ring.add(now, traced, applied.entry, state);
         }
         for correction in corrections(applied) {
             ring.add_correction(now, &correction);
@@ -97,14 +97,20 @@ impl EventRing {
 }
 
 impl Ring {
-    fn add(&mut self, now: WallTime, traced: &Traced, entry: &Entry) {
+    fn add(&mut self, now: WallTime, traced: &Traced, entry: &Entry, state: &State) {
         if !self.open.takes(now) {
             self.seal();
         }
         let what = match traced.what {
             Happened::Delivered { delivery_count, to } => {
                 let (name, client) = match to {
-                    Recipient::Session { session, client } => (self.names.of(session), client),
+                    Recipient::Session { session, client } => match self.names.of(session) {
+                        "" if client.is_none() => {
+                            let named = state.named_view(session);
+                            (named.map_or("", |view| &*view.named.name), None)
+                        }
+                        name => (name, client),
+                    },
                     Recipient::Receive { place } => match entry.commands.get(place as usize) {
                         Some(Command::Receive(call)) => (&*call.consumer_name, call.client),
                         _ => ("", None),
@@ -169,7 +175,7 @@ mod tests {
 
     /// A ring after `count` failures, one in each millisecond from 0 on.
     fn after_failures(count: u64, reason: impl Fn(u64) -> String) -> Ring {
-        let mut ring = Ring::default();
+        let (mut ring, state) = (Ring::default(), State::new());
         for k in 0..count {
             let settle = Settle {
                 session: None,
@@ -192,7 +198,7 @@ mod tests {
                     reason: Some(ReasonAt { place: 0, index: 0 }),
                 },
             };
-            ring.add(WallTime(k), &traced, &entry);
+            ring.add(WallTime(k), &traced, &entry, &state);
             assert!(ring.open.block.bytes() <= OPEN_BYTES_MAX);
         }
         let sealed: usize = ring.sealed.iter().map(|block| block.bytes()).sum();
@@ -250,7 +256,7 @@ mod tests {
             first_message_id: None,
             what: Happened::Acknowledged,
         };
-        ring.add(later, &traced, &entry);
+        ring.add(later, &traced, &entry, &State::new());
         let block = &ring.open.block;
         assert_eq!(block.time_of(&block.events()[0]), later);
     }

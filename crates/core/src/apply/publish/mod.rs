@@ -45,7 +45,17 @@ impl State {
         command: &Publish,
         headers: &dyn MessageHeaders,
     ) -> Answer {
-        let count = count_messages(command, self.version())?;
+        check_publish(command, self.version())?;
+        self.publish_checked(at, command, headers)
+    }
+
+    /// Applies a publish whose fields have been checked.
+    pub(super) fn publish_checked(
+        &mut self,
+        at: Position,
+        command: &Publish,
+        headers: &dyn MessageHeaders,
+    ) -> Answer {
         let namespace = self.find_namespace(&command.namespace)?;
         let now = self.context.wall_now;
         let request = command.request.filter(|_| self.has(LASTING_NAMES));
@@ -71,7 +81,7 @@ impl State {
         };
         let judged = self.judge(namespace, at, command, headers, pending);
         if command.atomic && judged.has_refusal() {
-            return Ok(refuse_all(judged, count));
+            return Ok(refuse_all(judged, saturating_u32(count_messages(command))));
         }
         let place = takes.and_then(|taken| self.delete_taken(taken.at()));
         let (accepted, refused) = self.store(at, command, judged);
@@ -143,15 +153,35 @@ impl State {
     }
 }
 
-/// Counts the messages of a publish, or rejects it as malformed.
-pub(super) fn count_messages(command: &Publish, version: u32) -> Result<u32, Rejection> {
-    let runs = &command.runs;
-    let total: u64 = runs.iter().map(|run| u64::from(run.count)).sum();
-    check(
-        (1..=limits::PUBLISH_MESSAGES_MAX as u64).contains(&total),
-        "runs",
+fn count_messages(command: &Publish) -> u64 {
+    command.runs.iter().map(|run| u64::from(run.count)).sum()
+}
+
+/// Rejects a malformed publish.
+pub(super) fn check_publish(command: &Publish, version: u32) -> Result<(), Rejection> {
+    let most = (
+        limits::PUBLISH_MESSAGES_MAX,
         "hold 1 to 1,000 messages together",
-    )?;
+    );
+    check_fields(command, most, version)
+}
+
+/// Like [`check_publish`], for that of a `Push`. It may be longer, since its messages have neither keys nor routes.
+pub(super) fn check_push(command: &Publish, version: u32) -> Result<(), Rejection> {
+    let most = (
+        limits::PLACES_PER_COMMAND_MAX,
+        "hold 1 to 10,000 messages together",
+    );
+    check_fields(command, most, version)
+}
+
+fn check_fields(
+    command: &Publish,
+    (most, must): (usize, &'static str),
+    version: u32,
+) -> Result<(), Rejection> {
+    let (runs, total) = (&command.runs, count_messages(command));
+    check((1..=most as u64).contains(&total), "runs", must)?;
     check(
         runs.iter().all(|run| run.count > 0),
         "runs.count",
@@ -212,7 +242,7 @@ pub(super) fn count_messages(command: &Publish, version: u32) -> Result<u32, Rej
         let must = "be as many as messages, or none";
         check(length == 0 || length as u64 == total, field, must)?;
     }
-    Ok(saturating_u32(total))
+    Ok(())
 }
 
 /// The answer to an atomic publish that was refused: every message, each with its reason.

@@ -55,6 +55,12 @@ impl<V: Value> Spans<V> {
         self.chunks.from(Offset(0))
     }
 
+    /// The last span that begins before `end`, without its offsets from there on.
+    pub(crate) fn before(&self, end: Offset) -> Option<core::ops::Range<Offset>> {
+        let (first, span) = self.chunks.upto(Offset(end.0.checked_sub(1)?))?;
+        Some(first..first.plus(span.count).min(end))
+    }
+
     /// The first offset of the span that contains `at`.
     pub(crate) fn start_of(&self, at: Offset) -> Option<Offset> {
         let (first, span) = self.chunks.upto(at)?;

@@ -1,5 +1,6 @@
 //! Rows of consumers and of what they hold: sessions, leases and receive attempts.
 
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
@@ -9,7 +10,7 @@ use crate::data::id::{
 use crate::data::session_mode::SessionMode;
 
 /// A consumer's session.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SessionRow {
     /// The queue that it consumes.
     pub queue: QueueId,
@@ -43,6 +44,17 @@ pub struct SessionRow {
     pub user: UserId,
     /// How the session differs from an ordinary consumer.
     pub mode: SessionMode,
+    /// Set if this is a named consumer: see [`crate::command::AsConsumer`].
+    pub named: Option<Named>,
+}
+
+/// What only a named consumer has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Named {
+    /// Its name, which is unique in its group.
+    pub name: Arc<str>,
+    /// When it was made, or last tried to read or claim.
+    pub seen_at: LeaseTime,
 }
 
 /// An extension of all leases of a session that were granted after a given lease.

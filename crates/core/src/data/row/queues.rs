@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId, WallTime};
+use crate::data::places::End;
 use crate::data::settings::{QueueKind, QueueSettings};
 
 /// A queue.
@@ -48,6 +49,10 @@ pub struct QueueRow {
     /// When the queue lost its owning session or, with `auto_delete`, its last consumer. Recorded from version 4 on, and moved
     /// forward when the wait for its dead letters starts again.
     pub abandoned_at: Option<LeaseTime>,
+    /// The entrance, if the queue is a list.
+    pub entrance: Option<End>,
+    /// Whether `unused_at` was set by an `Expire`, so that no use moves it.
+    pub expires: bool,
     /// The range of retained messages, if the queue is a stream.
     pub stream: Option<StreamRow>,
     /// The read position, if the queue is a consumer group.
@@ -83,6 +88,8 @@ impl QueueRow {
             exclusive: None,
             unused_at: None,
             abandoned_at: None,
+            entrance: None,
+            expires: false,
             cursor: None,
         }
     }

@@ -122,16 +122,21 @@ impl Generator {
     }
 
     fn publish_to(&mut self, stream: &str) -> Command {
+        let publish = self.plain_publish(stream);
+        Command::Publish(self.marked(publish))
+    }
+
+    pub(super) fn plain_publish(&mut self, queue: &str) -> Publish {
         let run = PublishRun {
             exchange: String::new(),
-            routing_key: stream.into(),
+            routing_key: queue.into(),
             priority: self.priority(),
             count: self.from32(1, 12),
             bytes: self.number(5_000),
             mandatory: false,
             timing: self.timing(),
         };
-        Command::Publish(self.marked(Publish {
+        Publish {
             namespace: "default".into(),
             producer: None,
             atomic: true,
@@ -140,6 +145,6 @@ impl Generator {
             request: None,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
-        }))
+        }
     }
 }

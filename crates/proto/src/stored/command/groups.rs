@@ -47,6 +47,7 @@ fn position(position: StreamPosition) -> store::StreamPosition {
         StreamPosition::Earliest => Kind::Earliest(true),
         StreamPosition::Latest => Kind::Latest(true),
         StreamPosition::Offset(offset) => Kind::Offset(offset.0),
+        StreamPosition::From(place) => Kind::From(place.into()),
     };
     store::StreamPosition { kind: Some(kind) }
 }
@@ -59,6 +60,7 @@ fn position_from(
         Kind::Earliest(true) => Ok(StreamPosition::Earliest),
         Kind::Latest(true) => Ok(StreamPosition::Latest),
         Kind::Offset(offset) => Ok(StreamPosition::Offset(Offset(offset))),
+        Kind::From(place) => Ok(StreamPosition::From(place.into())),
         Kind::Earliest(false) | Kind::Latest(false) => Err(DecodeError::OutOfRange { field }),
     }
 }

@@ -262,6 +262,10 @@ fn queue_row() -> impl Strategy<Value = Row> {
                     key_prefetch: prefetch % 3,
                     user: UserId(queue / 3),
                     mode,
+                    named: client.map(|name| Named {
+                        name: name.to_string().into(),
+                        seen_at: LeaseTime(queue / 5),
+                    }),
                 })
             }
         ),
@@ -314,6 +318,8 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22])
         next_turn: n[14],
         next_attempt: n[15],
         abandoned_at: Some(LeaseTime(n[16])).filter(|time| time.0.is_multiple_of(3)),
+        entrance: [None, Some(End::Left), Some(End::Right)][(n[3] % 3) as usize],
+        expires: n[4].is_multiple_of(2),
         alone_next: n[1].is_multiple_of(2),
         is_handing_out: n[1].is_multiple_of(3),
         kept_free_until: Some(LeaseTime(n[2])).filter(|time| time.0.is_multiple_of(3)),

@@ -5,7 +5,7 @@ use ticketrail_core::command::*;
 use ticketrail_core::row::{CursorRow, StreamRow};
 use ticketrail_core::*;
 
-use super::{name, settings};
+use super::{name, redis, settings};
 
 fn position() -> impl Strategy<Value = StreamPosition> {
     prop_oneof![
@@ -13,6 +13,7 @@ fn position() -> impl Strategy<Value = StreamPosition> {
         Just(StreamPosition::Latest),
         Just(StreamPosition::Offset(Offset(0))),
         any::<u64>().prop_map(|offset| StreamPosition::Offset(Offset(offset))),
+        redis::place().prop_map(StreamPosition::From),
     ]
 }
 

@@ -4,7 +4,7 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::routing::rule;
-use super::{ID, holders, labels, letters, owner, producers, rabbitmq, settings, times};
+use super::{ID, holders, labels, letters, owner, producers, rabbitmq, redis, settings, times};
 
 /// A publish, and then fifty that are alike.
 pub(super) fn series() -> Vec<RunSeries> {
@@ -267,6 +267,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(letters::rows());
     all.extend(holders::rows());
     all.extend(rabbitmq::rows());
+    all.extend(redis::rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
     all.extend(super::messages::rows());
@@ -362,6 +363,8 @@ pub(super) fn queue_row() -> QueueRow {
         cursor: None,
         declarations: Vec::new(),
         abandoned_at: None,
+        entrance: None,
+        expires: false,
     }
 }
 
@@ -395,6 +398,7 @@ pub(super) fn session() -> SessionRow {
         key_prefetch: 1,
         user: UserId::ANONYMOUS,
         mode: Default::default(),
+        named: None,
     }
 }
 

@@ -24,6 +24,7 @@ pub(super) async fn run(mut client: Client) {
             StartPosition::At(StreamPosition::Latest) => Kind::Latest(true),
             StartPosition::At(StreamPosition::Offset(offset)) => Kind::Offset(offset.0),
             StartPosition::Time(time) => Kind::Time(timestamp(time)),
+            StartPosition::At(StreamPosition::From(place)) => Kind::Time(timestamp(place.time)),
         });
         let request = v1::ReadStreamRequest {
             namespace: NAMESPACE.to_owned(),

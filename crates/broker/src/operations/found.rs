@@ -1,0 +1,92 @@
+//! The messages of an answer, whose bytes are read on demand.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use ticketrail_core::{Located, State};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::stored::Bodies as EntryBodies;
+use ticketrail_proto::v1;
+use ticketrail_raft::Pinned;
+use tokio::time::Instant;
+
+use crate::bodies::{Bodies, NotRead, Unreadable};
+use crate::input::message::read_message;
+
+/// How long the disk may take for one entry. A message that was popped cannot be asked for again, so this is generous.
+const DISK_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// The messages of an answer. Their bytes are read on demand, and stay readable while this value exists, even if they have left their queue.
+pub struct FoundMessages {
+    pinned: Pinned,
+    bodies: Arc<Bodies>,
+    /// The entry that was read last, with its index. Neighbours usually share one.
+    last: Option<(u64, Arc<EntryBodies>)>,
+}
+
+impl FoundMessages {
+    /// `state` has the messages, or they have left it in the entry that is being applied.
+    pub(super) fn new(bodies: &Arc<Bodies>, state: &State, located: &[Located]) -> Self {
+        Self {
+            pinned: bodies.replica.pin(state, located.into()),
+            bodies: Arc::clone(bodies),
+            last: None,
+        }
+    }
+
+    /// The messages. One without a `body` is deleted.
+    #[must_use]
+    pub fn located(&self) -> &[Located] {
+        self.pinned.messages()
+    }
+
+    /// Reads the message at this index of [`Self::located`]. Does not wait if its entry is in memory.
+    ///
+    /// # Errors
+    /// The message is deleted; the disk is too slow or damaged; a snapshot has replaced this node's state.
+    pub async fn read(&mut self, index: usize) -> Result<v1::Message, Problem> {
+        let body = self.located().get(index).and_then(|found| found.body);
+        let body =
+            body.ok_or_else(|| Problem::new(Reason::MessageNotFound, "the message is deleted"))?;
+        let index = body.position.index;
+        let entry = match self.last.take() {
+            Some((last, entry)) if last == index => entry,
+            _ => self.entry(index).await?,
+        };
+        let stored = entry.get(body.position.place, body.item);
+        let stored = stored.map(|stored| stored.message.clone());
+        self.last = Some((index, entry));
+        read_message(stored.ok_or_else(|| {
+            let why = "no such message in the entry".to_owned();
+            self.problem(NotRead::Unreadable(Unreadable { index, why }))
+        })?)
+    }
+
+    #[inline(never)]
+    fn entry(&self, index: u64) -> BoxFuture<'_, Result<Arc<EntryBodies>, Problem>> {
+        Box::pin(async move {
+            let entry = self
+                .bodies
+                .read(index, Instant::now() + DISK_WAIT_MAX)
+                .await;
+            Ok(entry.map_err(|why| self.problem(why))?.messages)
+        })
+    }
+
+    fn problem(&self, why: NotRead) -> Problem {
+        let message =
+            "this node fell behind the cluster, and no longer has the messages of this answer";
+        match self.pinned.is_broken() {
+            true => Problem::new(Reason::OutcomeUnknown, message),
+            false => why.into_problem(),
+        }
+    }
+}
+
+impl fmt::Debug for FoundMessages {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_list().entries(self.located()).finish()
+    }
+}

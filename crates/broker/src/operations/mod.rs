@@ -1,0 +1,23 @@
+//! Operations on lists and streams, for a protocol that names messages by their places and has neither sessions nor receipts.
+//!
+//! One call performs many [`Operation`]s together. `commands` makes the commands of those that write, which go into one entry. Reads are
+//! not in the log: `reads` answers them between the commands, while this node applies that entry (`transcript`). `answers` explains the
+//! outcomes. A client that finds nothing can wait in a line (`waiting`).
+//!
+//! Start at `types`, then `perform`.
+
+mod answers;
+mod commands;
+mod found;
+mod load;
+mod perform;
+mod reads;
+mod search;
+mod transcript;
+mod types;
+mod waiting;
+
+pub use self::found::FoundMessages;
+pub use self::load::{Load, READ_MESSAGES_MAX};
+pub use self::types::*;
+pub use self::waiting::{Turn, Waiter};

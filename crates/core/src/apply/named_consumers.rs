@@ -1,0 +1,153 @@
+//! `AsConsumer` and `AcknowledgePending`. The tests are in `stories/named_consumers.rs`.
+
+use alloc::sync::Arc;
+use alloc::vec::Vec;
+
+use super::trim::counted;
+use super::{Answer, check_cap, check_places};
+use crate::command::{AcknowledgePending, Among, AsConsumer, ConsumerAction};
+use crate::context::session::Session;
+use crate::data::event::SessionEnd;
+use crate::data::group_name::join_group;
+use crate::data::id::{Owner, Position, QueueId, SessionId, UserId};
+use crate::data::limits;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{Alone, Named, SessionRow};
+use crate::data::session_mode::SessionMode;
+use crate::state::State;
+
+impl State {
+    pub(super) fn as_consumer(&mut self, at: Position, command: &AsConsumer) -> Answer {
+        check_action(command)?;
+        let id = self.find_group(&command.namespace, &command.stream, &command.group)?;
+        let known = self.queues.get(&id);
+        let known = known.and_then(|queue| queue.group.named(&command.consumer));
+        let session = match (known, &command.action) {
+            (_, ConsumerAction::Leave) => return Ok(self.leave(id, known)),
+            (Some(session), _) => session,
+            (None, _) => self.add_named(at, id, &command.consumer)?,
+        };
+        self.use_group(id);
+        let (queue, context) = self.change(id).ok_or(Rejection::SessionNotFound)?;
+        let (messages, next) = match &command.action {
+            ConsumerAction::Join | ConsumerAction::Leave => (Vec::new(), None),
+            &ConsumerAction::Read { count, acknowledge } => {
+                (queue.read_as(session, count, acknowledge, context), None)
+            }
+            &ConsumerAction::Reread { from, count } => {
+                (queue.reread(session, from, count, context), None)
+            }
+            ConsumerAction::Claim(claim) => queue.claim(session, claim, context),
+        };
+        if command.action != ConsumerAction::Join
+            && let Some(session) = context.sessions.get_mut(&session)
+            && let Some(named) = &mut session.row.named
+        {
+            named.seen_at = context.lease_now;
+        }
+        Ok(Outcome::Held {
+            created: known.is_none(),
+            messages,
+            next,
+        })
+    }
+
+    pub(super) fn acknowledge_pending(&mut self, command: &AcknowledgePending) -> Answer {
+        check_places("messages", command.messages.len())?;
+        let id = self.find_group(&command.namespace, &command.stream, &command.group)?;
+        let (queue, context) = self.change(id).ok_or(Rejection::SessionNotFound)?;
+        Ok(counted(
+            queue.acknowledge_pending(&command.messages, context),
+        ))
+    }
+
+    fn find_group(&self, namespace: &str, stream: &str, group: &str) -> Result<QueueId, Rejection> {
+        self.find_kept(namespace, stream)?;
+        self.find_queue(namespace, &join_group(stream, group))
+    }
+
+    fn use_group(&mut self, id: QueueId) {
+        if let Some((queue, context)) = self.change(id) {
+            queue.note_use(context);
+        }
+        self.cut_for_group(id);
+    }
+
+    fn add_named(
+        &mut self,
+        at: Position,
+        queue: QueueId,
+        name: &str,
+    ) -> Result<SessionId, Rejection> {
+        let id = SessionId((u128::from(at.index) << 32) + u128::from(at.place));
+        let sessions = &mut self.context.sessions;
+        let count = sessions.get(&id).map_or(sessions.len(), |_| usize::MAX);
+        check_cap("sessions", count, limits::SESSIONS_MAX)?;
+        let row = SessionRow {
+            queue,
+            owner: Owner::default(),
+            prefetch: 0,
+            key_prefetch: 1,
+            prefetch_bytes: None,
+            priority: 0,
+            lease_ms: Some(limits::LEASE_MS_MAX),
+            turn: None,
+            grace_until: None,
+            renewal: None,
+            lapse: None,
+            alone: Alone::No,
+            client: None,
+            left_in_order: false,
+            user: UserId::ANONYMOUS,
+            mode: SessionMode {
+                passive: true,
+                ..SessionMode::default()
+            },
+            named: Some(Named {
+                name: Arc::from(name),
+                seen_at: self.context.lease_now,
+            }),
+        };
+        if let Some((queue, context)) = self.change(queue) {
+            queue.group.add_session(id, &row);
+            context.sessions.insert(id, Session::new(row));
+        }
+        Ok(id)
+    }
+
+    fn leave(&mut self, id: QueueId, session: Option<SessionId>) -> Outcome {
+        self.use_group(id);
+        let (mut messages, bindings) = (0, 0);
+        if let Some(session) = session
+            && let Some((queue, context)) = self.change(id)
+        {
+            let has_more;
+            (messages, has_more) = queue.skip_pending(session, context);
+            if has_more {
+                return Outcome::PartlyDeleted { messages, bindings };
+            }
+            self.end_session(session, SessionEnd::Closed, true);
+        }
+        Outcome::Deleted { messages, bindings }
+    }
+}
+
+fn check_action(command: &AsConsumer) -> Result<(), Rejection> {
+    let name = &command.consumer;
+    if !(1..=limits::NAME_BYTES_MAX).contains(&name.len()) || name.chars().any(char::is_control) {
+        return Err(Rejection::InvalidName {
+            field: "consumer",
+            must: "be 1 to 255 bytes without control characters",
+        });
+    }
+    match &command.action {
+        ConsumerAction::Join | ConsumerAction::Leave => Ok(()),
+        ConsumerAction::Read { count, .. } | ConsumerAction::Reread { count, .. } => {
+            check_places("count", *count as usize)
+        }
+        ConsumerAction::Claim(claim) => match &claim.among {
+            Among::Messages(messages) => check_places("messages", messages.len()),
+            Among::From { count, .. } => check_places("count", *count as usize),
+        },
+    }
+}

@@ -1,0 +1,135 @@
+//! `Pop`. The tests are in `stories/lists.rs`.
+
+use alloc::vec::Vec;
+
+use super::{Answer, check, check_places};
+use crate::command::{MessageAt, Pop, PopTarget};
+use crate::context::ApplyContext;
+use crate::data::id::{JobId, QueueId};
+use crate::data::labels::Labels;
+use crate::data::limits::POP_QUEUES_MAX;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::places::{End, Located};
+use crate::data::trace::Happened;
+use crate::dead_letters::give_up::Move;
+use crate::queue::Queue;
+use crate::queue::places::ALL_OFFSETS;
+use crate::state::State;
+
+impl State {
+    pub(super) fn pop(&mut self, command: &Pop) -> Answer {
+        let queues = 1..=POP_QUEUES_MAX;
+        check(
+            queues.contains(&command.queues.len()),
+            "queues",
+            "be 1 to 1,000",
+        )?;
+        check_places("count", command.count as usize)?;
+        let is_one = command.to.is_none() || command.count == 1;
+        check(is_one, "count", "be 1 in a move")?;
+        if let Some(to) = &command.to {
+            self.finish_expiry(&command.namespace, &to.queue)?;
+        }
+        self.find_namespace(&command.namespace)?;
+        for (name, index) in command.queues.iter().zip(0..) {
+            let id = match self.find_work_queue(&command.namespace, name) {
+                Err(Rejection::QueueNotFound { .. }) => continue,
+                found => found?.id,
+            };
+            let messages = self.pop_from(id, command)?;
+            if !messages.is_empty() {
+                return Ok(Outcome::Popped {
+                    queue: index,
+                    messages,
+                });
+            }
+        }
+        Ok(Outcome::Popped {
+            queue: 0,
+            messages: Vec::new(),
+        })
+    }
+
+    fn pop_from(&mut self, id: QueueId, command: &Pop) -> Result<Vec<Located>, Rejection> {
+        let mut messages = Vec::new();
+        let Some((queue, context)) = self.change(id) else {
+            return Ok(messages);
+        };
+        queue.note_use(context);
+        if !queue.is_receivable(context) || queue.is_behind(context) {
+            return Ok(messages);
+        }
+        let count = queue.allowed(context.lease_now).min(command.count.into());
+        while (messages.len() as u64) < count
+            && let Some(message) = queue.next_to_pop(command.end, context)
+        {
+            if let Some(to) = &command.to {
+                self.move_to(&command.namespace, id, message, to)?;
+                return Ok(alloc::vec![message]);
+            }
+            queue.take_for_good(message, context);
+            messages.push(message);
+        }
+        Ok(messages)
+    }
+
+    fn move_to(
+        &mut self,
+        namespace: &str,
+        from: QueueId,
+        message: Located,
+        to: &PopTarget,
+    ) -> Result<(), Rejection> {
+        let create = to.create.then(Labels::default);
+        let (id, created) = self.open_for(namespace, &to.queue, Some(to.end), create.as_ref())?;
+        let (Some(source), Some(target)) = (self.queues.get(&from), self.queues.get(&id)) else {
+            return Err(Rejection::MessageNotFound);
+        };
+        let (store, offset) = (&self.context.messages, message.at.offset);
+        if id != from && !target.keeps_limits_with(store, source.load_of(store, offset)) {
+            return Err(Rejection::QueueFull {
+                queue: to.queue.clone(),
+                never_fits: false,
+            });
+        }
+        if target.group.ready.len() == 0
+            && let Some((target, context)) = self.change(id)
+        {
+            target.begin_list(to.end, created, context);
+        }
+        if let Some((source, context)) = self.change(from) {
+            source.spend(1, context.lease_now);
+        }
+        let at = MessageAt {
+            queue: from,
+            offset,
+            message: message.id,
+        };
+        self.send_letter(at, &[id], None, Move::Redrive(JobId::NONE));
+        Ok(())
+    }
+}
+
+impl Queue {
+    fn next_to_pop(&self, end: End, context: &ApplyContext) -> Option<Located> {
+        let store = &context.messages;
+        if self.entrance() == Some(end) {
+            return self.elements(ALL_OFFSETS, end, 1, store).pop();
+        }
+        let kinds = [false, true].map(|alone| self.group.ready.next(alone));
+        let next = kinds.into_iter().flatten();
+        let next = next.min_by_key(|next| (u8::MAX - next.priority, next.first))?;
+        store[self.source].locate(next.first)
+    }
+
+    fn take_for_good(&mut self, message: Located, context: &mut ApplyContext) {
+        let offset = message.at.offset;
+        context.trace_message(self.id, offset, message.id, Happened::Acknowledged);
+        self.take_out(offset, 1, context);
+        self.forget(offset, 1, context);
+        self.spend(1, context.lease_now);
+        let counters = &mut self.counters;
+        counters.granted = counters.granted.saturating_add(1);
+        counters.acknowledged = counters.acknowledged.saturating_add(1);
+    }
+}

@@ -1,0 +1,135 @@
+//! Consumers of a group that have a name and no connection.
+
+use std::vec::Vec;
+
+use crate::command::*;
+use crate::stories::lists::*;
+use crate::stories::script::*;
+use crate::*;
+
+/// A stream `s` with so many messages, and its group `g`.
+fn with_messages(count: u32) -> Script {
+    let mut script = Script::newest();
+    script.run(push("s", None, count));
+    script.run(Command::CreateGroup(CreateGroup {
+        namespace: "default".into(),
+        stream: "s".into(),
+        group: "g".into(),
+        start: StreamPosition::From(TimedOffset::default()),
+        settings: QueueSettings::default(),
+    }));
+    script
+}
+
+fn acting(consumer: &str, action: ConsumerAction) -> Command {
+    Command::AsConsumer(AsConsumer {
+        namespace: "default".into(),
+        stream: "s".into(),
+        group: "g".into(),
+        consumer: consumer.into(),
+        action,
+    })
+}
+
+fn read(count: u32) -> ConsumerAction {
+    let acknowledge = false;
+    ConsumerAction::Read { count, acknowledge }
+}
+
+fn claim(count: u32, idle_ms_min: u64) -> ConsumerAction {
+    let from = TimedOffset::default();
+    ConsumerAction::Claim(Claim {
+        among: Among::From { from, count },
+        idle_ms_min,
+        idle_ms: 0,
+        deliveries: Deliveries::OneMore,
+    })
+}
+
+impl Script {
+    fn held(&mut self, consumer: &str, action: ConsumerAction) -> Vec<Located> {
+        match self.run(acting(consumer, action)) {
+            Outcome::Held { messages, .. } => messages,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn own_group(&self) -> QueueView<'_> {
+        self.queue(&join_group("s", "g"))
+    }
+
+    /// The offset, consumer and delivery count of each pending message.
+    fn pending(&self) -> Vec<(u64, &str, u32)> {
+        let all = (self.state).pending(self.own_group().id, None, TimedOffset::default());
+        all.map(|one| (one.at.offset.0, one.consumer, one.delivery_count))
+            .collect()
+    }
+}
+
+#[test]
+fn anybody_acknowledges_pending_messages_but_no_other_lease() {
+    let mut script = with_messages(5);
+    assert_eq!(offsets(&script.held("ann", read(2))), [0, 1]);
+    script.receive(&join_group("s", "g"), 1, "a");
+    assert_eq!(offsets(&script.held("bob", read(9))), [3, 4]);
+    let mut messages = script.places(&[0, 1, 2, 3, 3, 4]);
+    messages[5].time.0 += 1;
+    let acknowledge = Command::AcknowledgePending(AcknowledgePending {
+        namespace: "default".into(),
+        stream: "s".into(),
+        group: "g".into(),
+        messages,
+    });
+    assert_eq!(script.count(acknowledge), 3);
+    assert_eq!(script.pending(), [(4, "bob", 1)]);
+}
+
+#[test]
+fn a_claim_takes_only_idle_messages() {
+    let mut script = with_messages(3);
+    script.held("ann", read(2));
+    script.pass(1_000);
+    script.held("ann", read(1));
+    assert_eq!(offsets(&script.held("bob", claim(9, 1_000))), [0, 1]);
+    assert_eq!(script.held("ann", claim(9, 1_000)), []);
+    assert_eq!(
+        script.pending(),
+        [(0, "bob", 2), (1, "bob", 2), (2, "ann", 1)]
+    );
+}
+
+#[test]
+fn a_reread_shows_deleted_and_cut_messages_and_a_claim_drops_them() {
+    let mut script = with_messages(4);
+    script.held("ann", read(3));
+    script.delete_from_stream(&[2]);
+    script.run(trim_stream(Keep::Newest(2)));
+    let is_there = |messages: Vec<Located>| -> Vec<bool> {
+        messages.iter().map(|one| one.body.is_some()).collect()
+    };
+    let (from, count) = (TimedOffset::default(), 9);
+    let again = script.held("ann", ConsumerAction::Reread { from, count });
+    assert_eq!(is_there(again), [false, true, false]);
+    assert_eq!(
+        is_there(script.held("bob", claim(9, 0))),
+        [false, true, false]
+    );
+    assert_eq!(script.pending(), [(1, "bob", 3)]);
+    let counters = script.own_group().counters;
+    assert_eq!((counters.cut, counters.expired), (1, 1));
+}
+
+#[test]
+fn a_consumer_outlives_every_node_and_takes_its_messages_along_when_it_leaves() {
+    let mut script = with_messages(3);
+    script.held("ann", read(2));
+    let (node, boot) = Default::default();
+    script.run(Command::SessionsLost(SessionsLost { node, boot }));
+    script.pass(2 * limits::SESSION_GRACE_MS);
+    assert_eq!(script.count(acting("ann", ConsumerAction::Leave)), 2);
+    assert_eq!(
+        script.state.named_consumers(script.own_group().id).count(),
+        0
+    );
+    assert_eq!(offsets(&script.held("bob", read(9))), [2]);
+}
