@@ -1,9 +1,8 @@
 //! Errors as AMQP reports them: a reply code, which closes the channel or the whole connection, and a sentence.
 
-use std::time::Duration;
-
+use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_proto::error::{Problem, Reason};
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
 use crate::limits;
 use crate::wire::method::{ChannelClose, ConnectionClose};
@@ -160,24 +159,4 @@ where
     F: Future<Output = Result<T, Problem>>,
 {
     patiently_for(limits::CALL_WAIT_MAX, call).await
-}
-
-/// Like [`patiently`], for another time.
-pub(crate) async fn patiently_for<T, F>(
-    wait_max: Duration,
-    mut call: impl FnMut(Instant) -> F,
-) -> Result<T, Problem>
-where
-    F: Future<Output = Result<T, Problem>>,
-{
-    let deadline = Instant::now() + wait_max;
-    loop {
-        match call(deadline).await {
-            Err(problem)
-                if matches!(problem.reason(), Reason::NoLeader | Reason::Overloaded)
-                    && Instant::now() + limits::RETRY_PAUSE < deadline => {}
-            result => return result,
-        }
-        sleep(limits::RETRY_PAUSE).await;
-    }
 }

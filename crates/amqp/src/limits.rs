@@ -17,9 +17,8 @@ pub(crate) const HEARTBEAT_SECONDS: u16 = 60;
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
 /// How long a login waits for a busy node. It ends before clients give up, so that they show the cause.
 pub(crate) const LOGIN_WAIT_MAX: Duration = Duration::from_secs(3);
-/// How long a request waits for a leader or for capacity, and the pause between its attempts.
+/// How long a request waits for a leader or for capacity.
 pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(30);
-pub(crate) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// How long a declaration waits for the end of an exclusive queue whose owner may be dead, and how often it looks.
 pub(crate) const DEAD_OWNER_WAIT_MAX: Duration = Duration::from_secs(5);
 pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
@@ -54,9 +53,5 @@ pub(crate) const PREFETCH_SHARING_EVERY: Duration = Duration::from_millis(25);
 /// After this many requeues of redelivered messages in a second, a channel's requeues are delayed: each round is written to the log.
 pub(crate) const REQUEUES_PER_SECOND: u32 = 100;
 pub(crate) const REQUEUE_DELAY: Duration = Duration::from_millis(10);
-
-/// After this many different notices, the log gets none for a while.
-pub(crate) const NOTICES_MAX: usize = 1_000;
-pub(crate) const NOTICES_PAUSE: Duration = Duration::from_secs(3_600);
 
 const _: () = assert!(FRAME_BYTES_MIN <= FRAME_BYTES_MAX);

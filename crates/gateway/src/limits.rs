@@ -64,6 +64,9 @@ pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
 pub const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// Default interval between two log lines with the same message.
 pub(crate) const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// After this many different notices, the log gets none for a while.
+pub(crate) const NOTICES_MAX: usize = 1_000;
+pub(crate) const NOTICES_PAUSE: Duration = Duration::from_secs(3_600);
 /// Maximum excess connections that are sent a refusal at a time; others are just closed.
 pub(crate) const TURNED_AWAY_MAX: usize = 64;
 /// How long a refused connection may take to read the reason.

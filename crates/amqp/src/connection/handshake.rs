@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ticketrail_broker::{Budget, CallKind, Caller};
+use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::{Call, Gateway, Route};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 use super::socket::{End, Socket};
-use crate::exception::{Code, Exception, patiently_for};
+use crate::exception::{Code, Exception};
 use crate::limits::{
     CHANNELS_MAX, FRAME_BYTES_MAX, FRAME_BYTES_MIN, HANDSHAKE_WAIT_MAX, HEARTBEAT_SECONDS,
     LOGIN_WAIT_MAX,

@@ -28,13 +28,23 @@ impl Destinations {
     /// Records a batch. Consecutive messages with the same destination share one lookup.
     pub(super) fn note(&mut self, namespace: &str, items: &[PublishItem], now: Instant) {
         for run in items.chunk_by(|one, next| names(one) == names(next)) {
-            let (exchange, queue) = names(&run[0]);
-            // The names are not validated yet, so skip overlong ones.
-            if exchange.len().max(queue.len()) <= NAME_BYTES_MAX {
-                let latest = self.bring_to_front(namespace, exchange, queue, now);
-                latest.messages += run.len() as u64;
-                latest.last = now;
-            }
+            self.note_run(namespace, names(&run[0]), run.len(), now);
+        }
+    }
+
+    /// Records messages with the same destination.
+    pub(super) fn note_run(
+        &mut self,
+        namespace: &str,
+        (exchange, queue): (&str, &str),
+        messages: usize,
+        now: Instant,
+    ) {
+        // The names are not validated yet, so skip overlong ones.
+        if exchange.len().max(queue.len()) <= NAME_BYTES_MAX {
+            let latest = self.bring_to_front(namespace, exchange, queue, now);
+            latest.messages += messages as u64;
+            latest.last = now;
         }
     }
 

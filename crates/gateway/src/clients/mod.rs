@@ -40,7 +40,7 @@ pub struct Client {
     pub(crate) since: Instant,
     calls: AtomicU64,
     publishes: AtomicBool,
-    program: OnceLock<String>,
+    program: OnceLock<Mutex<String>>,
     user: Mutex<String>,
     destinations: Mutex<Destinations>,
     protection: OnceLock<Protection>,
@@ -90,9 +90,15 @@ impl Clients {
     /// Records a call on a plain connection that a TLS policy could refuse. Health checks are not recorded.
     pub(crate) fn calls_plain(&self, client: &Client, call: PlainCall<'_>) {
         let mut as_plain = client.as_plain();
+        if let AsPlain::Listed(program) = &*as_plain
+            && program.1 != client.program()
+        {
+            self.plain.left(program);
+            *as_plain = AsPlain::Unlisted;
+        }
         match &*as_plain {
             AsPlain::Unlisted => {
-                let program = (client.address.ip(), client.program().to_owned());
+                let program = (client.address.ip(), client.program());
                 self.plain.calls(program.clone(), call, true);
                 if call.is_refused {
                     tracing::info!(from = %client.address.ip(), program = client.program(), "a client without TLS is refused");
@@ -175,10 +181,14 @@ impl Client {
 
     /// Records the name of the client's program, such as its user agent. Only the first name counts.
     pub fn introduce<'a>(&self, program: impl FnOnce() -> &'a [u8]) {
-        self.program.get_or_init(|| {
-            let name = String::from_utf8_lossy(program());
-            name.chars().take(PROGRAM_CHARS_MAX).collect()
-        });
+        self.program
+            .get_or_init(|| shortened(&String::from_utf8_lossy(program())).into());
+    }
+
+    /// Replaces the name of the client's program, for a protocol whose clients tell it in parts.
+    pub fn rename(&self, program: &str) {
+        let known = self.program.get_or_init(Mutex::default);
+        *known.lock().unwrap_or_else(PoisonError::into_inner) = shortened(program);
     }
 
     /// Records a batch of messages sent to a namespace whose name is already validated.
@@ -187,6 +197,13 @@ impl Client {
         self.publishes.store(true, Ordering::Relaxed);
         let namespace = namespace_or_default(namespace);
         self.lock().note(namespace, items, Instant::now());
+    }
+
+    /// Like [`Self::sends`], for messages that all go to one queue.
+    pub fn sends_to(&self, namespace: &str, queue: &str, messages: usize) {
+        let namespace = namespace_or_default(namespace);
+        self.lock()
+            .note_run(namespace, ("", queue), messages, Instant::now());
     }
 
     /// The queues and exchanges that the client published to, most recent first.
@@ -210,9 +227,15 @@ impl Client {
     }
 
     /// The client's user agent; empty before its first call.
-    pub fn program(&self) -> &str {
-        self.program.get().map_or("", String::as_str)
+    pub fn program(&self) -> String {
+        self.program.get().map_or_else(String::new, |known| {
+            known.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        })
     }
+}
+
+fn shortened(program: &str) -> String {
+    program.chars().take(PROGRAM_CHARS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -231,7 +254,7 @@ mod tests {
         first.calls(true);
         assert_eq!(
             (first.call_count(), first.publishes(), first.program()),
-            (2, true, "grpc-go/1.60")
+            (2, true, "grpc-go/1.60".to_owned())
         );
         let open = || clients.open().into_iter().map(|client| client.address);
         assert_eq!(open().collect::<Vec<_>>(), [address(1), address(2)]);

@@ -37,7 +37,7 @@ fn list(gateway: &Gateway) -> v1::ListClientsResponse {
     let clients = clients.map(|client| v1::Client {
         address: client.address.to_string(),
         connected_for: client.since.elapsed().try_into().ok(),
-        program: client.program().to_owned(),
+        program: client.program(),
         calls: client.call_count(),
         publishes: client.publishes(),
         consumers: consumers.remove(&client.address).unwrap_or_default(),

@@ -182,8 +182,10 @@ impl Gateway {
         if !need.is_about_this_node() && !is_no_user {
             self.learn_users(deadline).await?;
         }
-        if let Some(client) = &connection.client {
-            login.source().introduce(client.program());
+        // A client without a name may still tell one after its login.
+        let program = connection.client.as_ref().map(|client| client.program());
+        if let Some(program) = program.filter(|program| !program.is_empty()) {
+            login.source().introduce(&program);
         }
         let caller = login.caller(&self.broker, call.presented, deadline).await?;
         if let Some(client) = &connection.client {

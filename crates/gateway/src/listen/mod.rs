@@ -54,7 +54,7 @@ impl Connection {
     pub fn client_info(&self) -> ClientInfo {
         let info = self.client.as_ref().map(|client| ClientInfo {
             address: self.from,
-            program: client.program().to_owned(),
+            program: client.program(),
             protocol: client.protocol,
         });
         info.unwrap_or_default()

@@ -23,15 +23,16 @@ impl FullQueues {
         for item in refused {
             match &item.rejection {
                 Rejection::QueueFull { queue, .. } => {
-                    self.add(namespace_or_default(namespace), Some(queue))
+                    self.add(namespace_or_default(namespace), Some(queue), 1)
                 }
-                Rejection::QuotaFull { namespace, .. } => self.add(namespace, None),
+                Rejection::QuotaFull { namespace, .. } => self.add(namespace, None, 1),
                 _ => {}
             }
         }
     }
 
-    fn add(&self, namespace: &str, queue: Option<&str>) {
+    /// Counts messages that a queue refused, or with `None` the quota of a namespace.
+    pub fn add(&self, namespace: &str, queue: Option<&str>, messages: u64) {
         let mut counts = self.counts();
         let mut name = (namespace.to_owned(), queue.map(str::to_owned));
         if counts.len() >= limits::FULL_QUEUES_MAX && !counts.contains_key(&name) {
@@ -40,7 +41,7 @@ impl FullQueues {
                 None => (OTHERS.to_owned(), None),
             };
         }
-        *counts.entry(name).or_default() += 1;
+        *counts.entry(name).or_default() += messages;
     }
 
     /// The number of refused messages per queue or namespace.
