@@ -1197,7 +1197,7 @@ type ReadStreamResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// In the order of their offsets, without a gap. Their `state` is KEPT.
+	// In the order of their offsets. Only those that a Redis client has deleted are missing. Their `state` is KEPT.
 	Messages []*PeekedMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
 	// The offset at which to continue.
 	NextOffset uint64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`

@@ -10,9 +10,10 @@ use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_gateway::listen::files::has_files_to_spare;
 use ticketrail_grpc::Grpc;
+use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{
-    ConfigError, Listeners, RawAmqp, RawConfig, RawConsole, RawLog, RawMetrics, RawTls, RunError,
-    ServerConfig, standard_error,
+    ConfigError, Listeners, RawAmqp, RawConfig, RawConsole, RawLog, RawMetrics, RawRedis, RawTls,
+    RunError, ServerConfig, standard_error,
 };
 use ticketrail_verbs::args::Serve;
 use ticketrail_verbs::failure::{Failure, Result};
@@ -78,6 +79,15 @@ async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
     }
     for address in &config.amqp.management_listen {
         listeners.add(address, Management::default()).await?;
+    }
+    if !config.redis.listen.is_empty() {
+        let redis = Redis::new(RedisSettings {
+            namespace: config.redis.namespace.clone(),
+            allow_flush: config.redis.allow_flush,
+        });
+        for address in &config.redis.listen {
+            listeners.add(address, redis.clone()).await?;
+        }
     }
     Ok(listeners)
 }
@@ -189,6 +199,11 @@ fn written(args: Serve) -> RawConfig {
         amqp: RawAmqp {
             listen: args.amqp_listen,
             management_listen: args.amqp_management_listen,
+        },
+        redis: RawRedis {
+            listen: args.redis_listen,
+            namespace: args.redis_namespace,
+            allow_flush: args.redis_allow_flush,
         },
         console: RawConsole {
             listen: args.console_listen,

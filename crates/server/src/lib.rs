@@ -32,9 +32,9 @@ mod tls;
 
 pub use config::{
     AmqpConfig, Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig,
-    OverloadLimits, RawAmqp, RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawSnapshots,
-    RawStop, RawTls, RawTracing, RawUsers, ServerConfig, Snapshots, TlsConfig, UsersConfig,
-    new_token, setting_called,
+    OverloadLimits, RawAmqp, RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawRedis,
+    RawSnapshots, RawStop, RawTls, RawTracing, RawUsers, RedisConfig, ServerConfig, Snapshots,
+    TlsConfig, UsersConfig, new_token, setting_called,
 };
 pub use host::panics::end_at_a_panic;
 pub use host::standard_error;

@@ -25,6 +25,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("grpc", &["core", "proto", "broker", "gateway"]),
     ("rabbitmq", &["api"]),
     ("amqp", &["core", "proto", "broker", "gateway", "rabbitmq"]),
+    ("redis", &["core", "proto", "broker", "gateway"]),
     (
         "server",
         &[
@@ -41,13 +42,14 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "server", "hints",
+            "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "redis", "server",
+            "hints",
         ],
     ),
 ];
 
 /// The crates that each serve one protocol to clients.
-const PROTOCOLS: &[&str] = &["grpc", "amqp"];
+const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];

@@ -148,6 +148,8 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
             "users.anonymous_names",
             format!("{:?}", config.users.anonymous_names),
         ),
+        ("redis.namespace", config.redis.namespace.clone()),
+        ("redis.allow_flush", config.redis.allow_flush.to_string()),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),
         (
             "limits.batch_messages_max",
@@ -296,7 +298,7 @@ fn setting_of(flag: &str) -> String {
     let words = flag.trim_start_matches("--").replace('-', "_");
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
-        Some((section @ ("amqp" | "console" | "log" | "metrics" | "tls"), rest)) => {
+        Some((section @ ("amqp" | "console" | "log" | "metrics" | "redis" | "tls"), rest)) => {
             format!("{section}.{rest}")
         }
         _ => words,

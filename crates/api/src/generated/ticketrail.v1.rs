@@ -337,7 +337,7 @@ pub struct Client {
     /// The user of its last call. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub user: ::prost::alloc::string::String,
-    /// The protocol that it speaks: `grpc`, `amqp` or `amqp-management`. Since release 0.4.0.
+    /// The protocol that it speaks: `grpc`, `amqp`, `amqp-management` or `redis`. Since release 0.4.0.
     #[prost(string, tag = "10")]
     pub protocol: ::prost::alloc::string::String,
 }
@@ -2912,7 +2912,7 @@ pub struct QueueConsumer {
     /// The credit of a subscription; 0 for a program that calls Receive.
     #[prost(uint32, tag = "11")]
     pub prefetch: u32,
-    /// The protocol that it speaks: `grpc` or `amqp`. Empty if its node did not report it. Since release 0.4.0.
+    /// The protocol that it speaks: `grpc`, `amqp` or `redis`. Empty if its node did not report it. Since release 0.4.0.
     #[prost(string, tag = "12")]
     pub protocol: ::prost::alloc::string::String,
 }
@@ -12802,7 +12802,7 @@ pub struct ReadStreamRequest {
 /// Messages of a stream, perhaps none.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReadStreamResponse {
-    /// In the order of their offsets, without a gap. Their `state` is KEPT.
+    /// In the order of their offsets. Only those that a Redis client has deleted are missing. Their `state` is KEPT.
     #[prost(message, repeated, tag = "1")]
     pub messages: ::prost::alloc::vec::Vec<PeekedMessage>,
     /// The offset at which to continue.

@@ -1,7 +1,6 @@
 //! End-to-end tests of the command line and of the client library, against real node processes.
 #![allow(clippy::unwrap_used)]
 
-mod amqp_ports;
 mod certificates;
 mod client;
 mod client_keys;
@@ -13,6 +12,7 @@ mod contexts;
 mod dead_letters;
 mod deleting;
 mod dev;
+mod gateway_ports;
 mod growing_files;
 mod keys;
 mod labels;

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use super::validated::{ConfigError, address};
+use super::validated::{ConfigError, addresses};
 
 /// Section `[amqp]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -33,12 +33,6 @@ impl RawAmqp {
             )?,
         })
     }
-}
-
-fn addresses(setting: &'static str, list: Option<&str>) -> Result<Vec<String>, ConfigError> {
-    let each = list.into_iter().flat_map(|list| list.split(','));
-    each.map(|text| address(setting, text.trim().to_owned()))
-        .collect()
 }
 
 #[cfg(test)]

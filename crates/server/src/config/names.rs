@@ -3,11 +3,12 @@
 use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
-pub(super) const SECTIONS: [&str; 12] = [
+pub(super) const SECTIONS: [&str; 13] = [
     "",
     "tls",
     "users",
     "amqp",
+    "redis",
     "limits",
     "storage",
     "snapshots",

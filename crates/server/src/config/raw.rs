@@ -2,7 +2,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, RawAmqp, RawSnapshots, RawTls, RawTracing, RawUsers};
+use super::{ConfigError, RawAmqp, RawRedis, RawSnapshots, RawTls, RawTracing, RawUsers};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
 /// one, a file another, and [`RawConfig::or`] lays them over each other.
@@ -51,6 +51,9 @@ pub struct RawConfig {
     /// Ports for [RabbitMQ's clients and tools](migrating/rabbitmq.md).
     #[serde(default)]
     pub amqp: RawAmqp,
+    /// The port for [Redis's clients](migrating/redis.md).
+    #[serde(default)]
+    pub redis: RawRedis,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: RawLimits,
@@ -202,6 +205,7 @@ impl RawConfig {
                 listen: self.amqp.listen.or(file.amqp.listen),
                 management_listen: self.amqp.management_listen.or(file.amqp.management_listen),
             },
+            redis: self.redis.or(file.redis),
             log: RawLog {
                 format: self.log.format.or(file.log.format),
                 filter: self.log.filter.or(file.log.filter),

@@ -12,6 +12,7 @@ use super::amqp::AmqpConfig;
 use super::join_mode::{JoinMode, cluster_id};
 use super::overload::{OverloadLimits, overload_limits};
 use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
+use super::redis::RedisConfig;
 use super::setting::setting;
 use super::snapshots::Snapshots;
 use super::tls::TlsConfig;
@@ -60,6 +61,8 @@ pub struct ServerConfig {
     pub users: UsersConfig,
     /// The ports for RabbitMQ's clients. The caller binds them, with their protocols.
     pub amqp: AmqpConfig,
+    /// The port for Redis's clients, which the caller binds, too.
+    pub redis: RedisConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Maximum bytes of settled messages that stay on disk because they share a file with live ones.
@@ -223,6 +226,7 @@ impl RawConfig {
             tls: self.tls.validate()?,
             users: self.users.validate()?,
             amqp: self.amqp.validate()?,
+            redis: self.redis.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: setting!(storage.dead_bytes_max)
@@ -260,6 +264,16 @@ pub(super) fn address(setting: &'static str, text: String) -> Result<String, Con
         return Ok(text);
     }
     Err(invalid(setting, "`host:port`", text))
+}
+
+/// The addresses in a comma-separated list; none if the setting is missing.
+pub(super) fn addresses(
+    setting: &'static str,
+    list: Option<&str>,
+) -> Result<Vec<String>, ConfigError> {
+    let each = list.into_iter().flat_map(|list| list.split(','));
+    each.map(|text| address(setting, text.trim().to_owned()))
+        .collect()
 }
 
 /// Whether others could connect to this address: neither its host nor its port is a wildcard.
@@ -484,6 +498,14 @@ mod tests {
             (
                 |w| w.amqp.management_listen = Some(String::new()),
                 "`amqp.management_listen` must be `host:port`",
+            ),
+            (
+                |w| w.redis.listen = Some("6379".into()),
+                "`redis.listen` must be `host:port`",
+            ),
+            (
+                |w| w.redis.namespace = Some(String::new()),
+                "`redis.namespace` must be the name of a namespace",
             ),
             (|w| w.learner = Some(true), "`join` is missing"),
             (

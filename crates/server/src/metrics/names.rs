@@ -164,7 +164,7 @@ metrics! {
     STREAM_CUT = Counter "ticketrail_stream_cut_total" ["namespace", "queue"]
         "Messages deleted by retention, read or not.";
     STREAM_PURGED = Counter "ticketrail_stream_purged_total" ["namespace", "queue"]
-        "Messages purged.";
+        "Messages purged, or trimmed by Redis's clients.";
     STREAM_DEDUPLICATION_IDS = Gauge "ticketrail_stream_deduplication_ids" ["namespace", "queue"]
         "Deduplication ids remembered.";
     STREAM_DEDUPLICATED = Counter "ticketrail_stream_deduplicated_total" ["namespace", "queue"]
@@ -204,13 +204,13 @@ metrics! {
     GROUP_DROPPED = Counter "ticketrail_group_dropped_total" ["namespace", "queue", "group"]
         "Messages rejected without a dead-letter target.";
     GROUP_EXPIRED = Counter "ticketrail_group_expired_total" ["namespace", "queue", "group"]
-        "Messages skipped because they had expired.";
+        "Messages skipped because they had expired, or `XDEL` had deleted them.";
     GROUP_CUT = Counter "ticketrail_group_cut_total" ["namespace", "queue", "group"]
         "Unfinished messages deleted by retention or a purge.";
     GROUP_REPLAYED = Counter "ticketrail_group_replayed_total" ["namespace", "queue", "group"]
         "Messages replayed by a seek.";
     GROUP_SKIPPED = Counter "ticketrail_group_skipped_total" ["namespace", "queue", "group"]
-        "Unfinished messages skipped by a seek.";
+        "Unfinished messages skipped by a seek, or by Redis's `XGROUP DELCONSUMER`.";
     GROUP_RECENT_LOSSES = Gauge "ticketrail_group_recent_losses" ["namespace", "queue", "group", "how"]
         "Messages `dead_lettered`, `dropped` or `expired` in the last 15 minutes, if any.";
     GROUPS = Gauge "ticketrail_groups" []

@@ -31,6 +31,9 @@ pub(crate) struct Init {
     /// Likewise, serve the read-only part of RabbitMQ's HTTP API on this port, usually 15672
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
     pub(crate) amqp_management: Option<u16>,
+    /// Likewise, serve Redis's lists and streams on this port, usually 6379
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
+    pub(crate) redis: Option<u16>,
     /// The directory to write the files to
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,

@@ -23,6 +23,9 @@ pub(crate) struct Dev {
     /// Serve the read-only part of RabbitMQ's HTTP API. Node i uses this port + i - 1 [default: 15672, or off with another --base-port]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
     pub(crate) amqp_management: Option<u16>,
+    /// Serve Redis's lists and streams, and allow FLUSHDB. Node i uses this port + i - 1 [default: 6379, or off with another --base-port]
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
+    pub(crate) redis: Option<u16>,
     /// The directory for the data and the logs of the nodes
     #[arg(long, value_name = "DIR", default_value = "./ticketrail-dev")]
     pub(crate) data_dir: PathBuf,
@@ -45,8 +48,8 @@ impl Dev {
 /// environment overrides the file.
 ///
 /// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
-/// --tls-ca is `ca` in `[tls]`, --amqp-listen is `listen` in `[amqp]`, --console-listen is `listen` in `[console]`, --metrics-listen is `listen` in
-/// `[metrics]`, and --log-format and --log-level are `format` and `filter` in `[log]`.
+/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[console]` and `[metrics]`. --log-format and --log-level are
+/// `format` and `filter` in `[log]`.
 #[derive(Debug, Clone, Args)]
 pub struct Serve {
     /// The id of this node, from 1. Never use an id again after its data is lost
@@ -108,7 +111,7 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub reflection: Option<bool>,
     /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
-    /// `[amqp]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
+    /// `[amqp]`, `[redis]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
@@ -144,6 +147,15 @@ pub struct Serve {
     /// The addresses to serve the read-only part of RabbitMQ's HTTP API on [default: off]
     #[arg(long, env = "TICKETRAIL_AMQP_MANAGEMENT_LISTEN", value_name = "LIST")]
     pub amqp_management_listen: Option<String>,
+    /// The addresses to serve Redis's lists and streams on, separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_REDIS_LISTEN", value_name = "LIST")]
+    pub redis_listen: Option<String>,
+    /// The namespace of Redis's database 0 [default: default]
+    #[arg(long, env = "TICKETRAIL_REDIS_NAMESPACE", value_name = "NAME")]
+    pub redis_namespace: Option<String>,
+    /// Let FLUSHDB and FLUSHALL delete the lists and streams that Redis's clients created
+    #[arg(long, env = "TICKETRAIL_REDIS_ALLOW_FLUSH", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub redis_allow_flush: Option<bool>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
     /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]

@@ -591,7 +591,7 @@ class ReadStreamResponse(google.protobuf.message.Message):
     """
     @property
     def messages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.consumer_service_pb2.PeekedMessage]:
-        """In the order of their offsets, without a gap. Their `state` is KEPT."""
+        """In the order of their offsets. Only those that a Redis client has deleted are missing. Their `state` is KEPT."""
 
     def __init__(
         self,

@@ -22,7 +22,7 @@ pub(super) struct Protocol {
     pub(super) variable: &'static str,
 }
 
-pub(super) static PROTOCOLS: [Protocol; 2] = [
+pub(super) static PROTOCOLS: [Protocol; 3] = [
     Protocol {
         title: "RabbitMQ clients",
         scheme: "amqp",
@@ -38,6 +38,14 @@ pub(super) static PROTOCOLS: [Protocol; 2] = [
         flag: "--amqp-management",
         chosen_port: |args| args.amqp_management,
         variable: "TICKETRAIL_AMQP_MANAGEMENT_LISTEN",
+    },
+    Protocol {
+        title: "Redis clients",
+        scheme: "redis",
+        usual_port: 6379,
+        flag: "--redis",
+        chosen_port: |args| args.redis,
+        variable: "TICKETRAIL_REDIS_LISTEN",
     },
 ];
 
@@ -150,6 +158,7 @@ mod tests {
             base_port,
             amqp,
             amqp_management: None,
+            redis: None,
             data_dir: "d".into(),
             demo: false,
             secure: false,
@@ -162,7 +171,7 @@ mod tests {
 
     #[test]
     fn only_the_default_cluster_gets_the_usual_ports() {
-        assert_eq!(first_ports(7400, None).unwrap(), [5672, 15_672]);
+        assert_eq!(first_ports(7400, None).unwrap(), [5672, 15_672, 6379]);
         assert!(first_ports(8400, None).unwrap().is_empty());
     }
 

@@ -81,6 +81,8 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .arg(plan.node_dir(id))
         .args(["--bootstrap", &plan.bootstrap()])
         .args(["--cluster-id", plan.cluster_id()])
+        // Test suites begin with `FLUSHDB`.
+        .arg("--redis-allow-flush")
         .env_remove("TICKETRAIL_CONFIG")
         .env_remove("TICKETRAIL_TLS_CERTIFICATE")
         .env_remove("TICKETRAIL_TLS_KEY")

@@ -261,6 +261,7 @@ mod tests {
             base_port,
             amqp: None,
             amqp_management: None,
+            redis: None,
             data_dir: data_dir.to_owned(),
             demo: false,
             secure: false,

@@ -1,8 +1,8 @@
 //! `ticketrail init`: writes a settings file for each new node.
 
-mod amqp;
 mod cluster;
 mod first_admin;
+mod gateway_ports;
 pub(super) mod local;
 mod secure;
 mod service;
@@ -81,7 +81,7 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     let admin = (args.secure && !args.join)
         .then(|| FirstAdmin::create(&args.to, server.new_token, &mut files));
     for (place, node) in nodes.iter().enumerate() {
-        let mut plain = text(node, &entrance) + &amqp::text(args, node);
+        let mut plain = text(node, &entrance) + &gateway_ports::text(args, node);
         plain.extend(admin.as_ref().map(FirstAdmin::text));
         let (text, readers) = match &secure {
             Some(secure) => (plain + &secure.text(place, node), Readers::Owner),
@@ -327,6 +327,7 @@ mod tests {
             ca_dir: None,
             amqp: None,
             amqp_management: None,
+            redis: None,
         };
         let member = |(id, &address): (u64, &&str)| Member {
             id,

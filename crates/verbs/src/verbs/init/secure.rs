@@ -257,6 +257,7 @@ mod tests {
             ca_dir: None,
             amqp: None,
             amqp_management: None,
+            redis: None,
             data_dir: "/data".into(),
         };
         let nodes = super::super::nodes(&args, Some(cluster)).unwrap();

@@ -1,6 +1,6 @@
-//! The ports that `dev` and `init` open for RabbitMQ's clients.
+//! The ports that `dev` and `init` open for the clients of other brokers.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
@@ -50,16 +50,31 @@ fn a_node_of_dev_has_its_port_whenever_that_is_free() {
 }
 
 #[test]
+fn dev_lets_redis_clients_flush() {
+    let (folder, base) = (tempfile::tempdir().unwrap(), base_port());
+    // `dev` starts only if a port that a flag names is free, so no other server gets this command.
+    let port = base + 1;
+    let options = ["--redis", &port.to_string()];
+    let _dev = Dev::with_options(Path::new(PROGRAM), folder.path(), base, 1, &options);
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).unwrap();
+    stream.write_all(b"FLUSHDB\r\n").unwrap();
+    let answer = BufReader::new(stream).lines().next().unwrap().unwrap();
+    assert_eq!(answer, "+OK");
+}
+
+#[test]
 fn init_gives_nodes_on_one_machine_different_ports() {
     let folder = tempfile::tempdir().unwrap();
     let mut init = Command::new(PROGRAM);
     init.args(["init", "--nodes", "a,b,b:7410", "--amqp", "5672"]);
+    init.args(["--redis", "6379"]);
     let output = init.current_dir(&folder).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    for (id, address) in (1..).zip(["a:5672", "b:5672", "b:5673"]) {
+    for (id, host, place) in [(1, "a", 0), (2, "b", 0), (3, "b", 1)] {
         let file = folder.path().join(format!("ticketrail-{id}.toml"));
-        let amqp = RawConfig::read(&file).unwrap().amqp;
-        assert_eq!(amqp.listen.as_deref(), Some(address));
+        let RawConfig { amqp, redis, .. } = RawConfig::read(&file).unwrap();
+        assert_eq!(amqp.listen, Some(format!("{host}:{}", 5672 + place)));
+        assert_eq!(redis.listen, Some(format!("{host}:{}", 6379 + place)));
         assert_eq!(amqp.management_listen, None);
     }
 }

@@ -1,0 +1,98 @@
+//! Commands that wait for a message. The broker keeps the line of those who wait on this node.
+
+use std::future::pending;
+
+use ticketrail_broker::{Bound, Problem, Turn, Waiter};
+use ticketrail_gateway::limits::RETRY_AFTER;
+use ticketrail_proto::error::Reason;
+use tokio::time::{Instant, sleep_until};
+
+use super::Connection;
+use crate::commands::{Step, Wait};
+use crate::error::Error;
+use crate::reply::Reply;
+
+impl Connection {
+    pub(super) async fn block(&mut self, wait: Wait) -> Result<Reply, Error> {
+        let Wait {
+            attempt,
+            probe,
+            wanted,
+            timeout,
+        } = wait;
+        let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
+        // Its earlier replies must not be written while it has a turn, for which others would wait.
+        self.flush().await?;
+        let broker = self.link.admit().await?;
+        // Its next request must be read while it waits, however large: the end of its connection may lie behind that.
+        self.socket.input.permit(Ok(()));
+        let _shown = self.link.show_wait(&broker, &wanted);
+        let mut waiter = broker.wait_for(&self.link.namespace, wanted);
+        let first = match (&probe, waiter.has_turn()) {
+            (Some(_), true) => self.take_turn(waiter.turn().await?, &attempt).await,
+            (Some(probe), false) => match self.perform(probe).await {
+                // This node has caught up, and the command may never come to the key of the wrong type.
+                Err(error) if !error.ends_connection() && waiter.has_turn() => {
+                    self.take_turn(waiter.turn().await?, &attempt).await
+                }
+                probed => probed,
+            },
+            (None, _) => self.perform(&attempt).await,
+        };
+        if !is_empty(&first) {
+            return first;
+        }
+        let _slot = self.link.gateway.admission().slot(Bound::LongPolls)?;
+        while let Some(turn) = self.next_turn(&mut waiter, deadline).await? {
+            let reply = self.take_turn(turn, &attempt).await;
+            if !is_empty(&reply) {
+                return reply.map_err(after_waiting);
+            }
+            if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                break;
+            }
+        }
+        Ok(Reply::NullArray)
+    }
+
+    /// `None` if the time is over, or the node stops.
+    async fn next_turn(
+        &mut self,
+        waiter: &mut Waiter,
+        deadline: Option<Instant>,
+    ) -> Result<Option<Turn>, Error> {
+        let time_is_over = async {
+            match deadline {
+                Some(deadline) => sleep_until(deadline).await,
+                None => pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            ended = self.socket.input_ends() => ended.map(|()| None),
+            turn = waiter.turn() => Ok(Some(turn?)),
+            () = time_is_over => Ok(None),
+            () = self.link.gateway.quorum_loss.begins() => Err(Problem::no_leader(RETRY_AFTER).into()),
+        }
+    }
+
+    async fn take_turn(&mut self, _turn: Turn, attempt: &Step) -> Result<Reply, Error> {
+        self.socket.check_present().await?;
+        self.perform(attempt).await
+    }
+}
+
+fn is_empty(reply: &Result<Reply, Error>) -> bool {
+    matches!(reply, Ok(Reply::Null | Reply::NullArray))
+}
+
+/// Redis has other words for a stream or group that goes while a client waits for it.
+fn after_waiting(error: Error) -> Error {
+    if error.is(Reason::GroupNotFound) {
+        error.reworded("NOGROUP the consumer group this client was blocked on no longer exists")
+    } else if error.is_missing_key() || error.is(Reason::NotAStream) {
+        error.reworded("UNBLOCKED the stream key no longer exists")
+    } else {
+        error
+    }
+}

@@ -1,0 +1,209 @@
+//! A connection's way to the broker: its login, the gate, and the patience for a leader.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_broker::{
+    Action, AuthorizedBroker, Bound, CallBudgets, CallKind, Credentials, MessageShare, Operation,
+    Problem,
+};
+use ticketrail_gateway::limits::{DEADLINE_DEFAULT, RETRY_AFTER};
+use ticketrail_gateway::listen::Connection;
+use ticketrail_gateway::runtime::patiently_for;
+use ticketrail_gateway::{Call, Gateway, Readiness, Route};
+use ticketrail_proto::error::Reason;
+use tokio::sync::watch;
+use tokio::time::{Instant, timeout};
+
+use super::merge::Merged;
+use crate::commands::Outcome;
+use crate::error::Error;
+use crate::limits::CALL_WAIT_MAX;
+use crate::session::Login;
+
+pub(super) struct Link {
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) connection: Arc<Connection>,
+    readiness: watch::Receiver<Readiness>,
+    pub(super) login: Option<Login>,
+    pub(super) namespace: String,
+    pub(super) creates_namespace: bool,
+    /// The method of the newest command, for the list of clients.
+    pub(super) method: &'static str,
+    /// Whether the last call has waited in vain. The next does not wait then, or a long pipeline would take hours to fail.
+    is_out_of_patience: AtomicBool,
+}
+
+impl Link {
+    pub(super) fn new(
+        gateway: &Arc<Gateway>,
+        connection: &Arc<Connection>,
+        namespace: String,
+    ) -> Self {
+        Self {
+            gateway: Arc::clone(gateway),
+            connection: Arc::clone(connection),
+            readiness: gateway.readiness(),
+            login: None,
+            namespace,
+            creates_namespace: false,
+            method: "redis",
+            is_out_of_patience: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn rename(&self, program: &str) {
+        if let Some(client) = &self.connection.client {
+            client.rename(program);
+            self.connection.login.source().introduce(&client.program());
+        }
+    }
+
+    /// Whether this node refuses pushes.
+    pub(super) fn is_blocked(&self) -> bool {
+        self.gateway.admission().blocked().borrow().is_some()
+    }
+
+    /// A login that fails leaves the one before it.
+    pub(super) async fn log_in(&mut self, login: Login) -> Result<(), Error> {
+        let before = self.login.replace(login);
+        self.is_out_of_patience = AtomicBool::new(false);
+        let admitted = self.admit().await;
+        admitted.map(drop).inspect_err(|_| self.login = before)
+    }
+
+    /// Passes the gate for something that needs only this node.
+    pub(super) fn admit(&self) -> BoxFuture<'_, Result<AuthorizedBroker, Error>> {
+        let admit = || self.admit_once(CallKind::Read, Route::Local);
+        self.patiently(admit).boxed()
+    }
+
+    /// The checks of operations that need no state.
+    pub(super) fn check<'a>(
+        &'a self,
+        operations: &'a [Operation],
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        let check = move || async move {
+            let broker = self.admit_once(CallKind::Read, Route::Local).await?;
+            for operation in operations {
+                broker.check_operation(&self.namespace, operation).await?;
+            }
+            Ok(())
+        };
+        self.patiently(check).boxed()
+    }
+
+    /// Makes a call that needs a quorum, with the broker for this client's user and a deadline.
+    pub(super) async fn call<T, F>(
+        &self,
+        kind: CallKind,
+        call: impl Fn(AuthorizedBroker, Instant) -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Problem>>,
+    {
+        let attempt = || async {
+            let broker = self.admit_once(kind, Route::Quorum).await?;
+            // The call waits here for an election, where it is certain that nothing was done.
+            if !self.readiness.borrow().serving && !self.gateway.health().serving {
+                return Err(Problem::no_leader(RETRY_AFTER));
+            }
+            tokio::select! {
+                biased;
+                result = call(broker, Instant::now() + DEADLINE_DEFAULT) => result,
+                () = self.gateway.quorum_loss.begins() => Err(self.gateway.lost_quorum()),
+            }
+        };
+        self.patiently(attempt).await
+    }
+
+    /// Performs the operations of these commands in one entry. Their requests have `bytes`.
+    pub(super) fn perform<'a>(
+        &'a self,
+        commands: Vec<&'a [Operation]>,
+        bytes: usize,
+    ) -> BoxFuture<'a, Result<Vec<Outcome>, Error>> {
+        Box::pin(async move {
+            let all: Vec<&Operation> = commands.iter().copied().flatten().collect();
+            if all.is_empty() {
+                if !commands.is_empty() {
+                    self.admit().await?;
+                }
+                return Ok(Vec::new());
+            }
+            let (kind, _share) = match all.iter().any(|it| pushes(it)) {
+                true => (CallKind::Publish, Some(self.reserve(bytes).await?)),
+                false => (CallKind::Settle, None),
+            };
+            let mut performed = None;
+            if let Some(merged) = Merged::of(&commands) {
+                let (broker, outcomes) = self.submit(kind, &|| merged.operations()).await?;
+                performed = merged.split(outcomes).map(|outcomes| (broker, outcomes));
+            }
+            let (broker, outcomes) = match performed {
+                Some(performed) => performed,
+                None => self.submit(kind, &|| commands.concat()).await?,
+            };
+            self.show_work(&broker, &all, &outcomes);
+            Ok(outcomes)
+        })
+    }
+
+    async fn submit(
+        &self,
+        kind: CallKind,
+        operations: &(dyn Fn() -> Vec<Operation> + Sync),
+    ) -> Result<(AuthorizedBroker, Vec<Outcome>), Error> {
+        let (namespace, creates) = (&self.namespace, self.creates_namespace);
+        let submit = |broker: AuthorizedBroker, deadline| async move {
+            let performing = broker.perform_together(namespace, creates, operations(), deadline);
+            let outcomes = performing.await?;
+            Ok((broker, outcomes))
+        };
+        self.call(kind, submit).await
+    }
+
+    /// Takes the pushes' share of the node's budget. They wait for it in line, like those of a publish stream.
+    async fn reserve(&self, bytes: usize) -> Result<MessageShare, Problem> {
+        let (admission, own) = (self.gateway.admission(), &self.connection.publish);
+        let budgets = CallBudgets::new(admission, CallKind::PublishStream, Some(own));
+        if let Some(share) = budgets.try_take(bytes)? {
+            return Ok(share);
+        }
+        let share = timeout(CALL_WAIT_MAX, budgets.take(bytes)).boxed().await;
+        share.map_err(|_| admission.refuse(Bound::PublishBytes, RETRY_AFTER))
+    }
+
+    async fn admit_once(&self, kind: CallKind, route: Route) -> Result<AuthorizedBroker, Problem> {
+        let login = self.login.as_ref();
+        let credentials = login.map_or(Credentials::None, Login::credentials);
+        let call = Call {
+            route,
+            ..Call::new(self.method, kind, credentials)
+        };
+        Ok(self.gateway.admit(&self.connection, &call).await?.broker)
+    }
+
+    async fn patiently<T, F>(&self, attempt: impl Fn() -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Problem>>,
+    {
+        let wait = match self.is_out_of_patience.load(Ordering::Relaxed) {
+            true => Duration::ZERO,
+            false => CALL_WAIT_MAX,
+        };
+        let result = patiently_for(wait, |_| attempt()).await;
+        let reason = result.as_ref().err().map(Problem::reason);
+        let is_in_vain = matches!(reason, Some(Reason::NoLeader | Reason::Overloaded));
+        self.is_out_of_patience.store(is_in_vain, Ordering::Relaxed);
+        Ok(result?)
+    }
+}
+
+/// Whether an operation stores messages.
+pub(super) fn pushes(operation: &Operation) -> bool {
+    matches!(&operation.action, Action::Push { messages, .. } if !messages.is_empty())
+}

@@ -1,0 +1,254 @@
+//! A connection is one task. It takes its requests in order, and gives the broker as many at once as have arrived.
+//!
+//! It has no timeout for silence, since a pool may say nothing for hours. The gateway notices a dead machine by TCP.
+
+mod batch;
+mod blocking;
+mod input;
+mod link;
+mod merge;
+mod output;
+mod searching;
+mod socket;
+mod transaction;
+mod work;
+
+use std::sync::Arc;
+
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use ticketrail_broker::{Budget, WhenWoken};
+use ticketrail_gateway::listen::{Accepted, Incoming, Opening};
+use ticketrail_gateway::{Gateway, Protocol, Route};
+use ticketrail_proto::error::Reason;
+
+use self::batch::{Batch, Pending};
+use self::link::Link;
+use self::socket::Socket;
+use self::transaction::Transaction;
+use crate::commands::{COMMANDS, Change, Command, Control, Plan, hello_reply};
+use crate::error::Error;
+use crate::limits::BUDGET_BYTES;
+use crate::reply::Reply;
+use crate::session::{RedisSettings, Session};
+use crate::wire::Request;
+
+/// Lists and streams, for programs that were written for Redis. Clones share their budgets.
+#[derive(Clone, Debug)]
+pub struct Redis {
+    settings: Arc<RedisSettings>,
+    large_requests: Budget,
+    transactions: Budget,
+    unread_replies: Budget,
+}
+
+impl Redis {
+    /// The protocol with these settings.
+    pub fn new(settings: RedisSettings) -> Self {
+        Self {
+            settings: Arc::new(settings),
+            large_requests: Budget::new(BUDGET_BYTES),
+            transactions: Budget::new(BUDGET_BYTES),
+            unread_replies: Budget::new(BUDGET_BYTES),
+        }
+    }
+}
+
+impl Protocol for Redis {
+    fn opening(&self) -> Opening {
+        Opening {
+            always_logs_in: true,
+            tls_scheme: "rediss",
+            // Clients know these words as a reason to connect again.
+            goodbye: |why| format!("-ERR max number of clients reached: {why}\r\n").into(),
+            ..Opening::new("redis")
+        }
+    }
+
+    fn methods(&self) -> Vec<String> {
+        COMMANDS.iter().map(|it| it.method.to_owned()).collect()
+    }
+
+    fn serve(&self, gateway: Arc<Gateway>, mut incoming: Incoming) -> BoxFuture<'static, ()> {
+        let (redis, mut id) = (self.clone(), 0);
+        Box::pin(async move {
+            while let Some(accepted) = incoming.next().await {
+                id += 1;
+                let connection = Connection::new(&redis, &gateway, accepted, id);
+                gateway.streams.spawn(connection.serve().boxed());
+            }
+        })
+    }
+}
+
+/// Its methods fail with an error for the current command. Only one without a text ends the connection.
+struct Connection {
+    socket: Socket,
+    link: Link,
+    session: Session,
+    batch: Batch,
+    transaction: Option<Transaction>,
+    transactions: Budget,
+}
+
+impl Connection {
+    fn new(redis: &Redis, gateway: &Arc<Gateway>, accepted: Accepted, id: u64) -> Self {
+        let (connection, settings) = (accepted.connection(), &redis.settings);
+        Self {
+            link: Link::new(gateway, connection, settings.namespace_of(0)),
+            session: Session::new(Arc::clone(settings), id, connection.from),
+            socket: Socket::new(accepted, gateway, redis),
+            batch: Batch::default(),
+            transaction: None,
+            transactions: redis.transactions.clone(),
+        }
+    }
+
+    async fn serve(mut self) {
+        let stopping = self.link.gateway.stopping.clone();
+        let mut ends = WhenWoken::new(stopping.ends());
+        tokio::select! {
+            biased;
+            _ = self.take_all() => {}
+            () = &mut ends => return,
+        }
+        tokio::select! {
+            () = self.socket.close() => {}
+            () = ends => {}
+        }
+    }
+
+    async fn take_all(&mut self) -> Result<(), Error> {
+        loop {
+            if let Some((request, reservation)) = self.socket.input.next() {
+                let found = Command::find(&request.words);
+                let method = found.as_ref().map_or("", |command| command.method);
+                let call = self.link.gateway.calls.begin(method);
+                let pending = Pending::new(call, request.bytes, reservation);
+                self.take(found, request, pending).await?;
+            } else if !self.batch.is_empty() {
+                self.flush().await?;
+            } else if self.socket.input.needs_permission() {
+                let admitted = self.link.admit().await;
+                self.socket.input.permit(admitted.map(drop));
+            } else {
+                self.socket.wait_for_input().await?;
+            }
+        }
+    }
+
+    async fn take(
+        &mut self,
+        found: Result<&'static Command, Error>,
+        Request { words, .. }: Request,
+        pending: Pending,
+    ) -> Result<(), Error> {
+        let checked = found
+            .clone()
+            .and_then(|it| it.check_arity(&words).map(|()| it));
+        let command = match (checked, found) {
+            (Ok(command), _) => command,
+            (Err(error), Ok(Command { name: "exec", .. })) => {
+                self.transaction = None;
+                return self.answer(Err(transaction::aborted(error)), pending).await;
+            }
+            (Err(error), _) => return self.refuse(error, pending).await,
+        };
+        self.link.method = command.method;
+        let mut plan = command.plan(&words, &self.session, self.transaction.is_some());
+        drop(words);
+        // A load balancer asks by `PING` whether to send clients here.
+        if command.name == "ping"
+            && let Err(problem) = self.link.gateway.admit_work(Route::Quorum, None)
+        {
+            plan = Err(problem.into());
+        }
+        let reply = match plan {
+            Ok(Plan::Control(control)) => return self.control(control, pending).boxed().await,
+            plan if self.transaction.is_some() => return self.queue(command, plan, pending).await,
+            Ok(Plan::Step(step)) => return self.add(Ok(step), pending).await,
+            Err(error) => return self.add(Err(error), pending).await,
+            Ok(plan) => self.perform_alone(plan).boxed().await,
+        };
+        self.answer(reply, pending).await
+    }
+
+    /// Performs a command that must be finished before the next is looked at.
+    async fn perform_alone(&mut self, mut plan: Plan) -> Result<Reply, Error> {
+        loop {
+            plan = match plan {
+                Plan::After(first, then) => then(&mut self.ask(&first).await?)?,
+                Plan::Step(step) => return self.perform(&step).await,
+                Plan::Wait(wait) => return self.block(*wait).await,
+                Plan::Search(search) => return self.search(search).await,
+                Plan::Scan(scan) => return self.scan(scan).await,
+                Plan::Flush(databases) => return self.delete_all(databases).await,
+                Plan::Change(change) => return self.change(*change).await,
+                Plan::Control(_) => return Err(Error::WRONG_ANSWER),
+            }
+        }
+    }
+
+    async fn change(&mut self, mut change: Change) -> Result<Reply, Error> {
+        self.flush().await?;
+        // The names come first and need no login, so that operators see which program is refused.
+        if change.rename(&mut self.session) {
+            self.link.rename(&self.session.program());
+        }
+        if change.only_names() {
+            return Ok(Reply::OK);
+        }
+        match change.login {
+            Some(login) => self.link.log_in(login).await.map_err(wrong_password)?,
+            None => drop(self.link.admit().await?),
+        }
+        if let Some(database) = change.database {
+            self.select(database);
+        }
+        let Some(version) = change.version else {
+            return Ok(Reply::OK);
+        };
+        self.session.version = version;
+        Ok(hello_reply(&self.session))
+    }
+
+    fn select(&mut self, database: u8) {
+        self.session.database = database;
+        self.link.namespace = self.session.settings.namespace_of(database);
+        self.link.creates_namespace = database != 0;
+    }
+
+    async fn control(&mut self, control: Control, pending: Pending) -> Result<(), Error> {
+        self.flush().await?;
+        let reply = match control {
+            Control::Multi => self.begin().await,
+            Control::Exec => return self.execute(pending).await,
+            Control::Discard => self.discard(),
+            Control::Reset => {
+                let Session { id, address, .. } = self.session;
+                self.session = Session::new(Arc::clone(&self.session.settings), id, address);
+                (self.transaction, self.link.login) = (None, None);
+                self.select(0);
+                Ok(Reply::Status("RESET"))
+            }
+            Control::Quit => {
+                self.answer(Ok(Reply::OK), pending).await?;
+                return Err(Error::GONE);
+            }
+        };
+        self.answer(reply, pending).await
+    }
+}
+
+fn wrong_password(error: Error) -> Error {
+    let sentence = error
+        .text
+        .as_ref()
+        .and_then(|it| it.strip_prefix("NOAUTH "));
+    match sentence {
+        Some(sentence) if error.is(Reason::NotLoggedIn) => {
+            Error::new("WRONGPASS", sentence, Reason::NotLoggedIn)
+        }
+        _ => error,
+    }
+}

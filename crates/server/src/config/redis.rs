@@ -1,0 +1,51 @@
+//! Section `[redis]`: the port for Redis's clients.
+
+use serde::Deserialize;
+use ticketrail_broker::Namespace;
+use ticketrail_core::limits::DEFAULT_NAMESPACE;
+
+use super::validated::{ConfigError, addresses, invalid};
+
+/// Section `[redis]`, not yet validated.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RawRedis {
+    /// Addresses for Redis's lists and streams: `host:port,...`. With `[tls]`, each also serves `rediss://` (default off).
+    pub listen: Option<String>,
+    /// The namespace of database 0. Any other database N is the namespace `dbN`. Give all nodes the same (default `default`).
+    pub namespace: Option<String>,
+    /// Lets `FLUSHDB` and `FLUSHALL` delete the lists and streams that Redis's clients created (default `false`).
+    pub allow_flush: Option<bool>,
+}
+
+/// Section `[redis]`, validated.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RedisConfig {
+    /// Where the protocol is served, each as `host:port`. An empty list leaves the port closed.
+    pub listen: Vec<String>,
+    /// The namespace of database 0. It need not exist.
+    pub namespace: String,
+    /// Whether `FLUSHDB` and `FLUSHALL` are allowed.
+    pub allow_flush: bool,
+}
+
+impl RawRedis {
+    pub(super) fn or(self, other: Self) -> Self {
+        Self {
+            listen: self.listen.or(other.listen),
+            namespace: self.namespace.or(other.namespace),
+            allow_flush: self.allow_flush.or(other.allow_flush),
+        }
+    }
+
+    pub(super) fn validate(self) -> Result<RedisConfig, ConfigError> {
+        let namespace = self.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+        Namespace::required(namespace, "namespace")
+            .map_err(|_| invalid("redis.namespace", "the name of a namespace", namespace))?;
+        Ok(RedisConfig {
+            listen: addresses("redis.listen", self.listen.as_deref())?,
+            namespace: namespace.to_owned(),
+            allow_flush: self.allow_flush.unwrap_or(false),
+        })
+    }
+}
