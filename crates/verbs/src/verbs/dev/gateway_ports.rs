@@ -3,6 +3,7 @@
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
+use super::plan::own_ports;
 use crate::args::Dev;
 use crate::failure::{Failure, Result};
 
@@ -69,13 +70,25 @@ impl GatewayPorts {
     ///
     /// A port that a flag names must be free: a script would otherwise send its messages to another program.
     pub(super) fn plan(args: &Dev) -> Result<Vec<Self>> {
-        let mut planned = Vec::new();
+        let (mut planned, mut used) = (Vec::new(), own_ports(args));
         for protocol in &PROTOCOLS {
             let chosen = (protocol.chosen_port)(args);
             let usual = (args.base_port == Dev::BASE_PORT).then_some(protocol.usual_port);
             let Some(first) = chosen.or(usual) else {
                 continue;
             };
+            let row = first..first + args.nodes;
+            let mut others = used.iter();
+            if let Some((other, purpose)) =
+                others.find(|(other, _)| other.start < row.end && row.start < other.end)
+            {
+                let Protocol { title, flag, .. } = protocol;
+                return Err(Failure::Local(format!(
+                    "port {} for {title} is this cluster's port for {purpose}: choose others with {flag} PORT",
+                    first.max(other.start)
+                )));
+            }
+            used.push((row, protocol.title));
             let ports = Self { protocol, first };
             if chosen.is_some()
                 && let Some(why) = (0..args.nodes).find_map(|place| ports.probe(place).why_closed())
@@ -184,6 +197,12 @@ mod tests {
             said.contains(&format!("port {port} for RabbitMQ clients is in use")),
             "{said}"
         );
+    }
+
+    #[test]
+    fn a_chosen_port_is_none_of_the_cluster_itself() {
+        let said = first_ports(8400, Some(8500)).unwrap_err().lines().remove(0);
+        assert!(said.contains("this cluster's port for its peers"), "{said}");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::fs;
 use std::io::{ErrorKind, Read, Seek, SeekFrom};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -20,6 +21,17 @@ const PEER_PORTS: u16 = 100;
 const METRICS_PORTS: u16 = 200;
 /// The offset from the first client port to the console's port.
 const CONSOLE_PORT: u16 = 90;
+
+/// The ports that every cluster has, each row with its purpose.
+pub(super) fn own_ports(args: &Dev) -> Vec<(Range<u16>, &'static str)> {
+    let row = |above: u16, count: u16| args.base_port + above..args.base_port + above + count;
+    vec![
+        (row(0, args.nodes), "its own clients"),
+        (row(CONSOLE_PORT, 1), "the console"),
+        (row(PEER_PORTS, args.nodes), "its peers"),
+        (row(METRICS_PORTS, args.nodes), "metrics"),
+    ]
+}
 /// How much of a log is shown when a node does not start.
 const TAIL_BYTES: u64 = 4 * 1024;
 const TAIL_LINES: usize = 12;
