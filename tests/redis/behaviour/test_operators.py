@@ -1,0 +1,57 @@
+"""What operators see of Redis's clients: metrics, the list of clients, the node's log and the audit log."""
+
+import pytest
+from resp import Client, Error, refused
+from support import objects, wait_for
+
+pytestmark = [pytest.mark.differs, pytest.mark.parametrize("protocol", [2])]
+
+
+def test_the_list_of_clients_shows_protocol_program_and_work(r, cli, namespace):
+    r.pipeline("CLIENT SETNAME mailer", "CLIENT SETINFO LIB-NAME redis-py", f"LPUSH {namespace} a b")
+    (client,) = objects(cli, "cluster", "clients", "--publishes-to", namespace)
+    assert (client["protocol"], client["user"]) == ("redis", "anonymous")
+    assert client["program"].startswith("mailer")
+    assert [(one["queue"], one["messages"]) for one in client["destinations"]] == [(namespace, 2)]
+
+
+def test_a_client_that_waits_is_a_worker(r, block, cli):
+    r.pipeline("LPUSH jobs a", "RPOP jobs")
+    block("BRPOP jobs 0")
+    (queue,) = objects(cli, "queue", "show", "jobs")
+    assert {worker["protocol"] for worker in queue["workers"]["consumers"]} == {"redis"}
+
+
+def test_connections_and_calls_are_counted(r, block, node):
+    gauges = ['client_connections{protocol="redis"}', 'calls_in_flight{method="redis/blpop"}']
+    pushes = 'calls_total{method="redis/lpush",code="Ok"}'
+    waiter, before = block("BLPOP other 0"), node.metric(pushes)
+    while_open = {series: node.metric(series) for series in gauges}
+    r("LPUSH jobs a")
+    waiter.leave()
+    wait_for(lambda: node.metric(pushes) == before + 1)
+    wait_for(lambda: all(node.metric(series) < while_open[series] for series in gauges))
+
+
+def test_other_commands_are_unknown_and_the_log_names_the_page_once(new_cluster, protocol):
+    (node,) = new_cluster().nodes
+    for _ in range(2):
+        with Client(node, protocol) as r, refused("ERR", "ERR unknown command 'set'"):
+            r("set a b")
+    with Client(node, protocol) as r:
+        wait_for(lambda: "docs/migrating/redis.md" in node.log())
+        assert node.log().count("docs/migrating/redis.md") == 1
+        for command in ["GET a", "HSET a b c", "SADD a b", "ZADD a 1 b", "EVAL a 0", "WATCH a", "SUBSCRIBE a"]:
+            with refused("ERR", "unknown command"):
+                r(command)
+
+
+def test_unknown_commands_make_no_series(r, node):
+    assert r.pipeline("NONSENSE1", "CLIENT NONSENSE2") == [Error("ERR")] * 2
+    assert "nonsense" not in node.metrics().lower()
+
+
+def test_streams_are_audited_and_lists_are_not(r, cli):
+    before = objects(cli, "audit")
+    r.pipeline("LPUSH reply a", "RPOP reply", "XADD orders * n 1", "XADD orders * n 2", "DEL orders")
+    assert [entry["name"] for entry in objects(cli, "audit") if entry not in before] == ["orders", "orders"]
