@@ -38,6 +38,8 @@ spec:
     # For RabbitMQ's clients and tools, uncomment these ports and the TICKETRAIL_AMQP variables below:
     # - {name: amqp, port: 5672}
     # - {name: amqp-management, port: 15672}
+    # For Redis's clients, uncomment this port and TICKETRAIL_REDIS_LISTEN below:
+    # - {name: redis, port: 6379}
 ---
 # A drain of machines takes one node at a time, and none while another is away.
 apiVersion: policy/v1
@@ -111,6 +113,8 @@ spec:
             # For RabbitMQ's clients and tools. With IPv6, write [::] in place of 0.0.0.0:
             # - {name: TICKETRAIL_AMQP_LISTEN, value: "0.0.0.0:5672"}
             # - {name: TICKETRAIL_AMQP_MANAGEMENT_LISTEN, value: "0.0.0.0:15672"}
+            # Likewise for Redis's clients:
+            # - {name: TICKETRAIL_REDIS_LISTEN, value: "0.0.0.0:6379"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}
