@@ -7,7 +7,9 @@ use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::drivers::{Broker, Floor, Nats, Publisher, Rabbitmq, Redis, RedisWait, Ticketrail};
+use crate::drivers::{
+    Broker, Floor, Nats, Publisher, Rabbitmq, Redis, RedisLists, RedisWait, Ticketrail,
+};
 use crate::loads::{self, Load, Span};
 use crate::machine::Machine;
 use crate::results::{Figures, Measurement, Outcome, Results, Run};
@@ -82,7 +84,10 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 }
                 System::NatsSync | System::Nats => session.measure::<Nats>(&loads).await?,
                 System::Floor => session.measure::<Floor>(&loads).await?,
-                System::Redis => session.measure::<Redis>(&loads).await?,
+                System::Redis | System::TicketrailRedis => session.measure::<Redis>(&loads).await?,
+                System::RedisLists | System::TicketrailRedisLists => {
+                    session.measure::<RedisLists>(&loads).await?;
+                }
                 System::RedisWait => session.measure::<RedisWait>(&loads).await?,
             }
         }
@@ -148,7 +153,7 @@ impl Session<'_> {
         if self.system == System::TicketrailUser {
             user::close(&servers.endpoints()).await?;
         }
-        if self.system == System::TicketrailAmqp {
+        if self.system.is_gateway() {
             // The driver uses the first node. That must be the leader, as it is for RabbitMQ and for the gRPC client.
             let cluster = Ticketrail::connect(&grpc_endpoints()).await?;
             servers.put_first(cluster.leader("").await?);

@@ -21,6 +21,10 @@ pub(crate) enum System {
     TicketrailUser,
     /// Ticketrail through its AMQP port, with RabbitMQ's client. Only when asked for by name.
     TicketrailAmqp,
+    /// Ticketrail through its Redis port, with streams. Only when asked for by name.
+    TicketrailRedis,
+    /// The same with lists. Only when asked for by name.
+    TicketrailRedisLists,
     Rabbitmq,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
@@ -28,6 +32,8 @@ pub(crate) enum System {
     Nats,
     /// One node.
     Redis,
+    /// One node, with lists. Only when asked for by name.
+    RedisLists,
     /// A primary and two replicas.
     RedisWait,
     /// What no broker over gRPC can do without, and nothing else.
@@ -35,17 +41,20 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 15] = [
         Self::Ticketrail,
         Self::TicketrailBefore,
         Self::TicketrailTls,
         Self::TicketrailTlsClients,
         Self::TicketrailUser,
         Self::TicketrailAmqp,
+        Self::TicketrailRedis,
+        Self::TicketrailRedisLists,
         Self::Rabbitmq,
         Self::NatsSync,
         Self::Nats,
         Self::Redis,
+        Self::RedisLists,
         Self::RedisWait,
         Self::Floor,
     ];
@@ -65,10 +74,13 @@ impl System {
             Self::TicketrailTlsClients => "Ticketrail, TLS for clients",
             Self::TicketrailUser => "Ticketrail, as a user",
             Self::TicketrailAmqp => "Ticketrail, AMQP",
+            Self::TicketrailRedis => "Ticketrail, XADD",
+            Self::TicketrailRedisLists => "Ticketrail, LPUSH",
             Self::Rabbitmq => "RabbitMQ",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
             Self::Redis => "Redis, 1 node",
+            Self::RedisLists => "Redis, 1 node, LPUSH",
             Self::RedisWait => "Redis, WAIT 1",
             Self::Floor => "gRPC and fsync alone",
         }
@@ -89,6 +101,10 @@ impl System {
             Self::TicketrailAmqp => {
                 "the same nodes through the leader's AMQP port, with the client and the calls that RabbitMQ gets."
             }
+            Self::TicketrailRedis => {
+                "the same nodes through the leader's Redis port, with the client and the calls that Redis gets."
+            }
+            Self::TicketrailRedisLists => "the same port, with a list instead of a stream.",
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
                  RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
@@ -106,6 +122,7 @@ impl System {
                 "one node with `appendonly yes` and `appendfsync always`, and a stream with a consumer group. A confirmed \
                  message is fsynced on that node. Nothing is replicated: the messages are lost with the node or its disk."
             }
+            Self::RedisLists => "one such node, with a list instead of a stream.",
             Self::RedisWait => {
                 "a primary and two replicas, all with `appendfsync always`. `WAIT 1` follows each batch. A confirmed \
                  message is fsynced on the primary, and one replica has received it. Redis 7.0 promises no more; `WAITAOF` \
@@ -125,7 +142,7 @@ impl System {
 
     pub(crate) fn nodes(self) -> usize {
         match self {
-            Self::Redis => 1,
+            Self::Redis | Self::RedisLists => 1,
             _ => 3,
         }
     }
@@ -140,15 +157,24 @@ impl System {
         !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.is_variant()
     }
 
-    /// Whether it is Ticketrail with other settings than its defaults.
-    fn is_variant(self) -> bool {
+    /// Whether it is Ticketrail through the port for another broker's clients.
+    pub(crate) fn is_gateway(self) -> bool {
         matches!(
             self,
-            Self::TicketrailTls
-                | Self::TicketrailTlsClients
-                | Self::TicketrailUser
-                | Self::TicketrailAmqp
+            Self::TicketrailAmqp | Self::TicketrailRedis | Self::TicketrailRedisLists
         )
+    }
+
+    /// Whether it is one of the usual systems with other settings or calls.
+    fn is_variant(self) -> bool {
+        self.is_gateway()
+            || matches!(
+                self,
+                Self::TicketrailTls
+                    | Self::TicketrailTlsClients
+                    | Self::TicketrailUser
+                    | Self::RedisLists
+            )
     }
 
     /// Whether it can be put under this load.
@@ -163,6 +189,10 @@ impl System {
                 load,
                 Load::EndToEnd | Load::Publish | Load::Sync64 | Load::Sync1
             ),
+            Self::TicketrailRedis => Self::TicketrailAmqp.does(load) || load == Load::Stream,
+            Self::TicketrailRedisLists | Self::RedisLists => {
+                matches!(load, Load::Publish | Load::Sync64 | Load::Sync1)
+            }
             _ if load.is_only_for_ticketrail() => false,
             _ if load == Load::Ids => matches!(self, Self::NatsSync | Self::Nats),
             // It delays nothing without a plugin, and its streams have no groups.

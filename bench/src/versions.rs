@@ -23,7 +23,9 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
             | System::TicketrailTls
             | System::TicketrailTlsClients
             | System::TicketrailUser
-            | System::TicketrailAmqp => {
+            | System::TicketrailAmqp
+            | System::TicketrailRedis
+            | System::TicketrailRedisLists => {
                 add(
                     "ticketrail",
                     says(Command::new(&programs.ticketrail).arg("--version")),
@@ -49,7 +51,9 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
                 add("ticketrail, before", version);
             }
             System::Floor => {}
-            System::Redis | System::RedisWait => add("redis-server", package("redis-server")),
+            System::Redis | System::RedisLists | System::RedisWait => {
+                add("redis-server", package("redis-server"));
+            }
         }
     }
     for client in CLIENTS {

@@ -20,7 +20,7 @@ pub(crate) use address::Address;
 pub(crate) use floor::Floor;
 pub(crate) use nats::Nats;
 pub(crate) use rabbitmq::Rabbitmq;
-pub(crate) use redis::{Redis, RedisWait};
+pub(crate) use redis::{Redis, RedisLists, RedisWait};
 pub(crate) use ticketrail::Ticketrail;
 
 /// Becomes ready when the messages of one call of [`Publisher::publish`] are confirmed.

@@ -1,5 +1,5 @@
 //! Redis Streams by the `redis` crate: pipelines of XADD, and a consumer group whose acknowledgements go
-//! with the next XREADGROUP.
+//! with the next XREADGROUP. Lists get pipelines of LPUSH. It also drives Ticketrail's Redis port.
 
 use std::time::{Duration, Instant};
 
@@ -24,6 +24,9 @@ pub(crate) struct Redis(Primary);
 
 /// A primary, confirmed when one of its replicas has it too.
 pub(crate) struct RedisWait(Primary);
+
+/// As [`Redis`], but a queue is a list, which is only filled.
+pub(crate) struct RedisLists(Primary);
 
 struct Primary {
     client: Client,
@@ -61,6 +64,7 @@ impl Primary {
         Ok(RedisPublisher {
             connection: open(&self.client).await?,
             queue: queue.to_owned(),
+            is_list: false,
             replicas,
         })
     }
@@ -157,9 +161,43 @@ macro_rules! broker {
 broker!(Redis, None);
 broker!(RedisWait, Some(1));
 
+impl Broker for RedisLists {
+    type Publisher = RedisPublisher;
+    type Subscriber = RedisSubscriber;
+
+    async fn connect(endpoints: &[String]) -> Result<Self> {
+        Ok(Self(Primary::connect(endpoints).await?))
+    }
+
+    /// Its first element makes it.
+    async fn create_queue(&self, _: &str) -> Result<()> {
+        Ok(())
+    }
+
+    async fn delete_queue(&self, queue: &str) -> Result<()> {
+        self.0.delete_queue(queue).await
+    }
+
+    async fn leader(&self, _: &str) -> Result<usize> {
+        Ok(0)
+    }
+
+    async fn publisher(&self, queue: &str, _: usize) -> Result<RedisPublisher> {
+        Ok(RedisPublisher {
+            is_list: true,
+            ..self.0.publisher(queue, None).await?
+        })
+    }
+
+    async fn subscriber(&self, _: &str, _: usize, _: u16) -> Result<RedisSubscriber> {
+        bail!("lists have no acknowledgements")
+    }
+}
+
 pub(crate) struct RedisPublisher {
     connection: MultiplexedConnection,
     queue: String,
+    is_list: bool,
     /// Those that must have it before it counts as confirmed.
     replicas: Option<u32>,
 }
@@ -168,13 +206,11 @@ impl Publisher for RedisPublisher {
     async fn publish(&mut self, bodies: Vec<Bytes>) -> Result<Confirm> {
         let mut pipeline = pipe();
         for body in &bodies {
-            pipeline
-                .cmd("XADD")
-                .arg(&self.queue)
-                .arg("*")
-                .arg(FIELD)
-                .arg(&body[..])
-                .ignore();
+            let command = match self.is_list {
+                true => pipeline.cmd("LPUSH").arg(&self.queue),
+                false => pipeline.cmd("XADD").arg(&self.queue).arg("*").arg(FIELD),
+            };
+            command.arg(&body[..]).ignore();
         }
         if let Some(replicas) = self.replicas {
             pipeline.cmd("WAIT").arg(replicas).arg(WAIT_MS);

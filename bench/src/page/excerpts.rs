@@ -87,7 +87,7 @@ fn title(results: &Results, system: System) -> String {
     let program = match system {
         System::Rabbitmq => "rabbitmq-server",
         System::Nats | System::NatsSync => "nats-server",
-        System::Redis | System::RedisWait => "redis-server",
+        System::Redis | System::RedisLists | System::RedisWait => "redis-server",
         _ => "ticketrail",
     };
     let mut newest_first = results.runs.iter().rev();

@@ -65,12 +65,17 @@ impl Servers {
             System::TicketrailTlsClients => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::ForClients)?
             }
-            System::TicketrailAmqp => ticketrail::plan_with_amqp(&folder, &programs.ticketrail)?,
+            System::TicketrailAmqp => {
+                ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--amqp-listen")?
+            }
+            System::TicketrailRedis | System::TicketrailRedisLists => {
+                ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--redis-listen")?
+            }
             System::Rabbitmq => rabbitmq::plan(&folder)?,
             System::NatsSync => nats::plan(&folder, &programs.nats, nats::Sync::Always)?,
             System::Nats => nats::plan(&folder, &programs.nats, nats::Sync::Default)?,
             System::Floor => floor::plan(&folder)?,
-            System::Redis => redis::plan(&folder, 0)?,
+            System::Redis | System::RedisLists => redis::plan(&folder, 0)?,
             System::RedisWait => redis::plan(&folder, 2)?,
         };
         let mut servers = Self {

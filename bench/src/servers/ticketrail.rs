@@ -10,7 +10,7 @@ use crate::ca;
 
 const CLIENTS: u16 = 27_100;
 const PEERS: u16 = 27_110;
-const AMQP: u16 = 27_120;
+const GATEWAY: u16 = 27_120;
 
 /// Which connections are encrypted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,13 +51,13 @@ pub(super) fn plan(folder: &Path, program: &Path, tls: Tls) -> Result<Plan> {
     })
 }
 
-/// The same nodes without TLS, whose endpoints are their AMQP ports.
-pub(super) fn plan_with_amqp(folder: &Path, program: &Path) -> Result<Plan> {
+/// The same nodes without TLS, whose endpoints are the ports that `flag` opens for another protocol.
+pub(super) fn plan_with_gateway(folder: &Path, program: &Path, flag: &str) -> Result<Plan> {
     let Plan { helpers, nodes } = plan(folder, program, Tls::Off)?;
-    let nodes = (AMQP + 1..).zip(nodes).map(|(port, node)| {
+    let nodes = (GATEWAY + 1..).zip(nodes).map(|(port, node)| {
         let address = format!("127.0.0.1:{port}");
         NodePlan {
-            launch: node.launch.arguments(["--amqp-listen", &address]),
+            launch: node.launch.arguments([flag, &address]),
             endpoint: Some(address),
         }
     });
