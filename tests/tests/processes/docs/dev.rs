@@ -11,12 +11,13 @@ use tokio::time::timeout;
 
 /// Far above what it takes, for busy machines.
 const PATIENCE: Duration = Duration::from_secs(40);
-/// Ports of a cluster, from its first one: clients of three nodes, AMQP, RabbitMQ's HTTP API, the console, then peers and metrics.
-const PORTS: [u16; 16] = [
-    0, 1, 2, AMQP, 11, 12, MANAGEMENT, 21, 22, CONSOLE, 100, 101, 102, 200, 201, 202,
+/// Ports of a cluster, from its first one: clients of three nodes, AMQP, RabbitMQ's HTTP API, Redis, the console, then peers and metrics.
+const PORTS: [u16; 19] = [
+    0, 1, 2, AMQP, 11, 12, MANAGEMENT, 21, 22, REDIS, 31, 32, CONSOLE, 100, 101, 102, 200, 201, 202,
 ];
 const AMQP: u16 = 10;
 const MANAGEMENT: u16 = 20;
+const REDIS: u16 = 30;
 const CONSOLE: u16 = 90;
 
 /// A running `ticketrail dev`; it stops its nodes when this is dropped.
@@ -40,6 +41,7 @@ impl Dev {
             .args(["dev", "--base-port", &base_port.to_string()])
             .args(["--amqp", &(base_port + AMQP).to_string()])
             .args(["--amqp-management", &(base_port + MANAGEMENT).to_string()])
+            .args(["--redis", &(base_port + REDIS).to_string()])
             .args(more)
             .env_remove(super::ONE_PAGE)
             .envs(test_environment())
@@ -77,6 +79,11 @@ impl Dev {
     /// Where its pages are.
     pub(crate) fn console(&self) -> String {
         format!("http://{}", local(self.base_port + CONSOLE))
+    }
+
+    /// Where its first node serves Redis's clients.
+    pub(crate) fn redis_port(&self) -> u16 {
+        self.base_port + REDIS
     }
 
     /// Where its nodes serve their metrics.
@@ -142,7 +149,8 @@ impl Dev {
 fn on_the_pages(port: u16) -> String {
     local(match port {
         AMQP..MANAGEMENT => 5672 + port - AMQP,
-        MANAGEMENT..CONSOLE => 15672 + port - MANAGEMENT,
+        MANAGEMENT..REDIS => 15672 + port - MANAGEMENT,
+        REDIS..CONSOLE => 6379 + port - REDIS,
         _ => 7400 + port,
     })
 }

@@ -1,6 +1,8 @@
 //! One page being read: its cluster, its shell, its folder.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::Path;
 use std::process::Command;
 
 use tempfile::TempDir;
@@ -58,6 +60,7 @@ impl Session {
         std::os::unix::fs::symlink(Program::Product.path(), programs.join("ticketrail")).unwrap();
         let flags: &[&str] = if is_secure { &["--secure"] } else { &[] };
         let dev = Dev::start(folder.path(), flags).await;
+        redirect_redis_cli(&programs, dev.redis_port());
         let mut path = std::env::var("PATH").unwrap_or_default();
         if let Some(python) = &python {
             path = format!("{}:{path}", python.parent().unwrap().display());
@@ -226,6 +229,16 @@ impl Session {
         });
         shown.collect()
     }
+}
+
+/// Puts a `redis-cli` into `programs`, the first folder of `PATH`. It calls the real one with the page's cluster, since the default port
+/// may be somebody's Redis. It prints as it does at a terminal.
+fn redirect_redis_cli(programs: &Path, port: u16) {
+    let file = programs.join("redis-cli");
+    let script =
+        format!("#!/bin/sh\nPATH=${{PATH#*:}}\nexec redis-cli -p {port} --no-raw \"$@\"\n");
+    fs::write(&file, script).unwrap();
+    fs::set_permissions(file, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
 /// The node whose file of `ticketrail init` a command names. That file has the data folder of a real machine.

@@ -1,7 +1,7 @@
 //! Whether an output looks as a page says: what differs from run to run is made alike on both sides, so that the
 //! pages can show what was really seen.
 //!
-//! Alike are, always: times and rates with their unit, dates, times of day, receipts, tokens, identities of clusters and secrets, ports that a client got
+//! Alike are, always: times and rates with their unit, dates, times of day, receipts, tokens, ids of Redis's entries, identities of clusters and secrets, ports that a client got
 //! from its system, and how many blanks stand between two words. Where the page's comment says so, all numbers and sizes, or who leads. A line `...` of a page
 //! stands for any lines.
 
@@ -74,6 +74,7 @@ fn word_shape(word: &str, varies: Varies) -> String {
         _ if word.starts_with("trk1_") => "TOKEN",
         _ if is_receipt(word) => "RECEIPT",
         _ if is_moment(word) || is_day_or_minute(word) => "MOMENT",
+        _ if is_entry_id(word) => "ENTRY",
         _ if is_client(word) => "CLIENT",
         "leader" | "follower" if varies.roles => "ROLE",
         // A column in which a number may stand or not.
@@ -134,6 +135,12 @@ fn is_day_or_minute(word: &str) -> bool {
     ["0000-00-00", "00:00"].contains(&zeros.as_str())
 }
 
+/// Such as `"1797892949412-0"`, which begins with a time in milliseconds.
+fn is_entry_id(word: &str) -> bool {
+    let zeros = word.replace(|c: char| c.is_ascii_digit(), "0");
+    zeros.starts_with("\"0000000000000-0")
+}
+
 /// Where a client connects from.
 fn is_client(word: &str) -> bool {
     let address = word.parse::<SocketAddr>();
@@ -168,6 +175,7 @@ fn what_varies_is_alike_and_what_does_not_is_not() {
         "trk1_fedcba9876543210_b... has the id 1234567890123456",
         strict
     ));
+    assert!(same("\"1797892949412-0\"", "\"1797892950007-0\"", strict));
     assert!(!same("127.0.0.1:7400", "127.0.0.1:7401", strict));
     assert!(!same("message 7 stored", "message 8 stored", strict));
     assert!(!same("one", "one\ntwo", strict));
