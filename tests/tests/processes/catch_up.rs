@@ -7,9 +7,11 @@ use bytes::Bytes;
 use ticketrail_tests::cluster::NodeId;
 use ticketrail_tests::cluster::checks::{agreed, conserved};
 use ticketrail_tests::cluster::consumer::{self, body};
+use ticketrail_tests::cluster::members::Entrance;
 use ticketrail_tests::cluster::producer::{item, publish};
 use ticketrail_tests::cluster::{Clients, Cluster, Consumer, Producer, secs, until};
 
+use crate::membership::hand_over_to;
 use crate::number;
 use crate::rolling::load::{Load, QUEUE};
 
@@ -19,6 +21,7 @@ const BODY_BYTES: usize = 64 << 10;
 const BATCH: usize = 16;
 /// A segment of the log has 64 MiB: the next one has to begin before the last can go.
 const AWAY_MIB: usize = 96;
+const KEEP_LITTLE: &str = "[snapshots]\nevery_bytes = 4194304\nlog_bytes_kept = 1048576\n";
 
 fn installs(cluster: &Cluster, id: NodeId) -> usize {
     let text = cluster.log_text(id);
@@ -65,11 +68,10 @@ enum Away {
 }
 
 async fn comes_back(way: Away) {
-    let keep_little = "[snapshots]\nevery_bytes = 4194304\nlog_bytes_kept = 1048576\n";
     let cluster = Cluster::builder()
         .default_segments()
         .alone()
-        .config(keep_little)
+        .config(KEEP_LITTLE)
         .start()
         .await;
     cluster.queue(BACKLOG).create().await;
@@ -132,4 +134,24 @@ async fn a_node_that_stood_still_beyond_the_log_comes_back_by_snapshot_and_deliv
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_that_was_killed_and_away_beyond_the_log_comes_back_by_snapshot_and_delivers() {
     comes_back(Away::Killed).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_fetches_the_snapshot_of_a_leader_that_joined_while_it_was_away() {
+    let builder = Cluster::builder().default_segments().config(KEEP_LITTLE);
+    let mut cluster = builder.alone().start().await;
+    cluster.queue(BACKLOG).create().await;
+    let mut producer = Producer::open(&cluster, "away").await;
+    let away = cluster.follower().await;
+    cluster.kill(away);
+    cluster.prepare_node(4, Entrance::Join);
+    cluster.spawn(4);
+    cluster.voters_are(&[1, 2, 3, 4]).await;
+    let published = outgrow(&cluster, away, &mut producer).await;
+    hand_over_to(&cluster, 4).await;
+    cluster.spawn(away);
+    cluster.serves(away).await;
+    assert_eq!(installs(&cluster, away), 1);
+    assert_eq!(cluster.stats(BACKLOG).await.published, published);
+    agreed(&cluster).await;
 }

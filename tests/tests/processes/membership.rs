@@ -91,7 +91,7 @@ async fn says(cluster: &Cluster, id: NodeId, words: &str) {
 }
 
 /// Asks for a leader. Another one may win the election, and the command says so.
-async fn hand_over_to(cluster: &Cluster, node: NodeId) {
+pub(crate) async fn hand_over_to(cluster: &Cluster, node: NodeId) {
     let transfer = async || {
         let output = cluster
             .ticketrail(&["cluster", "transfer", &node.to_string()])

@@ -159,6 +159,8 @@ impl Offering {
             header: self.peer_header.to(target),
             vote: Some(codec::vote_to_peer(&vote)),
             last_log_id: Some(codec::id_to_peer(wanted)),
+            // Addresses are the transport's business.
+            leader_address: String::new(),
             absences: absences.to_vec(),
         });
         let call = self.transport.call(target, request, ANSWER_MAX);

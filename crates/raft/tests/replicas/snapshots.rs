@@ -255,6 +255,7 @@ async fn an_offer_of_an_old_leader_and_reads_of_nothing_are_refused() {
     });
     let offer = |term, committed| {
         PeerRequest::OfferSnapshot(peer::OfferSnapshotRequest {
+            leader_address: String::new(),
             absences: Vec::new(),
             header: header.clone(),
             vote: Some(peer::Vote {

@@ -55,8 +55,14 @@ impl PeerEndpoint {
     }
 
     async fn ask(&self, request: PeerRequest) -> Result<PeerResponse, Status> {
-        self.check(request.header(), 0)?;
+        let sender = self.check(request.header(), 0)?.node;
         self.peers.join_barrier().check()?;
+        if let PeerRequest::OfferSnapshot(offer) = &request
+            && offer.vote.as_ref().map(|vote| vote.term)
+                >= Some(self.broker.leadership().borrow().term)
+        {
+            self.peers.set_leader_address(sender, &offer.leader_address);
+        }
         let answer = self.broker.replica().handle(request).await;
         answer.map_err(|refusal| refused(&refusal).into_status())
     }

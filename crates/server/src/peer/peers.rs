@@ -186,6 +186,25 @@ impl Peers {
         result
     }
 
+    /// Learns the address of a leader that offers a snapshot. It may have joined or moved after this node's last entry.
+    pub(super) fn set_leader_address(&self, leader: NodeId, address: &str) {
+        let mut links = write(&self.0.links);
+        let known = links.get(&leader).map(|link| link.dialer.address.as_str());
+        if address.is_empty() || known == Some(address) {
+            return;
+        }
+        match PeerLink::new(address, self.0.encryption.clone()) {
+            Ok(link) => drop(links.insert(leader, Arc::new(link))),
+            Err(error) => tracing::error!(%error, "a member cannot be reached at its address"),
+        }
+    }
+
+    /// Where the log says that this node serves other nodes.
+    fn own_address(&self) -> Option<String> {
+        let mut members = self.broker().as_ref()?.replica().status().members;
+        Some(members.remove(&self.0.me.node)?.address.peer)
+    }
+
     /// Records contact with a peer's process, and its wall clock unless that is 0. Ends the peer's backoff.
     pub(crate) fn heard(&self, peer: PeerProcess, wall_ms: u64) {
         let Some(link) = self.link(peer.node) else {
@@ -347,13 +366,16 @@ impl Transport for Peers {
     fn call(
         &self,
         target: NodeId,
-        request: PeerRequest,
+        mut request: PeerRequest,
         wait: Duration,
     ) -> BoxFuture<'static, Result<PeerResponse, TransportError>> {
         let Some(link) = self.link(target).or_else(|| self.new_link(target)) else {
             let reason = "its address is not known".to_owned();
             return async move { Err(TransportError::Unreachable { target, reason }) }.boxed();
         };
+        if let PeerRequest::OfferSnapshot(offer) = &mut request {
+            offer.leader_address = self.own_address().unwrap_or_default();
+        }
         let peers = self.clone();
         let answer = match request {
             PeerRequest::AppendEntries(mut request) => {
