@@ -151,3 +151,18 @@ def test_many_waiters_get_one_each_for_a_few_commands(r, connect, logged_command
     assert sorted(int(number_in(waiter.answer())) for waiter in waiters) == list(range(count))
     assert {waiter("PING") for waiter in waiters} == {"PONG"}
     assert logged_commands() - before <= 6 * count
+
+
+@pytest.mark.differs
+def test_an_acknowledgement_and_the_blocking_read_behind_it_share_an_entry(r, cluster):
+    def shared_entries():
+        series = ("entry_commands_count", 'entry_commands_bucket{le="1"}')
+        return sum(node.metric(series[0]) - node.metric(series[1]) for node in cluster.nodes)
+
+    r("XGROUP CREATE orders g 0 MKSTREAM")
+    first, _ = r("XADD orders * n 1"), r("XADD orders * n 2")
+    r("XREADGROUP GROUP g ada COUNT 1 STREAMS orders >")
+    before = shared_entries()
+    acknowledged, read = r.pipeline(f"XACK orders g {first}", "XREADGROUP GROUP g ada BLOCK 0 STREAMS orders >")
+    assert acknowledged == 1 and read
+    assert shared_entries() > before

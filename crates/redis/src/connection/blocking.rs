@@ -2,7 +2,7 @@
 
 use std::future::pending;
 
-use ticketrail_broker::{Bound, Problem, Turn, Waiter};
+use ticketrail_broker::{Bound, Problem, Turn, Waiter, Wanted};
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_proto::error::Reason;
 use tokio::time::{Instant, sleep_until};
@@ -21,6 +21,14 @@ impl Connection {
             timeout,
         } = wait;
         let deadline = timeout.and_then(|timeout| Instant::now().checked_add(timeout));
+        // A worker's `XACK` or `LREM` and its next read share an entry, if there is a message that no earlier waiter needs.
+        if !self.batch.is_empty() && self.is_next(&wanted).await {
+            self.socket.check_present().await?;
+            let reply = self.perform(&attempt).await;
+            if !is_empty(&reply) {
+                return reply;
+            }
+        }
         // Its earlier replies must not be written while it has a turn, for which others would wait.
         self.flush().await?;
         let broker = self.link.admit().await?;
@@ -53,6 +61,13 @@ impl Connection {
             }
         }
         Ok(Reply::NullArray)
+    }
+
+    /// Whether it would get a turn at once.
+    async fn is_next(&mut self, wanted: &[Wanted]) -> bool {
+        let namespace = &self.link.namespace;
+        let admitted = self.link.admit().await;
+        admitted.is_ok_and(|broker| broker.wait_for(namespace, wanted.to_vec()).has_turn())
     }
 
     /// `None` if the time is over, or the node stops.

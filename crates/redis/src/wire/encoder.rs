@@ -3,6 +3,7 @@
 use std::fmt::{Display, Write as _};
 
 use bytes::{BufMut as _, BytesMut};
+use itoa::{Buffer, Integer};
 
 /// The version of the protocol, which a client chooses with `HELLO`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,11 +30,11 @@ impl Encoder<'_> {
     }
 
     pub(crate) fn integer(&mut self, number: i64) {
-        self.line(':', number);
+        self.number(b':', number);
     }
 
     pub(crate) fn bulk(&mut self, bytes: &[u8]) {
-        self.line('$', bytes.len());
+        self.number(b'$', bytes.len());
         self.bytes.reserve(bytes.len() + 2);
         self.bytes.put_slice(bytes);
         self.bytes.put_slice(b"\r\n");
@@ -41,9 +42,12 @@ impl Encoder<'_> {
 
     /// Two numbers with a dash between them, as a string.
     pub(crate) fn id(&mut self, first: u64, second: u64) {
-        let digits = |number: u64| number.checked_ilog10().unwrap_or(0) + 1;
-        let length = digits(first) + 1 + digits(second);
-        self.line('$', format_args!("{length}\r\n{first}-{second}"));
+        let (mut one, mut other) = (Buffer::new(), Buffer::new());
+        let (first, second) = (one.format(first), other.format(second));
+        self.number(b'$', first.len() + 1 + second.len());
+        for part in [first, "-", second, "\r\n"] {
+            self.bytes.extend_from_slice(part.as_bytes());
+        }
     }
 
     /// Text for people, which `redis-cli` prints without quotes.
@@ -63,7 +67,7 @@ impl Encoder<'_> {
     }
 
     pub(crate) fn array(&mut self, items: usize) {
-        self.line('*', items);
+        self.number(b'*', items);
     }
 
     pub(crate) fn set(&mut self, items: usize) {
@@ -78,6 +82,17 @@ impl Encoder<'_> {
         match self.version {
             Version::Resp2 => self.line(resp2.0, resp2.1),
             Version::Resp3 => self.line(resp3.0, resp3.1),
+        }
+    }
+
+    /// Every message has several of these lines, for which `write!` is too slow.
+    fn number(&mut self, kind: u8, number: impl Integer) {
+        for part in [
+            &[kind][..],
+            Buffer::new().format(number).as_bytes(),
+            b"\r\n",
+        ] {
+            self.bytes.extend_from_slice(part);
         }
     }
 
