@@ -95,6 +95,10 @@ def test_each_command_needs_its_right(closed, log_in, admin, right):
         for command in COMMANDS[needed].format(**keys).split(", "):
             (answer,) = r.pipeline(command)
             assert not isinstance(answer, Error) if needed in (right, "watch") else answer == Error("NOPERM"), command
+    if right == "watch":
+        for needed, command in [("operate", "LREM {l} 1 a"), ("peek", "LPOS {l} a")]:
+            with refused("NOPERM", needed):
+                r(command.format(**keys))
 
 
 def test_a_command_that_does_two_things_needs_both_rights(closed, log_in, admin):

@@ -9,7 +9,6 @@ use tokio::time::Instant;
 
 use super::reads::Reader;
 use super::types::Summary;
-use crate::access::Resource;
 use crate::bodies::NotRead;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::contents::reader::LOOK_MESSAGES;
@@ -24,14 +23,15 @@ type NamePage = (Vec<(String, Summary)>, Option<u64>);
 
 impl AuthorizedBroker {
     /// Searches a list for elements with this body, from one end. Stops after `count` matches or `compared_max` elements. Each match comes
-    /// with its distance from that end. A missing list has none.
+    /// with its distance from that end. A missing list has none. `right` is `peek`, or `operate` for a caller that will remove the matches.
     ///
     /// # Errors
-    /// The caller has neither `peek` nor `operate`; it is a stream; no leader in time; the search took until `deadline`.
+    /// The caller lacks the right; it is a stream; no leader in time; the search took until `deadline`.
     #[inline(never)]
     #[expect(clippy::too_many_arguments)]
     pub fn find_elements<'a>(
         &'a self,
+        right: Right,
         namespace: &'a str,
         name: &'a str,
         body: &'a [u8],
@@ -42,12 +42,7 @@ impl AuthorizedBroker {
     ) -> BoxFuture<'a, Result<Vec<(u64, MessageRef)>, Problem>> {
         Box::pin(async move {
             let (namespace, name) = Name::new(namespace, name, "name")?.parts();
-            if !self
-                .caller()
-                .may(Right::Operate, Resource::name(namespace, name))
-            {
-                self.require(Right::Peek, namespace, name).await?;
-            }
+            self.require(right, namespace, name).await?;
             let reader = Reader::new(self, namespace);
             let look = |state: &State| reader.list(state, name).map(|view| view.id);
             let list = match self.broker().read(deadline, look).await? {

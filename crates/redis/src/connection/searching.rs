@@ -3,6 +3,7 @@
 use std::mem;
 
 use ticketrail_broker::{Action, AuthorizedBroker, CallKind, Operation, Summary};
+use ticketrail_core::Right;
 use ticketrail_core::command::MessageRef;
 
 use super::Connection;
@@ -45,9 +46,13 @@ impl Connection {
     ) -> Result<Vec<(u64, MessageRef)>, Error> {
         let (namespace, Search { name, body, .. }) = (&self.link.namespace, search);
         let (from, compared_max) = (search.from, search.compared_max);
+        let right = match search.removes() {
+            true => Right::Operate,
+            false => Right::Peek,
+        };
         let find = |broker: AuthorizedBroker, due| async move {
             let finding =
-                broker.find_elements(namespace, name, body, from, count, compared_max, due);
+                broker.find_elements(right, namespace, name, body, from, count, compared_max, due);
             finding.await
         };
         self.socket
