@@ -64,6 +64,9 @@ struct RunArguments {
     /// Seconds of the same load before that.
     #[arg(long, default_value_t = 2)]
     warm_up_seconds: u64,
+    /// The COUNT of each XREADGROUP, up to the prefetch that the consumers of other systems have.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u16).range(1..))]
+    redis_count: u16,
     /// The program of Ticketrail, a release build.
     #[arg(long, default_value = "../target/release/ticketrail")]
     ticketrail: PathBuf,

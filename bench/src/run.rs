@@ -1,6 +1,7 @@
 //! One call of `run`: rounds of all systems, one after the other, so that whatever changes on the machine
 //! meanwhile touches all of them.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
@@ -8,7 +9,7 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::drivers::{
-    Broker, Floor, Nats, Publisher, Rabbitmq, Redis, RedisLists, RedisWait, Ticketrail,
+    Broker, Floor, Nats, Publisher, REDIS_COUNT, Rabbitmq, Redis, RedisLists, RedisWait, Ticketrail,
 };
 use crate::loads::{self, Load, Span};
 use crate::machine::Machine;
@@ -49,6 +50,7 @@ async fn all(arguments: &RunArguments) -> Result<()> {
         seconds: arguments.seconds,
         warm_up_seconds: arguments.warm_up_seconds,
     });
+    REDIS_COUNT.store(arguments.redis_count, Relaxed);
     for round in 0..arguments.rounds {
         let loads = arguments.loads.iter().copied();
         let loads: Vec<_> = loads

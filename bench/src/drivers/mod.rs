@@ -20,7 +20,7 @@ pub(crate) use address::Address;
 pub(crate) use floor::Floor;
 pub(crate) use nats::Nats;
 pub(crate) use rabbitmq::Rabbitmq;
-pub(crate) use redis::{Redis, RedisLists, RedisWait};
+pub(crate) use redis::{REDIS_COUNT, Redis, RedisLists, RedisWait};
 pub(crate) use ticketrail::Ticketrail;
 
 /// Becomes ready when the messages of one call of [`Publisher::publish`] are confirmed.
@@ -142,7 +142,7 @@ pub(crate) trait Publisher: Send + 'static {
 }
 
 pub(crate) trait Subscriber: Send + 'static {
-    /// Waits for a message; gives those that are there, at most [`RECEIVED_MAX`].
+    /// Waits for a message; gives those that are there, at most [`RECEIVED_MAX`] or [`REDIS_COUNT`].
     fn receive(&mut self) -> impl Future<Output = Result<Vec<Bytes>>> + Send;
 
     /// Acknowledges what [`receive`](Subscriber::receive) gave, in the background where the library can.
