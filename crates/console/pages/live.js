@@ -17,7 +17,7 @@ import { me } from "./rights.js";
  * @property {{name: string, until: number | null} | null} last_worker
  * @property {Kept} [stream] only of a stream
  */
-/** @typedef {{first_offset: number, end_offset: number, first_at: number | null, last_at: number | null}} Kept what a stream keeps */
+/** @typedef {{first_offset: number, end_offset: number, messages: number, first_at: number | null, last_at: number | null}} Kept what a stream keeps */
 /** @typedef {{name: string, next_offset: number, oldest_pending_offset: number, lag: number, pending_at: number | null}} Place a group on its stream */
 /** @typedef {Queue & {group: Place}} Group its `name` is that of its stream */
 /**

@@ -239,7 +239,7 @@ function queueBox(queue, targets, x, y) {
 
 /** A stream, with its groups where a queue has its workers. @param {import("./map-layout.js").PlacedQueue} placed @param {Places} at */
 function streamBoxes({ queue, row, groups, moreGroups }, at) {
-  const kept = queue.stream ? queue.stream.end_offset - queue.stream.first_offset : 0;
+  const kept = queue.stream?.messages ?? 0;
   const found = trouble(queue);
   const state = [`${count(kept)} retained`, found?.word ?? `${rate(queue.came)} in`, moreGroups > 0 && many(moreGroups, "more group")].filter(Boolean).join(" · ");
   /** @type {Point} */

@@ -88,7 +88,7 @@ function queueTable(height) {
     return number > 0 ? h("a", { class: "bad", href: path("dead-letters", queue.namespace, queue.name) }, count(number)) : "–";
   };
   const waits = (/** @type {Queue} */ queue) =>
-    (queue.stream ? h("small", {}, `${count(queue.stream.end_offset - queue.stream.first_offset)} retained`) : count(waiting(queue, targets)));
+    (queue.stream ? h("small", {}, `${count(queue.stream.messages)} retained`) : count(waiting(queue, targets)));
   /** A stream delivers nothing itself. */
   const ofWork = (/** @type {(queue: Queue) => string} */ cell) => (/** @type {Queue} */ queue) => (queue.stream ? "–" : cell(queue));
   const age = (/** @type {Queue} */ queue) => (queue.oldest_at ? live.at - queue.oldest_at : 0);

@@ -67,9 +67,9 @@ export function streamPage(namespace, name) {
 }
 
 /** @param {import("./live.js").Queue} queue @param {import("./live.js").Kept} kept */
-function stateOf(queue, { first_offset: first, end_offset: end, first_at }) {
-  const since = end > first ? ` since ${clock(first_at)}` : "";
-  return `It keeps ${many(end - first, "message")}${since}; ${rate(queue.came)} in; ${bytes(queue.bytes)}.`;
+function stateOf(queue, { messages, first_at }) {
+  const since = messages > 0 ? ` since ${clock(first_at)}` : "";
+  return `It keeps ${many(messages, "message")}${since}; ${rate(queue.came)} in; ${bytes(queue.bytes)}.`;
 }
 
 /** @param {QueueName} of */

@@ -73,10 +73,12 @@ impl Model {
                 }
                 None => None,
             };
+            let named = message.holder().and_then(|id| self.named.get(&id));
             let known = holders.iter().position(|there| there.holder == holder);
             let place = known.unwrap_or_else(|| {
                 holders.push(HolderView {
                     holder,
+                    name: named.map(|named| named.name.clone()),
                     client,
                     messages: 0,
                     since: None,

@@ -1,5 +1,7 @@
 """What operators see of Redis's clients: metrics, the list of clients, the node's log and the audit log."""
 
+import re
+
 import pytest
 from resp import Client, Error, refused
 from support import objects, wait_for
@@ -55,3 +57,20 @@ def test_streams_are_audited_and_lists_are_not(r, cli):
     before = objects(cli, "audit")
     r.pipeline("LPUSH reply a", "RPOP reply", "XADD orders * n 1", "XADD orders * n 2", "DEL orders")
     assert [entry["name"] for entry in objects(cli, "audit") if entry not in before] == ["orders", "orders"]
+
+
+def test_the_list_of_leases_names_the_consumer(r, cli):
+    r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1", "XREADGROUP GROUP billing ada STREAMS orders >")
+    assert [holder["name"] for holder in objects(cli, "lease", "list", "orders")] == ["ada"]
+    assert "consumer ada" in cli("lease", "list", "orders").stdout
+
+
+def test_a_stream_shows_its_deleted_entries_and_when_it_expires(r, cli):
+    _, second = r.pipeline("XADD orders * item pen colour red", "XADD orders * n 2")
+    assert objects(cli, "queue", "show", "orders")[0]["expires_in_seconds"] is None
+    r.pipeline(f"XDEL orders {second}", "EXPIRE orders 7200")
+    assert 7000 < objects(cli, "queue", "show", "orders")[0]["expires_in_seconds"] <= 7200
+    shown = cli("queue", "show", "orders").stdout
+    assert re.search(r"^deleted +1$", shown, re.MULTILINE)
+    assert "expires in" in shown
+    assert cli("stream", "read", "orders", "--from", "earliest").stdout.rstrip().endswith("item=pen colour=red")

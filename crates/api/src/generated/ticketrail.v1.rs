@@ -4105,6 +4105,9 @@ pub struct LeaseHolder {
     /// The time until its last lease expires, unless it is renewed.
     #[prost(message, optional, tag = "6")]
     pub lease_remaining: ::core::option::Option<::prost_types::Duration>,
+    /// Its name, if it is a consumer of a Redis client. Since release 0.4.0.
+    #[prost(string, tag = "7")]
+    pub name: ::prost::alloc::string::String,
 }
 /// Asks to end leases.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5138,6 +5141,9 @@ pub struct Queue {
     /// The range of messages that a stream retains. Absent for a work queue. Since release 0.3.0.
     #[prost(message, optional, tag = "14")]
     pub stream: ::core::option::Option<StreamState>,
+    /// The time until it is deleted with its messages, if a Redis client has set one with EXPIRE. Since release 0.4.0.
+    #[prost(message, optional, tag = "15")]
+    pub expires_in: ::core::option::Option<::prost_types::Duration>,
 }
 /// The range of messages that a stream retains.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

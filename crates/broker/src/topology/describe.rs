@@ -37,6 +37,8 @@ pub(super) fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
 }
 
 pub(super) fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
+    let expires_at = view.unused_at.filter(|_| view.expires);
+    let expires_in_ms = expires_at.map(|at| at.0.saturating_sub(state.lease_now().0));
     let queue = v1::Queue {
         namespace: view.namespace.to_owned(),
         name: view.name.to_owned(),
@@ -50,6 +52,7 @@ pub(super) fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
         stats: None,
         active_consumer: None,
         first_failing: None,
+        expires_in: expires_in_ms.map(ticketrail_proto::settings::duration),
         labels: BTreeMap::new(),
         stream: view.stream.map(|stream| v1::StreamState {
             first_offset: stream.first_offset.0,

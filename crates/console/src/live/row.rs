@@ -66,6 +66,8 @@ pub(super) struct Queue {
 struct Kept {
     first_offset: u64,
     end_offset: u64,
+    /// Fewer than the range has offsets, if some were deleted.
+    messages: u64,
     first_at: Option<u64>,
     last_at: Option<u64>,
 }
@@ -133,6 +135,7 @@ impl Queue {
             stream: row.stream.map(|stream| Kept {
                 first_offset: stream.first_offset,
                 end_offset: stream.end_offset,
+                messages: stats.kept,
                 first_at: stream.first_time.as_ref().map(epoch_ms),
                 last_at: stream.last_time.as_ref().map(epoch_ms),
             }),

@@ -1,6 +1,7 @@
 //! Who holds messages of a queue, for operators.
 
 use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
@@ -16,6 +17,8 @@ use crate::state::State;
 pub struct HolderView {
     /// The holder; `None` for receive attempts that are no longer remembered.
     pub holder: Option<Holder>,
+    /// Its name, if it is a named consumer.
+    pub name: Option<Arc<str>>,
     /// The client's address, if known.
     pub client: Option<SocketAddr>,
     /// How many messages it holds.
@@ -30,6 +33,7 @@ impl HolderView {
     fn new(holder: Option<Holder>, client: Option<SocketAddr>) -> Self {
         Self {
             holder,
+            name: None,
             client,
             messages: 0,
             since: None,
@@ -154,7 +158,11 @@ impl HolderCount {
             session.deadline_of(lease.last_fence(), lease.deadline)
         });
         let client = session.and_then(|session| session.row.client);
-        let new = || HolderView::new(Some(Holder::Session(id)), client);
+        let named = session.and_then(|session| session.row.named.as_ref());
+        let new = || HolderView {
+            name: named.map(|named| Arc::clone(&named.name)),
+            ..HolderView::new(Some(Holder::Session(id)), client)
+        };
         self.sessions
             .entry(id)
             .or_insert_with(new)

@@ -115,6 +115,7 @@ fn holder_to_proto(view: HolderView, now: LeaseTime) -> v1::LeaseHolder {
             .as_ref()
             .map(SocketAddr::to_string)
             .unwrap_or_default(),
+        name: view.name.as_deref().unwrap_or_default().to_owned(),
         messages: view.messages,
         held_for: view.since.map(|since| span(since, now)),
         lease_remaining: Some(span(now, view.until)),

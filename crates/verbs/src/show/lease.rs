@@ -28,7 +28,9 @@ pub(crate) fn row(queue: &str, group: &str, holder: &LeaseHolder) -> [String; 7]
     [
         super::group::cell(queue, group),
         or_dash(id(holder).map(|id| name(&id))),
-        who(holder).to_owned(),
+        format!("{} {}", who(holder), name(&holder.name))
+            .trim_end()
+            .to_owned(),
         or_dash(client),
         show_count(holder.messages),
         about(holder.held_for.as_ref()),

@@ -148,7 +148,11 @@ pub(crate) fn kept_line(kept: &PeekedMessage) -> String {
     let properties = message.and_then(|message| message.properties.as_ref());
     let remarks = origin.into_iter().chain(key::of_message(properties));
     let remarks: String = remarks.map(|remark| format!(" ({remark})")).collect();
-    let body = message.map(|message| body_text(&message.body));
+    // A Redis entry with several fields has only headers.
+    let body = message.map(|message| match kept.body_bytes {
+        0 => all_headers(kept),
+        _ => body_text(&message.body),
+    });
     let line = format!(
         "{}  {time}{remarks}  {}",
         kept.offset,
@@ -266,9 +270,13 @@ pub(super) fn header_texts(message: &Message) -> impl Iterator<Item = (String, S
 
 /// A message's first headers, in one line.
 pub(super) fn headers(peeked: &PeekedMessage) -> String {
+    shorten(&all_headers(peeked), HEADERS_CHARS)
+}
+
+fn all_headers(peeked: &PeekedMessage) -> String {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
     let headers = header_texts(&message).map(|(key, value)| format!("{key}={value}"));
-    shorten(&headers.collect::<Vec<_>>().join(" "), HEADERS_CHARS)
+    headers.collect::<Vec<_>>().join(" ")
 }
 
 /// Shortens a text to one line of at most `most` characters.

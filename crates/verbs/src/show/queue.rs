@@ -77,6 +77,8 @@ pub(crate) fn pairs(
     ];
     let created = time(queue.created_at.as_ref());
     pairs.extend(created.map(|created| ("created", created)));
+    let expires_in = queue.expires_in.as_ref();
+    pairs.extend(expires_in.map(|time| ("expires in", about(Some(time)))));
     pairs.extend(super::labels::pairs(&queue.labels));
     pairs.push(("", String::new()));
     if settings.kind() == QueueKind::Stream {

@@ -62,6 +62,7 @@ pub(super) fn pairs(
         ("purged", stats.purged),
     ];
     pairs.extend(ever.map(|(what, count)| (what, show_count(count))));
+    pairs.extend((stats.moved > 0).then(|| ("deleted", show_count(stats.moved))));
     pairs
 }
 

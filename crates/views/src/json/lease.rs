@@ -11,6 +11,7 @@ pub fn json(queue: &str, holder: &LeaseHolder) -> Value {
         "queue": queue,
         "holder": id(holder),
         "who": who(holder),
+        "name": (!holder.name.is_empty()).then_some(&holder.name),
         "client": (!holder.client.is_empty()).then_some(&holder.client),
         "messages": holder.messages,
         "held_for_seconds": seconds(holder.held_for.as_ref()),

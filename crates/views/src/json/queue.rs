@@ -16,6 +16,7 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "incarnation": queue.incarnation,
         "etag": queue.etag,
         "created_at": time(queue.created_at.as_ref()),
+        "expires_in_seconds": seconds(queue.expires_in.as_ref()),
         "paused": queue.paused,
         "full": stats.map(|stats| refuses_messages(queue, stats)),
         "dead_letter_blocked": queue.dead_letter_blocked,

@@ -429,6 +429,7 @@ class LeaseHolder(google.protobuf.message.Message):
     MESSAGES_FIELD_NUMBER: builtins.int
     HELD_FOR_FIELD_NUMBER: builtins.int
     LEASE_REMAINING_FIELD_NUMBER: builtins.int
+    NAME_FIELD_NUMBER: builtins.int
     session_id: builtins.bytes
     """The session, if the holder is a consumer. Both this and `receive_attempt_id` are empty for Receive calls that are no longer
     remembered.
@@ -439,6 +440,8 @@ class LeaseHolder(google.protobuf.message.Message):
     """Its address, as `host:port`. Empty if that was not recorded."""
     messages: builtins.int
     """The number of messages that it has leased."""
+    name: builtins.str
+    """Its name, if it is a consumer of a Redis client. Since release 0.4.0."""
     @property
     def held_for(self) -> google.protobuf.duration_pb2.Duration:
         """The time since its oldest lease began, in replicated time. Absent if that was not recorded."""
@@ -456,9 +459,10 @@ class LeaseHolder(google.protobuf.message.Message):
         messages: builtins.int = ...,
         held_for: google.protobuf.duration_pb2.Duration | None = ...,
         lease_remaining: google.protobuf.duration_pb2.Duration | None = ...,
+        name: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["held_for", b"held_for", "lease_remaining", b"lease_remaining"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["client", b"client", "held_for", b"held_for", "lease_remaining", b"lease_remaining", "messages", b"messages", "receive_attempt_id", b"receive_attempt_id", "session_id", b"session_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client", b"client", "held_for", b"held_for", "lease_remaining", b"lease_remaining", "messages", b"messages", "name", b"name", "receive_attempt_id", b"receive_attempt_id", "session_id", b"session_id"]) -> None: ...
 
 global___LeaseHolder = LeaseHolder
 

@@ -737,6 +737,7 @@ class Queue(google.protobuf.message.Message):
     ACTIVE_CONSUMER_FIELD_NUMBER: builtins.int
     FIRST_FAILING_FIELD_NUMBER: builtins.int
     STREAM_FIELD_NUMBER: builtins.int
+    EXPIRES_IN_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """Its namespace."""
     name: builtins.str
@@ -785,6 +786,10 @@ class Queue(google.protobuf.message.Message):
     def stream(self) -> global___StreamState:
         """The range of messages that a stream retains. Absent for a work queue. Since release 0.3.0."""
 
+    @property
+    def expires_in(self) -> google.protobuf.duration_pb2.Duration:
+        """The time until it is deleted with its messages, if a Redis client has set one with EXPIRE. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -802,9 +807,10 @@ class Queue(google.protobuf.message.Message):
         active_consumer: global___ActiveConsumer | None = ...,
         first_failing: global___FailingMessage | None = ...,
         stream: global___StreamState | None = ...,
+        expires_in: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "first_failing", b"first_failing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "dead_letter_blocked", b"dead_letter_blocked", "etag", b"etag", "exclusive", b"exclusive", "first_failing", b"first_failing", "incarnation", b"incarnation", "labels", b"labels", "name", b"name", "namespace", b"namespace", "paused", b"paused", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "expires_in", b"expires_in", "first_failing", b"first_failing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "dead_letter_blocked", b"dead_letter_blocked", "etag", b"etag", "exclusive", b"exclusive", "expires_in", b"expires_in", "first_failing", b"first_failing", "incarnation", b"incarnation", "labels", b"labels", "name", b"name", "namespace", b"namespace", "paused", b"paused", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
 
 global___Queue = Queue
 
