@@ -60,7 +60,8 @@ def test_streams_are_audited_and_lists_are_not(r, cli):
 
 
 def test_the_list_of_leases_names_the_consumer(r, cli):
-    r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1", "XREADGROUP GROUP billing ada STREAMS orders >")
+    r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1")
+    r("XREADGROUP GROUP billing ada STREAMS orders >")
     assert [holder["name"] for holder in objects(cli, "lease", "list", "orders")] == ["ada"]
     assert "consumer ada" in cli("lease", "list", "orders").stdout
 
