@@ -73,6 +73,10 @@ pub(crate) fn on_offer<R: Runtime>(
 }
 
 async fn run<R: Runtime>(node: Arc<Node<R>>, from: NodeId, wanted: LogId) {
+    let _running = node.transfers.receiving.running.lock().await;
+    if node.transfers.is_stopping() {
+        return;
+    }
     let done = fetch_and_install(&node, from, wanted).await;
     let counts = &node.transfers.counts;
     let state = match done {

@@ -348,11 +348,12 @@ impl<R: Runtime> Engine for Node<R> {
 
     fn shutdown(&self) -> BoxFuture<'static, ()> {
         self.transfers.stop();
-        let raft = self.raft.clone();
+        let (raft, transfers) = (self.raft.clone(), self.transfers.clone());
         let worker = self.worker.lock().expect("no panic under this lock").take();
         Box::pin(async move {
             // An error means a timeout, or that Raft had already stopped.
             let _ = R::timeout(SHUTDOWN_MAX, raft.shutdown()).await;
+            let _ = R::timeout(SHUTDOWN_MAX, transfers.receiving.running.lock()).await;
             if let Some(mut worker) = worker {
                 worker.ask();
                 let _ = R::timeout(SHUTDOWN_MAX, worker.ended()).await;

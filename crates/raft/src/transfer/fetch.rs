@@ -107,7 +107,10 @@ impl Fetcher {
         tracing::info!(%from, index = opened.snapshot.last_log_id.map(|id| id.index), file_bytes = opened.snapshot.file_bytes,
             body_bytes = opened.snapshot.body_bytes, "fetching a snapshot");
         let fetched = self.fetch_opened::<R>(&opened, last_index_min).await;
-        if let Err(error) = &fetched {
+        // After a stop the next start cleans up. It may have begun already, if the shutdown could not wait for this task.
+        if let Err(error) = &fetched
+            && self.check_stop().is_ok()
+        {
             self.discard_or_warn::<R>(None).await;
             // The next fetch can reuse what was received, unless the disk has no space for it.
             if matches!(error, FetchError::Disk(_) | FetchError::Storage(_)) {

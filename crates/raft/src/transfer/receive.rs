@@ -10,6 +10,8 @@ use crate::types::Vote;
 pub(crate) struct Receiving {
     pub(crate) fetcher: Fetcher,
     state: Mutex<FetchState>,
+    /// Held by the task that fetches, so that a shutdown can wait until it has stopped using the disk.
+    pub(crate) running: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
@@ -27,6 +29,7 @@ impl Receiving {
         Self {
             fetcher,
             state: Mutex::default(),
+            running: tokio::sync::Mutex::default(),
         }
     }
 
