@@ -249,6 +249,23 @@ tests:
               summary: >-
                 2 dead-letter operations have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue, or cancel the operations
 
+  - name: a schedule cannot publish until its queue is created again
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_schedule_failing{job="ticketrail",instance="a",namespace="default",schedule="nightly",reason="target_missing"}', values: "1x20 stale"}
+      - {series: 'ticketrail_schedule_failing{job="ticketrail",instance="b",namespace="default",schedule="nightly",reason="target_missing"}', values: "1x20 stale"}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: TicketrailScheduleFails}
+      - eval_time: 10m
+        alertname: TicketrailScheduleFails
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, schedule: nightly, reason: target_missing}
+            exp_annotations:
+              summary: >-
+                Schedule nightly could not publish (target_missing), and skipped the occurrence: repair its target, then
+                publish the message with `ticketrail schedule run`
+      - {eval_time: 22m, alertname: TicketrailScheduleFails}
+
   - name: no leader, and a node that is cut off
     interval: 15s
     input_series:

@@ -272,6 +272,15 @@ groups:
             {{ $value }} dead-letter operations have waited 15 minutes for a full queue: `ticketrail dead jobs` names it; drain that queue,
             or cancel the operations
 
+      - alert: TicketrailScheduleFails
+        expr: max by (job, namespace, schedule, reason) (ticketrail_schedule_failing) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Schedule {{ $labels.schedule }} could not publish ({{ $labels.reason }}), and skipped the occurrence: repair its target, then
+            publish the message with `ticketrail schedule run`
+
       - alert: TicketrailOldMessages
         expr: >-
           max by (job, namespace, queue) (ticketrail_queue_oldest_ready_age_seconds) > 900

@@ -31,6 +31,8 @@ pub(crate) struct State {
     /// When each node last confirmed a publish, by the start of that call.
     pub(crate) served: BTreeMap<NodeId, Micros>,
     pub(crate) confirmed: usize,
+    /// How many of those the workload `jobs` has published.
+    pub(crate) jobs: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

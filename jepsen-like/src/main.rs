@@ -43,6 +43,9 @@ struct RunArguments {
     /// How long faults are injected, such as 0.5, and up to 120. The run continues until each nemesis has occurred
     #[arg(long, default_value_t = 5.0)]
     minutes: f64,
+    /// The run also continues until the workload `jobs` has published so many: about 2,000 a minute
+    #[arg(long, default_value_t = 0)]
+    jobs: usize,
     /// The size of the cluster: 3 or 5
     #[arg(long, default_value_t = 3)]
     nodes: u64,
@@ -115,6 +118,11 @@ impl RunArguments {
             !self.compose || self.nodes == 3,
             "the compose cluster has three nodes: leave out --nodes"
         );
+        let workloads = chosen(&self.workload);
+        ensure!(
+            self.jobs == 0 || workloads.contains(&Workload::Jobs),
+            "--jobs needs the workload `jobs`: add it to --workload"
+        );
         let isolation = if self.compose {
             Isolation::Compose
         } else if self.unprivileged || !rustix::process::geteuid().is_root() {
@@ -141,7 +149,8 @@ impl RunArguments {
             minutes: self.minutes,
             nodes: self.nodes,
             isolation,
-            workloads: chosen(&self.workload),
+            jobs: self.jobs,
+            workloads,
             nemeses,
             seed: self.seed.unwrap_or_else(|| rand::random::<u32>().into()),
         })

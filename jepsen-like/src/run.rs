@@ -29,12 +29,16 @@ use crate::workloads::{Load, Workload};
 
 /// How long a recovery may take. It includes joining nodes, and the 30 s for which rebooted nodes wait for a lost one.
 const RECOVERY_TIMEOUT: Micros = 90 * SECOND;
+/// How much longer than planned a run may take to publish its jobs.
+const JOBS_TIMEOUT: Micros = 20 * 60 * SECOND;
 
 /// What to run.
 #[derive(Debug)]
 pub struct Plan {
     /// No round of faults starts after this time, once each nemesis has had its turn.
     pub minutes: f64,
+    /// The faults also continue until the workload `jobs` has published so many.
+    pub jobs: usize,
     /// The size of the cluster.
     pub nodes: NodeId,
     /// Where the nodes run.
@@ -139,8 +143,12 @@ impl Plan {
             Isolation::Proxies => " --unprivileged",
             Isolation::Compose => " --compose",
         };
+        let jobs = match self.jobs {
+            0 => String::new(),
+            jobs => format!(" --jobs {jobs}"),
+        };
         format!(
-            "run --minutes {minutes} --nodes {nodes} --workload {workloads} --nemesis {nemeses} --seed {seed}{flag}"
+            "run --minutes {minutes}{jobs} --nodes {nodes} --workload {workloads} --nemesis {nemeses} --seed {seed}{flag}"
         )
     }
 
@@ -224,7 +232,12 @@ impl Run<'_> {
             "{:>6}  {:>9}  {:>8}  FAULTS",
             "ENDED", "CONFIRMED", "RECOVERY"
         );
-        while self.context.now() < end || !unused.is_empty() {
+        while self.context.now() < end || !unused.is_empty() || self.lacks_jobs() {
+            let jobs = self.context.state().jobs;
+            ensure!(
+                self.context.now() < end + JOBS_TIMEOUT || !self.lacks_jobs(),
+                "only {jobs} jobs were confirmed in the extra time: raise --minutes, or lower --jobs"
+            );
             if upcoming.is_empty() {
                 upcoming = rounds(&self.plan.nemeses, &mut rng);
             }
@@ -236,6 +249,10 @@ impl Run<'_> {
             }
         }
         Ok(true)
+    }
+
+    fn lacks_jobs(&self) -> bool {
+        self.context.state().jobs < self.plan.jobs
     }
 
     async fn round(&mut self, nemeses: &[Nemesis], rng: &mut StdRng) -> Result<bool> {

@@ -333,6 +333,16 @@ fn not_void(done: &Counts, seeds: u64) {
         ("orders that came again", done.deduplicated, 1),
         ("frames without a producer", done.chained, 5),
         ("redeliveries to bound sessions", done.delivered_before, 1),
+        ("results", done.results, 2),
+        ("results that were read", done.results_read, 2),
+        ("results read from disks", done.results_on_disk, 6),
+        (
+            "cancelled messages",
+            done.cancelled_waiting + done.cancelled_in_flight,
+            1,
+        ),
+        ("published occurrences", done.occurrences, 1),
+        ("skipped occurrences", done.occurrences_skipped, 1),
         ("leaders", done.leaders, 2),
         ("crashes", done.crashes, 1),
     ];
@@ -398,6 +408,12 @@ fn not_void(done: &Counts, seeds: u64) {
         ("cancelled consumers", done.consumers_cancelled),
         ("exclusive queues", done.exclusive_queues),
         ("auto-delete queues", done.auto_delete_queues),
+        ("attempts with an earlier progress", done.resumed),
+        (
+            "messages cancelled while they waited",
+            done.cancelled_waiting,
+        ),
+        ("messages cancelled in flight", done.cancelled_in_flight),
     ];
     for (what, times) in reached_by_some {
         assert!(

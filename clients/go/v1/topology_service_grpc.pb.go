@@ -29,7 +29,7 @@ type TopologyServiceClient interface {
 	//
 	// Errors:
 	//
-	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
 	// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
 	DeleteNamespace(ctx context.Context, in *DeleteNamespaceRequest, opts ...grpc.CallOption) (*DeleteNamespaceResponse, error)
 	// Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
@@ -154,7 +154,7 @@ type TopologyServiceClient interface {
 	//
 	// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
 	ApplyTopology(ctx context.Context, in *ApplyTopologyRequest, opts ...grpc.CallOption) (*ApplyTopologyResponse, error)
-	// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+	// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
 	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 	//
 	// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
@@ -384,7 +384,7 @@ type TopologyServiceServer interface {
 	//
 	// Errors:
 	//
-	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+	// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
 	// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
 	DeleteNamespace(context.Context, *DeleteNamespaceRequest) (*DeleteNamespaceResponse, error)
 	// Sets the quota of a namespace. A quota below current usage removes nothing: it only refuses
@@ -509,7 +509,7 @@ type TopologyServiceServer interface {
 	//
 	// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
 	ApplyTopology(context.Context, *ApplyTopologyRequest) (*ApplyTopologyResponse, error)
-	// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+	// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
 	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 	//
 	// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls

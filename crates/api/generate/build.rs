@@ -26,6 +26,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         // Keeps messages and deliveries small: few have these, and all of them are moved around.
         .boxed(".ticketrail.v1.Properties.extra")
         .boxed(".ticketrail.v1.Delivery.arrived_by")
+        .boxed(".ticketrail.v1.Delivery.progress")
         // `src/message.rs` of the crate shows these without their payload.
         .skip_debug([".ticketrail.v1.Message", ".ticketrail.v1.BackupBody"])
         // `src/user.rs` shows these without their secret.

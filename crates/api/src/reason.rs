@@ -66,11 +66,13 @@ reasons! {
     MessageNotFound = "MESSAGE_NOT_FOUND" => NotFound,
     /// The job never existed, or its record is no longer kept.
     JobNotFound = "JOB_NOT_FOUND" => NotFound,
+    /// No such schedule; metadata `nearest_schedule` where one has a similar name.
+    ScheduleNotFound = "SCHEDULE_NOT_FOUND" => NotFound,
     /// The resource exists with other settings; `PreconditionFailure` names them.
     AlreadyExists = "ALREADY_EXISTS" => AlreadyExists,
     /// The call expects a new producer name, but messages were already stored under it; metadata `last_sequence`.
     ProducerExists = "PRODUCER_EXISTS" => AlreadyExists,
-    /// A namespace that still has queues or exchanges cannot be deleted.
+    /// A namespace that still has queues, exchanges or schedules cannot be deleted.
     NamespaceNotEmpty = "NAMESPACE_NOT_EMPTY" => FailedPrecondition,
     /// The call asked to delete the queue only if it is empty, but it still has messages.
     QueueNotEmpty = "QUEUE_NOT_EMPTY" => FailedPrecondition,
@@ -144,6 +146,8 @@ reasons! {
     TooManySessions = "TOO_MANY_SESSIONS" => ResourceExhausted,
     /// The cluster is at its limit of unfinished jobs.
     TooManyJobs = "TOO_MANY_JOBS" => ResourceExhausted,
+    /// The cluster is at its limit of schedules, or of the bytes of their messages.
+    TooManySchedules = "TOO_MANY_SCHEDULES" => ResourceExhausted,
     /// There is no leader, or none that is known; nothing was done.
     NoLeader = "NO_LEADER" => Unavailable,
     /// The command was proposed, and it is unknown whether it is or will be committed.

@@ -7,6 +7,7 @@
 //!
 //! | folder | subject |
 //! | --- | --- |
+//! | `calendar` | the times of a schedule: cron expressions, time zones and intervals |
 //! | `input` | checks and limits of what a client sends |
 //! | `runtime` | the wall clock, randomness and tasks, which the simulator replaces; the [`Host`] of consumers and publishers |
 //! | `needed_version` | the version of the state machine that each command needs |
@@ -21,6 +22,8 @@
 //! | `consumer` | [`Consumer`]: the life of a consumer on one connection |
 //! | `publishing` | batches, [`Publisher`], producers, transactions |
 //! | `contents` | the messages in a queue, for operators: peek, search, events, leases, keys, changes of single messages |
+//! | `statuses` | the status of a single message: its result, its progress and its cancellation |
+//! | `schedules` | calls on schedules, and the leader's work on them: it publishes or skips each occurrence |
 //! | `streams` | consumer groups, positions, and reading without a group |
 //! | `operations` | lists and streams by the places of their messages: several [`Operation`]s in one entry, and waiting in line |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
@@ -47,6 +50,7 @@
 mod access;
 mod bodies;
 mod broker;
+mod calendar;
 mod cluster;
 mod consumer;
 mod consuming;
@@ -62,7 +66,9 @@ mod operations;
 mod overload;
 mod publishing;
 mod runtime;
+mod schedules;
 mod start;
+mod statuses;
 mod streams;
 mod topology;
 mod users;
@@ -92,6 +98,7 @@ pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
 pub use contents::search::{Offered, SearchCursor, SearchProgress, SearchScope};
 pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacement};
+pub use hub::counts::SKIP_REASONS;
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;
 pub use input::message::{NewMessage, read_message};
@@ -117,6 +124,7 @@ pub use publishing::transact::{Transacted, Transaction};
 pub use runtime::host::{Buffered, Host, Step};
 pub use runtime::when_woken::WhenWoken;
 pub use runtime::{Enclose, Entropy, WallClockSource};
+pub use schedules::ChangedSchedule;
 pub use start::{BrokerConfig, StartError};
 pub use streams::groups::SeekResult;
 pub use streams::position::StartPosition;

@@ -162,6 +162,18 @@
 //! # }
 //! ```
 //!
+//! # Status and results
+//!
+//! [`Client::message_status`] says what has become of a message, and [`Client::wait_for_message`] waits until it ends. A queue with
+//! [`keep_results`](QueueOptions::keep_results) also remembers how each message ended, and what the handler of
+//! [`handle_with_result`](ConsumerBuilder::handle_with_result) returned. A handler can [report its progress](Job::report_progress), and
+//! [learns](Job::cancel_requested) of a [cancellation](Client::cancel_message).
+//!
+//! # Schedules
+//!
+//! [`Client::create_schedule`] makes the cluster publish a message by a cron expression or at an interval. Each occurrence is published
+//! exactly once, or recorded as skipped with its reason.
+//!
 //! # Ordering keys
 //!
 //! Messages with the same ordering key ([`group_key`](Message::group_key)) are delivered in order, one at a time, however many workers run. A blocked
@@ -337,7 +349,7 @@
 //! | level | events |
 //! | --- | --- |
 //! | ERROR | A handler panicked. A consumer or worker ended with an error. |
-//! | WARN | A handler failed. An outage began, lasts (after 10 s, then ever more rarely, down to every 5 min) or ended. Leases were lost. A drain interrupted handlers. A producer ended. The retry budget is spent. |
+//! | WARN | A handler failed. An outage began, lasts (after 10 s, then ever more rarely, down to every 5 min) or ended. Leases were lost. A result was not stored. A drain interrupted handlers. A producer ended. The retry budget is spent. |
 //! | DEBUG | A call is tried again. A stream was opened. A handler said "not now". A node stops. A producer is told to wait. The spans are `call`, `producer`, `consumer`, `worker` and `job`. |
 //! | TRACE | Frames, and each handler that succeeded. |
 //!
@@ -380,8 +392,9 @@ struct Readme;
 // | `publish` | publishing by unary calls |
 // | `producer` | publishing over a stream |
 // | `receive` | receiving, settling and peeking by unary calls |
+// | `status` | the status of a message, its progress and its result |
 // | `transaction` | settling and publishing in one call |
-// | `topology` | namespaces, queues, exchanges, bindings, labels |
+// | `topology` | namespaces, queues, exchanges, bindings, schedules, labels |
 // | `streams` | consumer groups, and reading without a group |
 // | `admin` | an operator's calls on queues, dead letters and the cluster |
 // | `consumer` | consuming over a stream |
@@ -398,6 +411,7 @@ pub mod overview;
 mod producer;
 mod publish;
 mod receive;
+mod status;
 mod streams;
 mod topology;
 mod transaction;
@@ -414,6 +428,7 @@ pub use consumer::{
     ConsumedQueue, Consumer, ConsumerBuilder, ConsumerHealth, Leased, Settling, WorkSummary,
 };
 pub use data::delivery::{Delivery, Receipt, last_death};
+pub use data::job_result::IntoJobResult;
 pub use data::message::{HeaderValue, Message};
 pub use data::settlement::{Settled, Settlement};
 pub use error::{Error, RefusedItem, Result};
@@ -421,8 +436,11 @@ pub use producer::{Confirm, OpenedProducer, Producer, ProducerBuilder, Setbacks}
 pub use publish::single::Publishing;
 pub use publish::{Publication, Published};
 pub use receive::Wanted;
+pub use status::{MessageRef, RESULT_BYTES_MAX, has_ended};
 pub use streams::{ConsumerGroup, KeptMessage, ResumePosition, StreamPosition, StreamReader};
-pub use topology::{Binding, ExchangeOptions, Labelled, Labels, QueueOptions, Target};
+pub use topology::{
+    Binding, ExchangeOptions, Labelled, Labels, QueueOptions, ScheduleOptions, Target,
+};
 pub use transaction::{Transacted, Transaction};
 pub use transport::endpoints::{Endpoints, parse_endpoints};
 pub use transport::login::Login;
@@ -438,9 +456,10 @@ pub use ticketrail_api::v1::end_leases_request::Holder as LeasesOf;
 pub use ticketrail_api::v1::list_bindings_request::Filter as BindingFilter;
 pub use ticketrail_api::v1::{
     DeadLetterTarget, DeathReason, DeathRecord, DeduplicationMode, ExchangeSettings, ExchangeType,
-    FailureKind, Failures, Fate, FateKind, JobState, KeyFailurePolicy, KeyOrder, MessageFilter,
-    MessageState, OverflowPolicy, ProducerExpectation, QueueKind, QueueSettings, QueueStats,
-    RejectPolicy, RetryBackoff, SettleKind, SettleOutcome,
+    FailureKind, Failures, Fate, FateKind, JobResult, JobState, KeyFailurePolicy, KeyOrder,
+    MessageFilter, MessageState, MessageStatus, MessageStatusKind, MissedPolicy, OverflowPolicy,
+    ProducerExpectation, QueueKind, QueueSettings, QueueStats, RejectPolicy, RetryBackoff,
+    SettleKind, SettleOutcome,
 };
 pub use ticketrail_api::{ANONYMOUS, Reason};
 

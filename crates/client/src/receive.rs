@@ -215,9 +215,8 @@ impl Client {
                 items: chunk.to_vec(),
             };
             let mut response = self.call(Repeat::Always, request).await?;
-            answers.extend((0..).zip(&response.results).map(|(index, result)| Settled {
-                outcome: result.outcome(),
-                fate: response.fates.remove(&index),
+            answers.extend((0..).zip(&response.results).map(|(index, result)| {
+                Settled::new(result.outcome(), response.fates.remove(&index))
             }));
         }
         Ok(answers)

@@ -15,6 +15,8 @@ import { overviewPage, queuesPage } from "./overview.js";
 import { playgroundPage } from "./playground.js";
 import { queuePage } from "./queue.js";
 import { isAdmin, lacks, me } from "./rights.js";
+import { schedulePage } from "./schedule.js";
+import { schedulesPage } from "./schedules.js";
 import { searchPage } from "./search.js";
 import { endReading } from "./server.js";
 import { followSession, showWho } from "./session.js";
@@ -46,6 +48,8 @@ function pageOf(address) {
   if (area === "streams" && parts.length === 5 && part === "groups") return groupPage(namespace, name, id, params);
   if (area === "queues" && parts.length === 5 && part === "messages") return messagePage(namespace, name, id, params);
   if (area === "messages" && parts.length === 3) return pastMessagePage(namespace, name, params);
+  if (area === "schedules" && parts.length === 1) return schedulesPage(params);
+  if (area === "schedules" && parts.length === 3) return schedulePage(namespace, name);
   if (area === "search" && parts.length === 1) return searchPage(params);
   if (area === "topology" && parts.length === 1) return topologyPage(params);
   if (area === "exchanges" && parts.length === 3) return exchangePage(namespace, name, params);

@@ -12,14 +12,14 @@ import { settingChange } from "./settings.js";
 /**
  * @typedef {object} Change
  * @property {string} change @property {string} [queue] @property {string | null} group @property {string} [exchange] @property {import("./bindings.js").Binding} [binding]
- * @property {boolean} [namespace] @property {{name: string, before: string, after: string}[]} settings @property {number} messages
+ * @property {string} [schedule] @property {boolean} [namespace] @property {{name: string, before: string, after: string}[]} settings @property {number} messages
  */
 
 /** The command line reads no larger file. */
 const FILE_BYTES_MAX = 16 << 20;
 /** The kinds of change, the gravest first, each with its heading. */
 const KINDS = [["delete", "Deleted"], ["update", "Changed"], ["create", "Created"]];
-const SUBJECTS = ["queue", "group", "exchange", "binding", "namespace"];
+const SUBJECTS = ["queue", "group", "exchange", "binding", "schedule", "namespace"];
 
 /** `2 queues, 1 binding`; empty if there is no change of this kind. @param {Change[]} changes @param {string} kind */
 function counted(changes, kind) {
@@ -30,7 +30,7 @@ function counted(changes, kind) {
 /** What a plan deletes, changes and creates, with counts. @param {Change[]} changes */
 export function changeList(changes) {
   const line = (/** @type {Change} */ one) => h("li", {},
-    one.binding ? ["binding ", wholeBinding(one.binding)] : one.namespace ? "the namespace"
+    one.binding ? ["binding ", wholeBinding(one.binding)] : one.namespace ? "the namespace" : one.schedule ? ["schedule ", named(one.schedule)]
       : one.group ? readerName(one.queue ?? "", one.group) : [one.queue ? "queue " : "exchange ", named(one.queue ?? one.exchange ?? "")],
     one.messages > 0 && h("b", {}, `, which has ${many(one.messages, "message")}`),
     one.settings.map((setting, place) => [place === 0 ? ". " : "; ", settingChange(setting)]));
@@ -110,7 +110,7 @@ export function importForm(namespace, done) {
   const picker = h("input", { type: "file", onchange: choose });
   const others = h("input", { type: "checkbox", onchange: () => look() });
   return h("div", {}, h("div", { class: "form" }, field("Topology file", picker, "as “ticketrail topology export” writes it")),
-    h("label", { class: "check" }, others, "Also delete the queues, exchanges and bindings that the file does not declare"), plan);
+    h("label", { class: "check" }, others, "Also delete the queues, exchanges, bindings and schedules that the file does not declare"), plan);
 }
 
 /** The bytes of a file as they are: the console reads its encoding. @param {File} file @returns {Promise<string>} */

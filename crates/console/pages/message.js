@@ -5,10 +5,12 @@ import { action, fill, h, named, path } from "./dom.js";
 import { couldSayWhy, failureWords, howToSayWhy } from "./failures.js";
 import { clock, many } from "./format.js";
 import { readerLink } from "./forms.js";
+import { queueOf } from "./live.js";
 import { messageActions } from "./message-actions.js";
 import { messageItem, queueLink } from "./message-list.js";
 import { eventWords, eventsOfCopy, memory, timeline } from "./message-past.js";
 import { get } from "./server.js";
+import { statusLink } from "./status.js";
 
 /** @typedef {import("./message-list.js").QueueName} QueueName */
 /** @typedef {import("./message-list.js").Header} Header */
@@ -36,7 +38,9 @@ export function messagePage(namespace, queue, id, params) {
     } catch (error) {
       const hasLeft = error.reason === "MESSAGE_NOT_FOUND" || error.reason === "QUEUE_NOT_FOUND";
       const choice = error.field === "offset" && [h("h2", {}, "Messages with this id"), h("ul", { class: "messages" }, error.copies.map((/** @type {any} */ copy) => messageItem(of, copy)))];
-      fill(content, hasLeft && wasChanged ? null : h("p", { class: hasLeft ? null : "bad" }, error.message), hasLeft ? await everywhere(namespace, id, past) : choice);
+      fill(content, hasLeft && wasChanged ? null : h("p", { class: hasLeft ? null : "bad" }, error.message),
+        error.reason === "MESSAGE_NOT_FOUND" && !of.group && !queueOf(namespace, queue)?.stream && h("p", {}, h("a", { href: statusLink(namespace, queue, id) }, "See its status and result")),
+        hasLeft ? await everywhere(namespace, id, past) : choice);
     }
   }
 
@@ -88,23 +92,28 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
   const { failures } = message;
   const events = eventsOfCopy(past.events, of.queue, message).filter((event) => !of.group || !event.group || event.group === of.group);
   const [others, unlisted] = [past.events.length - events.length, (failures?.count ?? 0) - events.filter((event) => event.kind === "failed").length];
-  const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
-    ["ordering key", message.group_key], ["deduplication id", message.deduplication_id],
-    ...Object.entries(message.extra ?? {}).map(([key, value]) => [key.replace("_", " "), value])];
-  const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
   return [
     failures && h("p", { class: "verdict failed" }, "It ", failureWords(failures)),
     failures && !failures.reason && couldSayWhy(failures.kind) ? howToSayWhy() : null,
     h("h2", {}, "History"), timeline(of.namespace, events, message, isLetter), memory(past, unlisted),
     h("p", { class: "bar" }, action("Refresh", again),
       message.state !== "kept" && h("a", { href: "#change" }, holders ? "End its lease" : of.group ? "Change it for this group" : "Correct, move or delete it"),
+      message.state !== "kept" && !of.group && h("a", { href: statusLink(of.namespace, of.queue, message.message_id) }, "See its status and progress"),
       others > 0 && h("a", { href: path("messages", of.namespace, message.message_id) }, `${many(others, "event")} of its other copies`)),
     h("h2", {}, "Routing"), way(of.namespace, message, route),
     h("h2", {}, "Body"), bodyView(message),
-    h("h2", {}, "Headers"), pairs.length > 0
-      ? h("dl", { class: "pairs" }, pairs.map(([key, value]) => h("div", {}, h("dt", {}, named(key)), h("dd", {}, named(String(value))))))
-      : h("p", {}, "None."),
+    h("h2", {}, "Headers"), headerList(message),
   ];
+}
+
+/** The properties and the headers of a message. @param {any} message */
+export function headerList(message) {
+  const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
+    ["ordering key", message.group_key], ["deduplication id", message.deduplication_id],
+    ...Object.entries(message.extra ?? {}).map(([key, value]) => [key.replace("_", " "), value])];
+  const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
+  if (pairs.length === 0) return h("p", {}, "None.");
+  return h("dl", { class: "pairs" }, pairs.map(([key, value]) => h("div", {}, h("dt", {}, named(key)), h("dd", {}, named(String(value))))));
 }
 
 /** @param {string} namespace @param {any} message @param {any} route */

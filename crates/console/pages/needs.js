@@ -9,12 +9,12 @@ import { live } from "./live.js";
 import { messageLink } from "./message-list.js";
 import { lacks } from "./rights.js";
 
-/** @typedef {"cluster" | "quota" | "full" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
+/** @typedef {"cluster" | "quota" | "full" | "schedule" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
 /** @typedef {string | {name: string} | {quote: string} | {at: number} | {since: number}} Part */
 /**
  * @typedef {object} Need
  * @property {Kind} kind @property {"grave" | "notable" | "minor"} weight
- * @property {string} [namespace] @property {string} [queue] @property {string} [group] @property {string} [exchange]
+ * @property {string} [namespace] @property {string} [queue] @property {string} [group] @property {string} [exchange] @property {string} [schedule]
  * @property {Part[]} sentence
  * @property {number} messages how many it concerns
  * @property {{id: number, offset: number} | null} message the one to look at
@@ -31,6 +31,7 @@ const KINDS = {
   cluster: { word: "", link: "See the cluster" },
   quota: { word: "", link: "See the quota" },
   full: { word: "full", link: "See its consumers" },
+  schedule: { word: "", link: "See the schedule" },
   cut: { word: "lost messages", link: "See the group" },
   near_cut: { word: "may lose messages", link: "See its position" },
   fills_disk: { word: "filling the disk", link: "See its retention" },
@@ -126,7 +127,7 @@ export function needList() {
 /** A line whose link and button last while its figures change. @param {Need} need @returns {Line} */
 function line(need) {
   const [quiet, href, words] = [isAside(need), address(need), h("span", { class: "sentence" })];
-  const link = href !== location.pathname && h("a", { href }, need.group === undefined ? KINDS[need.kind].link : KINDS[need.kind].link.replace("the queue", "the group"));
+  const link = href !== location.pathname && h("a", { href }, linkWords(need));
   const [verb, act] = quiet ? ["Unsnooze", () => takeBack(need)] : ["Snooze", () => putAside(need, sentence(need))];
   // The label is on the stream, and not on its group.
   const refused = lacks("operate", { namespace: need.namespace ?? "", queue: need.queue, exchange: need.exchange });
@@ -136,10 +137,16 @@ function line(need) {
     element: h("li", { class: quiet ? null : need.weight }, words, " ", h("span", { class: "ways" }, link, " ", button)),
     show(now) {
       need = now;
-      const elsewhere = isInNamespace && need.namespace !== "default" && h("small", {}, " (namespace ", named(need.namespace), ")");
+      const elsewhere = (isInNamespace || need.schedule !== undefined) && need.namespace !== "default" && h("small", {}, " (namespace ", named(need.namespace), ")");
       refill(words, sentence(need), elsewhere, " ", need.aside && h("small", { class: "remark" }, asideWords(need.aside, quiet)));
     },
   };
+}
+
+/** @param {Need} need */
+function linkWords({ kind, group, schedule }) {
+  if (kind === "schedule" && schedule === undefined) return "See the schedules";
+  return group === undefined ? KINDS[kind].link : KINDS[kind].link.replace("the queue", "the group");
 }
 
 /** Two troubles with the same key can stand in the same line. @param {Need} need */
@@ -158,7 +165,8 @@ function sentence(need) {
 }
 
 /** Where one acts. @param {Need} need */
-function address({ kind, namespace = "", queue, group, exchange, message }) {
+function address({ kind, namespace = "", queue, group, exchange, schedule, message }) {
+  if (kind === "schedule") return schedule === undefined ? `/schedules?${new URLSearchParams({ namespace, failing: "1" })}` : path("schedules", namespace, schedule);
   if (kind === "quota") return `/topology?${new URLSearchParams({ namespace })}`;
   if (exchange !== undefined) return path("exchanges", namespace, exchange);
   if (queue === undefined) return "/cluster";

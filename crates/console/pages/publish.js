@@ -61,8 +61,12 @@ function whole(of) {
   return element;
 }
 
-/** The body and the properties of a message. */
-function contentFields() {
+/**
+ * The body and the properties of a message.
+ * @param {boolean} [isScheduled] it is published again and again, so it has no deduplication id and no delivery time
+ * @param {any} [old] the message to begin with
+ */
+export function contentFields(isScheduled = false, old = null) {
   const body = h("textarea", { rows: 3, placeholder: '{"order": 17}', spellcheck: "false" });
   const encoding = h("select", {}, h("option", { value: "text" }, "text"), h("option", { value: "base64" }, "bytes, written in base64"));
   const type = h("input", { placeholder: "application/json", spellcheck: "false" });
@@ -74,15 +78,28 @@ function contentFields() {
   const follow = () => {
     [delayField.hidden, atField.hidden] = [when.value !== "delay", when.value !== "time"];
   };
-  const when = h("select", { oninput: follow }, [["now", "at once"], ["delay", "after a delay"], ["time", "at a time"]].map(([value, words]) => h("option", { value }, words)));
+  const when = h("select", { oninput: follow }, [["now", "at once"], ["delay", "after a delay"], ["time", "at a time"]]
+    .filter(([value]) => !isScheduled || value !== "time").map(([value, words]) => h("option", { value }, words)));
+  if (old) {
+    [body.value, encoding.value, type.value, groupKey.value] = [old.body, old.body_encoding === "utf8" ? "text" : "base64", old.content_type ?? "", old.group_key ?? ""];
+    [priority.value, ttl.value, delay.value, when.value] = [old.priority ?? "", old.ttl_seconds ?? "", old.delay_seconds ?? "", old.delay_seconds ? "delay" : "now"];
+  }
   follow();
+  // A text area rewrites line ends. A body that nobody has edited keeps its own.
+  const unedited = body.value;
+  const text = () => (old && body.value === unedited ? old.body : body.value);
+  /** The fields, by their names in the API. */
+  const fields = {
+    body: field("Body", body), content_type: field("Content type", type), priority: field("Priority, 0 to 31", priority), ttl: field("Time to live, in seconds", ttl),
+    delay: delayField, group_key: field("Ordering key", groupKey, "messages with the same key are delivered in order"),
+  };
 
   function read() {
     const time = when.value === "time" ? given(at) : null;
     const seconds = when.value === "delay" ? numberIn(delay) : null;
     if (when.value !== "now" && time === null && seconds === null) throw new Error("enter a delivery time, or choose “at once”");
     return {
-      body: { [encoding.value]: encoding.value === "text" ? body.value : body.value.replace(/\s/g, "") },
+      body: { [encoding.value]: encoding.value === "text" ? text() : body.value.replace(/\s/g, "") },
       content_type: type.value, priority: numberIn(priority), ttl_seconds: numberIn(ttl),
       group_key: groupKey.value, deduplication_id: id.value,
       delay_seconds: seconds, deliver_at: time && new Date(time).toISOString(),
@@ -90,11 +107,10 @@ function contentFields() {
   }
 
   return {
-    body: h("div", { class: "form" }, field("Body", body)),
-    properties: h("div", { class: "form compact" }, field("The body is", encoding), field("Content type", type), field("Priority, 0 to 31", priority),
-      field("Time to live, in seconds", ttl), field("It is ready", when), delayField, atField,
-      field("Ordering key", groupKey, "messages with the same key are delivered in order"), field("Deduplication id", id, "a second message with this id is not stored")),
-    read,
+    body: h("div", { class: "form" }, fields.body),
+    properties: h("div", { class: "form compact" }, field("The body is", encoding), fields.content_type, fields.priority, fields.ttl, field("It is ready", when), delayField, atField,
+      fields.group_key, !isScheduled && field("Deduplication id", id, "a second message with this id is not stored")),
+    fields, read,
   };
 }
 

@@ -4,6 +4,7 @@ import { bindingsEditor } from "./bindings.js";
 import { h, named, path, refill } from "./dom.js";
 import { count } from "./format.js";
 import { live, queueOf, sourcesOf } from "./live.js";
+import { schedulesOfQueue } from "./schedules.js";
 import { givenUp } from "./settings.js";
 
 /** At most this many queues are named whose dead letters come here. */
@@ -13,7 +14,7 @@ const SOURCES_MAX = 20;
 export function queueWays(of) {
   const [sources, bindings, fate] = [h("p"), bindingsEditor(of), h("p")];
   return {
-    element: h("div", {}, sources, bindings.element, fate),
+    element: h("div", {}, sources, schedulesOfQueue(of), bindings.element, fate),
     close: bindings.close,
     show(settings) {
       const here = queueOf(of.namespace, of.queue);

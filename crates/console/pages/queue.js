@@ -14,6 +14,7 @@ import { publishForm } from "./publish.js";
 import { queueWays } from "./queue-ways.js";
 import { get, poll } from "./server.js";
 import { queueActions, settingsForm } from "./settings.js";
+import { statusSection } from "./status.js";
 
 const LOOK_EVERY_MS = 2_000;
 
@@ -31,7 +32,7 @@ export function queuePage(namespace, name, params) {
   const [state, refusal, failing, counts, inherited] = [h("p", { class: "state" }), h("div"), h("div"), h("dl", { class: "counts" }), h("div")];
   const [needs, workers, lines, ways] = [needList(), workersSection(of), charts(), queueWays(of)];
   const [actions, settings, labels] = [queueActions(of), settingsForm(of), labelsEditor(of)];
-  const keys = keysSection(of);
+  const [keys, status] = [keysSection(of), statusSection(of, params)];
   let anchor = location.hash.slice(1);
 
   async function look() {
@@ -63,7 +64,7 @@ export function queuePage(namespace, name, params) {
     ways.show(queue.settings);
     refill(failing, failingOf(of, queue));
     refill(inherited, labelSection("Labels of its namespace", namespace_labels));
-    refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))));
+    refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))), keptResults(queue));
   }
 
   function now() {
@@ -79,9 +80,10 @@ export function queuePage(namespace, name, params) {
     h("h2", {}, "Activity"), lines.element, counts,
     h("h2", {}, "Routing"), ways.element,
     h("h2", { id: "messages", tabindex: -1 }, "Messages"), publishForm(of), messageList(of, params),
+    h("h2", { id: "status", tabindex: -1 }, "Status of a message"), status.element,
     h("h2", {}, "Settings"), settings.element, labels.element, inherited);
   const element = h("section", {}, h("h1", {}, named(name), namespace !== "default" && h("small", {}, " ", named(namespace))), refusal, whole);
-  const closes = [watch(now), poll(LOOK_EVERY_MS, look), workers.close, lines.close, ways.close];
+  const closes = [watch(now), poll(LOOK_EVERY_MS, look), workers.close, lines.close, ways.close, status.close];
   return { title: name, element, close: () => closes.forEach((close) => close()) };
 }
 
@@ -96,6 +98,12 @@ function stateOf(queue) {
     `${waits(left)}${age}${delayed}; ${rate(queue.came)} in, ${rate(queue.done)} done; ${bytes(queue.bytes)}. `,
     dead > 0 && !isTold && h("a", { href: path("dead-letters", queue.namespace, queue.name) }, `${many(dead, "dead letter")}: see why`),
   ];
+}
+
+/** @param {any} queue */
+function keptResults({ settings, stats }) {
+  if (!settings.keep_results_seconds && stats.kept_results === 0) return null;
+  return h("div", {}, h("dt", {}, "kept results"), h("dd", {}, count(stats.kept_results), h("small", {}, ` ${bytes(stats.result_bytes)}`)));
 }
 
 /** What fails again and again, and whether that will end. @param {{namespace: string, queue: string}} of @param {any} queue */

@@ -68,7 +68,7 @@ function namespacePart({ namespace, namespaces, labels, quota }) {
 /** @param {Quota} quota */
 function quotaPart(quota) {
   /** @type {[Quota["bytes"], string, (value: number) => string][]} */
-  const limits = [[quota.queues, "queues, streams and groups", count], [quota.bytes, "size of all messages", bytes], [quota.routes, "exchanges and bindings", count]];
+  const limits = [[quota.queues, "queues, streams and groups", count], [quota.bytes, "size of all messages and results", bytes], [quota.routes, "exchanges, bindings and schedules", count]];
   return [h("h2", {}, "Quota"), h("dl", { class: "counts" }, limits.filter(([{ max }]) => max > 0).map(([{ used, max }, words, shown]) =>
     h("div", {}, h("dt", {}, words), h("dd", { class: used >= max ? "bad" : null }, `${shown(used)} of ${shown(max)}`))))];
 }
@@ -94,13 +94,14 @@ function exporting(namespace) {
   const save = async () => {
     const file = await get("topology/export", { namespace });
     fill(shown);
-    if (file.text === "") return "This namespace has no queues, exchanges or bindings.";
+    if (file.text === "") return "This namespace has no queues, exchanges, bindings or schedules.";
     const address = URL.createObjectURL(new Blob([file.text], { type: "application/toml" }));
     h("a", { href: address, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(address), DOWNLOAD_KEPT_MS);
     fill(shown, folded("See the file", () => h("div", {}, h("pre", { tabindex: 0 }, file.text), action("Copy", () => copy(file.text)))));
-    return `${name} has ${many(file.queues, "queue")}, ${many(file.exchanges, "exchange")} and ${many(file.bindings, "binding")}.`;
+    const schedules = file.schedules > 0 ? `${many(file.schedules, "schedule")}, ` : "";
+    return `${name} has ${many(file.queues, "queue")}, ${schedules}${many(file.exchanges, "exchange")} and ${many(file.bindings, "binding")}.`;
   };
   return h("div", {}, h("p", {}, action("Export as a file", save)),
-    h("p", { class: "note" }, "The file has the queues, exchanges and bindings with their settings and labels. It has no messages."), shown);
+    h("p", { class: "note" }, "The file has the queues, exchanges, bindings and schedules with their settings and labels. It has no stored messages."), shown);
 }

@@ -94,6 +94,7 @@ fn publish(count: u32, sequence: Option<u64>) -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     })
 }
 

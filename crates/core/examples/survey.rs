@@ -87,6 +87,7 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
                 request: None,
                 keys: Vec::new(),
                 deduplication_ids: Vec::new(),
+                publisher: ticketrail_core::UserId::ANONYMOUS,
             }));
             if broken_up && entry % 10 == 0 {
                 apply(Command::Receive(Receive {

@@ -17,11 +17,11 @@
 //! | `collections` | maps and ranges that track their changes |
 //! | `command` | the commands; their comments are the specification |
 //! | `messages` | what a queue contains |
-//! | `context` | what all queues share while an entry is applied: clocks, sessions, timers, messages, events |
+//! | `context` | what all queues share while an entry is applied: clocks, sessions, timers, messages, status records, events |
 //! | `group` | who gets the messages of a queue: their states, leases, and the line of consumers |
 //! | `queue` | one queue, which joins its messages and its group: grants, capacity, rate, expiry |
 //! | `exchanges` | bindings, and the route of a message |
-//! | `state` | [`State`]: all queues, namespaces, producers, labels, users and the audit log |
+//! | `state` | [`State`]: all queues, namespaces, producers, schedules, labels, users and the audit log |
 //! | `dead_letters` | how a queue gives a message up, and where it goes |
 //! | `delivery` | handing out after commands, retries, the end of a session |
 //! | `deletion` | removing a queue, an exchange, a binding or a producer |
@@ -79,11 +79,16 @@ pub use data::permission::{Permission, Right, pattern_matches};
 pub use data::places::{End, Located, TimedOffset};
 pub use data::quota::{Quota, QuotaUse};
 pub use data::row::{Counters, Row, RowKey};
+pub use data::schedule::{
+    OccurrenceOutcome, Occurrences, OnMissed, Recurrence, ScheduleName, ScheduleRow,
+    ScheduleSettings, SkipReason,
+};
 pub use data::session_mode::SessionMode;
 pub use data::settings::{
     DeadLetter, Deduplication, OnKeyFailure, OnReject, Overflow, QueueChanges, QueueKind,
     QueueSettings, Rate, RetryBackoff,
 };
+pub use data::status::{Departure, Exit, Output, Progress, StatusDetails, StatusRecord};
 pub use data::tls::{TlsPolicy, TlsRule};
 pub use data::trace::{Happened, MovedTo, ReasonAt, Recipient, Traced};
 pub use data::user::{ANONYMOUS, NewSecret, Secret, SecretKind, UserRow};
@@ -99,5 +104,6 @@ pub use data::{
 pub use queries::holders::{HolderCount, HolderView};
 pub use queries::places::{NamedView, PendingView};
 pub use queries::runs::MessageRun;
+pub use queries::status::{DeliveryStatus, Search, Stage, StatusKey, StatusView};
 pub use queries::survey::{LiveRun, SurveyCursor};
 pub use state::State;

@@ -254,6 +254,7 @@ fn publish(queue: u64, count: u32, priority: u8) -> Command {
         }],
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
         takes: None,
         request: None,
     })
@@ -294,6 +295,9 @@ fn a_message_costs_little() {
     idle_groups(n);
     with_ids(n);
     with_keys(n);
+    kept_results("kept results of 100 B", n.max(100_000), false, 100.0);
+    kept_results("kept results of 100 B, an id each", n, true, 300.0);
+    idle_schedules(100_000);
 }
 
 fn as_it_was_published(n: u64) {
@@ -587,4 +591,79 @@ fn idle_groups(n: u64) {
     let group = bench.state.queue("default", &group).unwrap();
     assert_eq!((group.ready, group.counters.cut), (n / 2, n - n / 2));
     bench.report("kept beside 10,000 idle groups, half cut", n / 2, 8.0);
+}
+
+/// Workers acknowledge `n` messages one by one, each with a result. Deduplication ids last until then, so only the records have them.
+fn kept_results(what: &str, n: u64, with_ids: bool, bound: f64) {
+    let mut bench = Bench::new(0);
+    let version = STATE_VERSION;
+    bench.apply(vec![Command::SetVersion(SetVersion { version })]);
+    bench.apply(vec![Command::CreateQueue(CreateQueue {
+        namespace: "default".into(),
+        queue: name(0),
+        settings: QueueSettings {
+            keep_results_ms: Some(limits::DELAY_MS_MAX),
+            deduplication: Deduplication::UntilDone,
+            ..QueueSettings::default()
+        },
+    })]);
+    for first in (0..n).step_by(500) {
+        let id = |k| Some(DeduplicationHash::new(digest::word(1, k).into()));
+        bench.apply(vec![Command::Publish(Publish {
+            deduplication_ids: (first..first + 500).filter(|_| with_ids).map(id).collect(),
+            ..publish(0, 500, PLAIN).publish().unwrap().clone()
+        })]);
+        bench.lease_all(500, |bench, grant| {
+            let ack = |k| {
+                let settle = Settle {
+                    session: None,
+                    owner: None,
+                    ranges: vec![settle(&grant, k, 1, SettleKind::Ack)],
+                    reasons: Vec::new(),
+                };
+                Command::SettleWithOutput(SettleWithOutput { settle, bytes: 100 })
+            };
+            bench.apply((0..grant.count).map(ack).collect());
+        });
+    }
+    assert_eq!(bench.state.kept_results(QueueId(1)), (n, 100 * n));
+    bench.report(what, n, bound);
+}
+
+/// Schedules that are not due ask for no entry, and an entry changes no row of theirs.
+fn idle_schedules(n: u64) {
+    const SCHEDULE_BYTES_MAX: u64 = 1_000;
+    let mut bench = Bench::new(1);
+    let version = STATE_VERSION;
+    bench.apply(vec![Command::SetVersion(SetVersion { version })]);
+    for first in (0..n).step_by(500) {
+        let create = |k| {
+            Command::CreateSchedule(CreateSchedule {
+                schedule: ScheduleName::new("default", &format!("schedule {k}")),
+                settings: Box::new(ScheduleSettings {
+                    recurrence: Recurrence::Cron {
+                        expression: "0 2 * * *".into(),
+                        zone: "Europe/Zurich".into(),
+                    },
+                    exchange: String::new(),
+                    routing_key: name(0),
+                    message: [0; 100].into(),
+                    on_missed: OnMissed::Once,
+                    skip_overlapping: false,
+                }),
+                first: WallTime(u64::MAX),
+            })
+        };
+        bench.apply((first..first + 500).map(create).collect());
+    }
+    assert_eq!(bench.state.schedule_counts(), (n as usize, 0));
+    bench.state.drain_changes(|_, _| {});
+    let each = (HELD.load(Relaxed) - bench.before) as u64 / n;
+    println!("{:<42} {each:>7} B", "a schedule with a message of 100 B");
+    assert!(each <= SCHEDULE_BYTES_MAX, "a schedule takes {each} bytes");
+    assert_eq!(bench.state.next_deadline(), None);
+    bench.apply(vec![]);
+    bench
+        .state
+        .drain_changes(|key, _| assert_eq!(key, RowKey::Meta));
 }

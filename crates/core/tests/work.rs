@@ -129,6 +129,7 @@ fn publish(shape: Shape, published: u64) -> Command {
         request: None,
         keys: Vec::new(),              // newer
         deduplication_ids: Vec::new(), // newer
+        publisher: UserId::ANONYMOUS,  // newer
     })
 }
 

@@ -47,6 +47,7 @@ pub(crate) const GREETING_BYTES: usize = 24 + 9;
 const _: () = {
     assert!(2 * BACKUP_PIECE_BYTES < ENCODED_BYTES_MAX);
     assert!(broker::RECEIVE_WAIT_MAX.as_secs() < DEADLINE_DEFAULT.as_secs());
+    assert!(broker::STATUS_WAIT_MAX.as_secs() < DEADLINE_DEFAULT.as_secs());
     assert!(CONNECTION_WINDOW_BYTES / STREAM_WINDOW_BYTES == CONNECTION_STREAMS_MAX);
     assert!(CONNECTION_WINDOW_BYTES <= i32::MAX as u32);
 };

@@ -16,6 +16,8 @@ use ticketrail_proto::v1::dead_letter_service_server::DeadLetterServiceServer;
 use ticketrail_proto::v1::message_service_server::MessageServiceServer;
 use ticketrail_proto::v1::publisher_service_server::PublisherServiceServer;
 use ticketrail_proto::v1::queue_admin_service_server::QueueAdminServiceServer;
+use ticketrail_proto::v1::schedule_service_server::ScheduleServiceServer;
+use ticketrail_proto::v1::status_service_server::StatusServiceServer;
 use ticketrail_proto::v1::stream_service_server::StreamServiceServer;
 use ticketrail_proto::v1::topology_service_server::TopologyServiceServer;
 use ticketrail_proto::v1::transaction_service_server::TransactionServiceServer;
@@ -28,8 +30,8 @@ use tower::layer::util::{Identity, Stack};
 use crate::call::{self, CallLayer, UnaryServer};
 use crate::limits;
 use crate::services::{
-    Cluster, Consumer, DeadLetters, Messages, Publisher, QueueAdmin, Streams, Topology,
-    Transactions, Users, health, watch_health,
+    Cluster, Consumer, DeadLetters, Messages, Publisher, QueueAdmin, Schedules, Statuses, Streams,
+    Topology, Transactions, Users, health, watch_health,
 };
 
 /// gRPC as a protocol of a node.
@@ -107,6 +109,8 @@ fn routes(
         .add_service(unary!(DeadLetterServiceServer, DeadLetters))
         .add_service(unary!(MessageServiceServer, Messages))
         .add_service(unary!(StreamServiceServer, Streams))
+        .add_service(unary!(StatusServiceServer, Statuses))
+        .add_service(unary!(ScheduleServiceServer, Schedules))
         .add_service(service!(ClusterServiceServer, Cluster))
         .add_service(unary!(UserServiceServer, Users))
         .add_service(health);

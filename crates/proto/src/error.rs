@@ -7,6 +7,8 @@ mod problem;
 mod problems;
 mod rejection;
 mod routing;
+mod schedules;
+mod statuses;
 mod streams;
 mod transaction;
 mod users;

@@ -148,6 +148,7 @@ pub fn fate(fate: core::Fate) -> v1::Fate {
         core::FateKind::Held => (v1::FateKind::Held, None),
         core::FateKind::Dropped => (v1::FateKind::Dropped, None),
         core::FateKind::Cut => (v1::FateKind::Cut, None),
+        core::FateKind::Cancelled => (v1::FateKind::Cancelled, None),
     };
     v1::Fate {
         kind: kind.into(),
@@ -345,5 +346,57 @@ pub fn exchange_settings(settings: &core::ExchangeSettings) -> v1::ExchangeSetti
         alternate_exchange: settings.alternate_exchange.clone().unwrap_or_default(),
         auto_delete: settings.auto_delete,
         rabbitmq_rules: settings.rabbitmq_rules,
+    }
+}
+
+/// The progress of a message.
+#[must_use]
+pub fn progress(progress: &core::Progress) -> v1::Progress {
+    let fraction = |part| f64::from(part) / f64::from(core::limits::PROGRESS_WHOLE);
+    v1::Progress {
+        fraction: progress.millionths.map(fraction),
+        note: progress.note.as_deref().map(str::to_owned),
+    }
+}
+
+/// The settings of a schedule, without its message.
+#[must_use]
+pub fn schedule_settings(settings: &core::ScheduleSettings) -> v1::ScheduleSettings {
+    let (cron, zone, every) = match settings.recurrence.clone() {
+        core::Recurrence::Cron { expression, zone } => (expression, zone, None),
+        core::Recurrence::Interval { ms } => (
+            String::new(),
+            String::new(),
+            Some(crate::settings::duration(ms)),
+        ),
+    };
+    v1::ScheduleSettings {
+        cron,
+        zone,
+        every,
+        exchange: settings.exchange.clone(),
+        routing_key: settings.routing_key.clone(),
+        message: None,
+        on_missed: match settings.on_missed {
+            core::OnMissed::Once => v1::MissedPolicy::Once,
+            core::OnMissed::Skip => v1::MissedPolicy::Skip,
+            core::OnMissed::All => v1::MissedPolicy::All,
+        } as i32,
+        skip_overlapping: settings.skip_overlapping,
+    }
+}
+
+/// Why an occurrence of a schedule was not published.
+#[must_use]
+pub fn skip_reason(reason: core::SkipReason) -> v1::SkipReason {
+    match reason {
+        core::SkipReason::Missed => v1::SkipReason::Missed,
+        core::SkipReason::Paused => v1::SkipReason::Paused,
+        core::SkipReason::Overlap => v1::SkipReason::Overlap,
+        core::SkipReason::TargetMissing => v1::SkipReason::TargetMissing,
+        core::SkipReason::Unroutable => v1::SkipReason::Unroutable,
+        core::SkipReason::QueueFull => v1::SkipReason::QueueFull,
+        core::SkipReason::QuotaFull => v1::SkipReason::QuotaFull,
+        core::SkipReason::Refused => v1::SkipReason::Refused,
     }
 }

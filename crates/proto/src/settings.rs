@@ -159,4 +159,5 @@ conversions! {
     auto_delete = true => AutoDelete(auto_delete);
     max_priority = Some(9) => MaxPriority(max_priority);
     rabbitmq_rules = true => RabbitmqRules(rabbitmq_rules);
+    keep_results = seconds(3_600) => KeepResults(keep_results_ms);
 }

@@ -23,6 +23,8 @@ mod row_deduplication;
 mod row_key;
 mod row_parts;
 mod row_requests;
+mod row_statuses;
+mod schedule;
 mod settings;
 mod tls;
 mod users;

@@ -161,6 +161,7 @@ mod tests {
             TooManyJobs,
             TooManyNodes,
             TooManyUsers,
+            TooManySchedules,
         ];
         for reason in Reason::ALL.iter().filter(|it| !never_met.contains(it)) {
             let is_like = |other: Reason| reason.code() == other.code();

@@ -88,6 +88,8 @@ pub(crate) const METRICS_QUEUES_HARD: usize = 20_000;
 pub(crate) const QUOTAS_SHOWN_MAX: usize = 1_000;
 /// Maximum number of namespaces that get a metric series for their count of deduplication ids.
 pub(crate) const DEDUPLICATING_NAMESPACES_SHOWN_MAX: usize = 100;
+/// The most failing schedules that have a series of their own.
+pub(crate) const FAILING_SCHEDULES_SHOWN_MAX: usize = 100;
 /// How many queues are read before the lock on the state is released.
 pub(crate) const QUEUES_PER_HOLD: usize = 500;
 /// Bytes of a metrics answer that are sent at a time.

@@ -9,7 +9,7 @@
 //! | --- | --- |
 //! | `text` | durations, sizes, times, positions in a stream, line ends |
 //! | `overview` | the nodes, queues and rates of a cluster |
-//! | `settings` | the settings of queues, exchanges and bindings |
+//! | `settings` | the settings of queues, exchanges, bindings and schedules |
 //! | `json` | the objects of `--output json` and of the console's pages |
 //! | `correction` | a message with an operator's changes |
 //! | `advice` | why a message reaches no queue, what a lower retention cuts, when a quota is near |

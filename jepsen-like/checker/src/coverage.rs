@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::history::{Action, Evidence, Micros, Outcome};
-use crate::index::{Index, Message, Queue};
+use crate::history::{Action, Evidence, JobState, Micros, Outcome};
+use crate::index::{Index, Message, Queue, Schedule};
 
-/// The acks that count as [`Evidence::Acks`].
+/// The acks that count as [`Evidence::Acks`], and the results that count as [`Evidence::Results`].
 const ACKS_MIN: usize = 20;
+/// The occurrences of each schedule that count as [`Evidence::Occurrences`].
+const OCCURRENCES_MIN: u64 = 3;
 
 /// How much happened in a run.
 #[derive(Clone, Copy, Debug, Default)]
@@ -141,6 +143,34 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
             });
             (found, "no replay after a seek")
         }
+        Evidence::Results if messages.clone().any(has_unknown_end) => {
+            (false, "a message whose end nobody read")
+        }
+        Evidence::Results => (
+            messages.filter(|one| has_result(one)).count() >= ACKS_MIN,
+            "too few results",
+        ),
+        Evidence::Cancel => {
+            let mut lookups = messages.flat_map(|message| &message.lookups);
+            (
+                lookups.any(|(_, lookup)| lookup.state == JobState::Cancelled),
+                "no cancelled message",
+            )
+        }
+        Evidence::Occurrences => (
+            !index.schedules.is_empty() && index.schedules.values().all(has_recurred),
+            "a schedule with too few occurrences, or none at all",
+        ),
+        Evidence::Skip => {
+            let mut tallies = index
+                .schedules
+                .values()
+                .flat_map(|schedule| &schedule.tallies);
+            (
+                tallies.any(|(_, tally)| tally.skipped > 0),
+                "no skipped occurrence",
+            )
+        }
     };
     (!found).then_some(lack)
 }
@@ -152,6 +182,25 @@ fn was_abandoned(message: &Message) -> bool {
             .deliveries
             .iter()
             .any(|(_, delivery)| !is_settled(delivery.lease))
+}
+
+fn has_unknown_end(message: &Message) -> bool {
+    let mut lookups = message.lookups.iter();
+    message.confirm().is_some() && !lookups.any(|(_, lookup)| lookup.state.is_final())
+}
+
+fn has_result(message: &Message) -> bool {
+    message
+        .lookups
+        .iter()
+        .any(|(_, lookup)| lookup.result.is_some())
+}
+
+fn has_recurred(schedule: &Schedule) -> bool {
+    schedule
+        .tallies
+        .iter()
+        .any(|(_, tally)| tally.total() >= OCCURRENCES_MIN)
 }
 
 fn was_retried(message: &Message) -> bool {

@@ -1,7 +1,10 @@
 //! The record of a run: one line of JSON for each operation. Each retry of a call is an operation of its own.
 
+mod jobs;
+
 use std::io::{self, BufRead};
 
+pub use jobs::{JobState, Lookup, Occurrence, Recurrence, Tally};
 use serde::{Deserialize, Serialize};
 
 /// Microseconds since the run began, on the one monotonic clock that all clients share.
@@ -93,6 +96,16 @@ pub enum Action {
         published: u64,
         acknowledged: u64,
     },
+    /// Reads the status of a message.
+    Inspect(Lookup),
+    /// Cancels a message. The answer is its status afterwards.
+    Cancel(Lookup),
+    /// A schedule exists from now on.
+    Schedule(Recurrence),
+    /// Reads the counters of schedules.
+    Tally(Vec<Tally>),
+    /// Gets messages that schedules have published.
+    Arrive(Vec<Occurrence>),
     /// Starts to redrive the dead letters of a queue.
     Redrive { queue: String },
     /// Creates a binding or a permission. Its name is used only once.
@@ -136,6 +149,8 @@ pub struct Rules {
     pub from: Option<u64>,
     /// After this many deliveries a message becomes a dead letter. A redrive gives it a new offset.
     pub max_deliveries: Option<u32>,
+    /// Schedules publish to it, and no client does.
+    pub scheduled: bool,
     /// The run is void unless all of this happens in the queue.
     pub expects: Vec<Evidence>,
 }
@@ -158,6 +173,14 @@ pub enum Evidence {
     Trimming,
     /// A group got messages after a seek.
     Replay,
+    /// The end of each confirmed message was read, and many had a result.
+    Results,
+    /// A message ended as cancelled.
+    Cancel,
+    /// Each schedule was read after several occurrences.
+    Occurrences,
+    /// A schedule skipped an occurrence.
+    Skip,
 }
 
 /// One message of a publish.
@@ -212,6 +235,9 @@ pub struct Settlement {
     pub lease: u64,
     /// What the consumer said.
     pub kind: SettleKind,
+    /// The body of an ack's result. All acks of one lease have the same.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub result: Option<Value>,
     /// The answer: the receipt was no longer valid, and nothing changed.
     #[serde(default, skip_serializing_if = "is_default")]
     pub refused: bool,

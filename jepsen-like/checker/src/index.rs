@@ -3,13 +3,23 @@
 use std::collections::BTreeMap;
 
 use crate::history::{
-    Action, CORRUPT, Delivery, History, Item, Micros, Operation, Outcome, Rules, SettleKind,
-    Settlement, Value,
+    Action, CORRUPT, Delivery, History, Item, Lookup, Micros, Occurrence, Operation, Outcome,
+    Recurrence, Rules, SettleKind, Settlement, Tally, Value,
 };
 
 pub(crate) struct Index<'a> {
     pub(crate) operations: &'a [Operation],
     pub(crate) queues: BTreeMap<&'a str, Queue<'a>>,
+    pub(crate) schedules: BTreeMap<&'a str, Schedule<'a>>,
+}
+
+#[derive(Default)]
+pub(crate) struct Schedule<'a> {
+    pub(crate) recurrence: Option<&'a Recurrence>,
+    /// Sorted by their start.
+    pub(crate) tallies: Vec<(&'a Operation, &'a Tally)>,
+    /// The first arrival of each message, sorted by the time for which it was scheduled.
+    pub(crate) arrivals: Vec<(&'a Operation, &'a Occurrence)>,
 }
 
 #[derive(Default)]
@@ -36,6 +46,10 @@ pub(crate) struct Message<'a> {
     /// Sorted by lease, as are the settlements: a faulty broker may deliver one message without end.
     pub(crate) deliveries: Vec<(&'a Operation, &'a Delivery)>,
     pub(crate) settlements: Vec<(&'a Operation, &'a Settlement)>,
+    /// The statuses that were answered, also to cancels.
+    pub(crate) lookups: Vec<(&'a Operation, &'a Lookup)>,
+    /// The cancels that took effect, or may have.
+    pub(crate) cancels: Vec<(&'a Operation, &'a Lookup)>,
 }
 
 impl<'a> Index<'a> {
@@ -44,6 +58,7 @@ impl<'a> Index<'a> {
         let mut index = Self {
             operations,
             queues: BTreeMap::new(),
+            schedules: BTreeMap::new(),
         };
         let mut streams = BTreeMap::new();
         for operation in operations {
@@ -95,6 +110,25 @@ impl<'a> Index<'a> {
                 Action::Redrive { queue } if operation.outcome != Outcome::Fail => {
                     index.queues.entry(queue).or_default().redriven = true;
                 }
+                Action::Inspect(lookup) | Action::Cancel(lookup) => {
+                    index.add_lookup(operation, lookup)
+                }
+                Action::Schedule(recurrence) => {
+                    index.schedule(&recurrence.schedule).recurrence = Some(recurrence)
+                }
+                Action::Tally(tallies) => {
+                    for one in tallies {
+                        index.schedule(&one.schedule).tallies.push((operation, one));
+                    }
+                }
+                Action::Arrive(occurrences) => {
+                    for one in occurrences {
+                        index
+                            .schedule(&one.schedule)
+                            .arrivals
+                            .push((operation, one));
+                    }
+                }
                 _ => {}
             }
         }
@@ -103,6 +137,14 @@ impl<'a> Index<'a> {
                 message.deliveries.sort_by_key(|(_, one)| one.lease);
                 message.settlements.sort_by_key(|(_, one)| one.lease);
             }
+        }
+        for Schedule {
+            tallies, arrivals, ..
+        } in index.schedules.values_mut()
+        {
+            tallies.sort_by_key(|(read, _)| read.start);
+            arrivals.sort_by_key(|(receive, one)| (one.due, one.id, receive.end));
+            arrivals.dedup_by_key(|(_, one)| (one.due, one.id));
         }
         index
     }
@@ -124,6 +166,20 @@ impl<'a> Index<'a> {
             .messages
             .entry(value)
             .or_default()
+    }
+
+    fn schedule(&mut self, name: &'a str) -> &mut Schedule<'a> {
+        self.schedules.entry(name).or_default()
+    }
+
+    fn add_lookup(&mut self, operation: &'a Operation, lookup: &'a Lookup) {
+        let message = self.entry(&lookup.queue, lookup.value);
+        if operation.is_ok() {
+            message.lookups.push((operation, lookup));
+        }
+        if matches!(operation.action, Action::Cancel(_)) && operation.outcome != Outcome::Fail {
+            message.cancels.push((operation, lookup));
+        }
     }
 
     fn add_sightings(&mut self, operation: &'a Operation, queue: &'a str, all: &'a [Delivery]) {
@@ -178,6 +234,10 @@ impl<'a> Message<'a> {
             operation.start <= time
                 && (operation.is_ok() || self.delivered_after(ack.lease).next().is_none())
         })
+    }
+
+    pub(crate) fn may_be_cancelled_by(&self, time: Micros) -> bool {
+        self.cancels.iter().any(|(cancel, _)| cancel.start <= time)
     }
 
     pub(crate) fn delivery_of(&self, lease: u64) -> Option<(&'a Operation, &'a Delivery)> {
@@ -248,7 +308,12 @@ impl<'a> Message<'a> {
             .chain(&self.deliveries)
             .map(|(operation, _)| *operation);
         let settlements = self.settlements.iter().map(|(operation, _)| *operation);
-        publishes.chain(seen).chain(settlements)
+        let lookups = self
+            .lookups
+            .iter()
+            .chain(&self.cancels)
+            .map(|(operation, _)| *operation);
+        publishes.chain(seen).chain(settlements).chain(lookups)
     }
 
     fn possible_publishes(&self) -> impl Iterator<Item = &'a Operation> {

@@ -282,6 +282,7 @@ impl Lease {
                 value,
                 lease,
                 kind,
+                result: None,
                 refused: false,
             },
             item,
@@ -300,6 +301,6 @@ pub(crate) fn delivery(message: Option<&v1::Message>, id: u64, offset: u64) -> D
     }
 }
 
-fn is_refusal(outcome: SettleOutcome) -> bool {
+pub(super) fn is_refusal(outcome: SettleOutcome) -> bool {
     !matches!(outcome, SettleOutcome::Ok | SettleOutcome::AlreadySettled)
 }

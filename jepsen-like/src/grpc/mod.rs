@@ -4,6 +4,7 @@ pub(crate) mod body;
 mod consume;
 mod publish;
 mod queue;
+mod status;
 
 use std::collections::HashMap;
 use std::error::Error as _;
@@ -18,6 +19,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use ticketrail_checker::history::{Action, Micros, Operation, Outcome};
+use ticketrail_proto::v1::{GetClusterRequest, GetClusterResponse};
 use ticketrail_tests::cluster::{Authorization, Clients, NodeId, Refused, millis, secs};
 use tokio::time::{sleep, timeout};
 use tonic::{ConnectError, Status};
@@ -41,6 +43,7 @@ pub(crate) const CALL_TIMEOUT: Duration = secs(2);
 /// What a node is told. It is shorter, so that the history has the node's own account of a call that took too long.
 pub(crate) const DEADLINE: Duration = millis(1_800);
 const RETRY_PAUSE: Duration = millis(20);
+const STATE_VERSION_OF_RELEASE_0_4_0: u32 = 4;
 
 pub(crate) struct Client {
     pub(crate) context: Arc<Context>,
@@ -117,6 +120,20 @@ impl Client {
     pub(crate) async fn pace(&mut self, mean_ms: u64) -> bool {
         sleep(millis(self.rng.random_range(0..=2 * mean_ms))).await;
         self.is_loading()
+    }
+
+    /// The view of any node, unless the run ends before one answers.
+    pub(crate) async fn view(&mut self) -> Option<GetClusterResponse> {
+        rpc_until_ok!(self, cluster.get_cluster, GetClusterRequest {})
+    }
+
+    /// Waits until the cluster knows results and schedules. With the nemesis `upgrade` it starts without them.
+    pub(crate) async fn await_upgrade(&mut self) {
+        let is_older =
+            |view: GetClusterResponse| view.state_machine_version < STATE_VERSION_OF_RELEASE_0_4_0;
+        while self.view().await.is_some_and(is_older) && self.is_running() {
+            self.pace(200).await;
+        }
     }
 
     pub(crate) async fn call<T, F>(&mut self, call: impl FnOnce(Clients) -> F) -> Call<T>

@@ -32,13 +32,22 @@ impl Client {
             .collect()
     }
 
-    /// Repeats a publish until it is confirmed.
-    pub(crate) async fn publish(&mut self, batch: &Batch) {
-        while !self.try_publish(batch).await && self.is_running() {}
+    /// Repeats a publish until it is confirmed. Returns the items with their ids, or none if the run ends before.
+    pub(crate) async fn publish(&mut self, batch: &Batch) -> Vec<Item> {
+        loop {
+            let confirmed = self.attempt(batch).await;
+            if confirmed.is_some() || !self.is_running() {
+                return confirmed.unwrap_or_default();
+            }
+        }
     }
 
     /// Makes one attempt, and returns whether it was confirmed.
     pub(crate) async fn try_publish(&mut self, batch: &Batch) -> bool {
+        self.attempt(batch).await.is_some()
+    }
+
+    async fn attempt(&mut self, batch: &Batch) -> Option<Vec<Item>> {
         let call = rpc!(self, publisher.publish, batch.request);
         let mut items = batch.answered(call.result.iter().flat_map(|answer| &answer.results));
         if matches!(call.error(), "NOT_ALLOWED" | "NOT_LOGGED_IN") {
@@ -47,11 +56,11 @@ impl Client {
         self.record(
             &call,
             Action::Publish {
-                items,
+                items: items.clone(),
                 acks: Vec::new(),
             },
         );
-        call.result.is_ok()
+        call.result.is_ok().then_some(items)
     }
 
     /// Makes one attempt to acknowledge and publish in one step. Returns whether the answer is final.

@@ -1,11 +1,13 @@
 //! The clients of a run. Each workload has a file, queues of its own, and a line in [`Workload`].
 
 mod dead_letters;
+mod jobs;
 mod keys;
 mod monitor;
 mod permissions;
 mod producers;
 mod queue;
+mod schedules;
 mod streams;
 mod topology;
 mod transactions;
@@ -48,6 +50,10 @@ pub enum Workload {
     Topology,
     /// Users who get and lose a permission
     Permissions,
+    /// Jobs with results, whose statuses are read, and of which some are cancelled
+    Jobs,
+    /// A hundred schedules of one second
+    Schedules,
 }
 
 /// The running clients.
@@ -82,6 +88,8 @@ impl Load {
                 Workload::Streams => streams::start(&mut load).await,
                 Workload::Topology => topology::start(&mut load).await,
                 Workload::Permissions => permissions::start(&mut load).await,
+                Workload::Jobs => jobs::start(&mut load),
+                Workload::Schedules => schedules::start(&mut load),
             }
         }
         monitor::start(&mut load).await;

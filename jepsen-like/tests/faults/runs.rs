@@ -31,6 +31,12 @@ fn five_nodes_survive_every_nemesis() {
 }
 
 #[test]
+#[ignore = "takes minutes"]
+fn a_hundred_schedules_and_ten_thousand_jobs_survive_every_nemesis() {
+    passes("--minutes 0 --jobs 10000 --workload jobs,schedules");
+}
+
+#[test]
 #[ignore = "needs Docker"]
 fn the_compose_cluster_survives_its_faults() {
     passes("--minutes 1 --compose");

@@ -1,7 +1,7 @@
 //! The audit log: a list that only grows. No episode is long enough to lose a row.
 
 use ticketrail_core::command::{Command, CreateLabelled, Declare, Entry};
-use ticketrail_core::outcome::Outcome;
+use ticketrail_core::outcome::{Outcome, Removal};
 use ticketrail_core::{Act, AuditRow, Binding, Destination, Position, QueueSettings, limits};
 
 use super::Answer;
@@ -127,7 +127,14 @@ impl Model {
 fn did_nothing(command: &Command, outcome: &Outcome) -> bool {
     match outcome {
         Outcome::Rejected(_) | Outcome::TransactionRefused { .. } => true,
+        Outcome::Published { accepted, .. } if matches!(command, Command::RunSchedule(_)) => {
+            accepted.iter().all(|range| range.duplicate)
+        }
         Outcome::Published { accepted, .. } => accepted.is_empty(),
+        Outcome::Removed { outcomes } => {
+            matches!(command, Command::CancelMessage(_)) && outcomes[..] == [Removal::NotFound]
+        }
+        Outcome::Schedule { changed, .. } => !changed,
         Outcome::Pushed { created, .. } => !created,
         Outcome::UserChanged { changed, .. } | Outcome::TlsPolicySet { changed } => !changed,
         Outcome::Queue { created: false, .. } | Outcome::Declared { created: false } => matches!(

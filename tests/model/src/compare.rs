@@ -11,6 +11,7 @@ mod life;
 mod places;
 mod producers;
 mod routes;
+mod statuses;
 mod streams;
 mod users;
 mod views;
@@ -25,6 +26,7 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::row::{Row, RowKey};
 use ticketrail_core::state::State;
+use ticketrail_core::{Offset, QueueId, Stage};
 
 pub use self::life::Life;
 use super::coverage::Coverage;
@@ -53,6 +55,8 @@ pub struct Pair {
     restored: State,
     rows: BTreeMap<RowKey, Row>,
     key_order: KeyOrder,
+    /// The places whose message the core has shown as done.
+    done: BTreeMap<(QueueId, Offset), Stage>,
     entries: usize,
     /// Entries without commands after which the core wanted to be asked again at once, one after the other.
     restless: usize,
@@ -77,6 +81,7 @@ impl Pair {
             restored: State::new(),
             rows: BTreeMap::new(),
             key_order: KeyOrder::default(),
+            done: BTreeMap::new(),
             entries: 0,
             restless: 0,
             look_every: LOOK_EVERY,

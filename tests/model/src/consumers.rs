@@ -357,8 +357,13 @@ impl Model {
         let recalled = self.recall(queue, offset);
         self.tell_lost_one(session, offset);
         self.queue_mut(queue).tally.leases_expired += 1;
-        self.count_failure(queue, offset, FailureKind::ConsumerLost, &None);
-        self.fail(queue, offset, None, None);
+        self.fail(
+            queue,
+            offset,
+            (FailureKind::ConsumerLost, &None),
+            None,
+            None,
+        );
         self.end_lease(queue, Some(session));
         1 + recalled
     }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use ticketrail_core::DeathReason;
 use ticketrail_core::command::{Command, Entry, SettleKind};
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection, Removal, SettleStatus};
+use ticketrail_core::{DeathReason, OccurrenceOutcome, SkipReason, Stage};
 
 /// Everything that a run must have reached.
 const WANTED: &[(&str, &[&str])] = &[
@@ -20,12 +20,15 @@ const WANTED: &[(&str, &[&str])] = &[
     ("rejection", REJECTIONS),
     ("event", EVENTS),
     ("session end", SESSION_ENDS),
+    ("status", STAGES),
+    ("skip", SKIP_REASONS),
     ("place", &PLACES),
     ("place", STREAM_PLACES),
     ("place", KEY_PLACES),
     ("place", USER_PLACES),
     ("place", RABBITMQ_PLACES),
     ("place", REDIS_PLACES),
+    ("place", STATUS_PLACES),
     (
         "check",
         &[
@@ -34,12 +37,14 @@ const WANTED: &[(&str, &[&str])] = &[
             "bodies",
             "peeked",
             "order of a key",
+            "done stays done",
         ],
     ),
 ];
 
 /// What takes millions of messages. The core's own tests have lower bounds, and reach it.
-const OUT_OF_REACH: [(&str, &str); 2] = [
+const OUT_OF_REACH: [(&str, &str); 3] = [
+    ("skip", "Refused"),
     ("rejection", "TooManyKeys"),
     ("rejection", "TooManyDeduplicationIds"),
 ];
@@ -64,7 +69,8 @@ names! {
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
     RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
     DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
-    Expire, AsConsumer, AcknowledgePending
+    Expire, AsConsumer, AcknowledgePending, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
+    UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule
 }
 
 names! {
@@ -81,7 +87,7 @@ names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
     Producer, Published, Received, Attached, Settled, Removed, PositionMoved, Transacted, TransactionRefused, TlsPolicySet,
-    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held
+    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held, ProgressReported, Schedule, Advanced
 }
 
 names! {
@@ -93,7 +99,7 @@ names! {
     ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
     SessionNotFound, NodeIdUsed, MessageNotFound, GroupNotFound, GroupRequired, NotAStream, PositionOutOfRange,
     TooManyKeys, TooManyDeduplicationIds, UserNotFound, UserExists, SecretNotFound, LastAdmin, ProducerOfOtherUser,
-    QuotaExceeded, QuotaFull, QueueInUse
+    QuotaExceeded, QuotaFull, QueueInUse, ScheduleNotFound, ScheduleExists, ScheduleElsewhere
 }
 
 names! {
@@ -102,7 +108,18 @@ names! {
 }
 names! {
     EVENTS, event_name, Event:
-    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted, PositionMoved
+    Delivered, LeasesLost, SessionEnded, SessionMoved, Ready, GivenUp, RemovedUnused, QueueDeleted, PositionMoved,
+    CancelRequested
+}
+
+names! {
+    STAGES, stage_name, Stage:
+    Delayed, Ready, InFlight, Retrying, Done, Dead, Cancelled, Gone
+}
+
+names! {
+    SKIP_REASONS, skip_name, SkipReason:
+    Missed, Paused, Overlap, TargetMissing, Unroutable, QueueFull, QuotaFull, Refused
 }
 
 names! {
@@ -324,6 +341,27 @@ const REDIS_PLACES: &[&str] = &[
     "read by name in several turns",
 ];
 
+/// The same for statuses and schedules.
+const STATUS_PLACES: &[&str] = &[
+    "cancelled message in a transaction",
+    "cancelled message removed",
+    "cancelled message with a key removed",
+    "cancelled while it waited",
+    "more records were due than one entry may forget",
+    "oldest record of a schedule dropped",
+    "output over the quota",
+    "progress stored",
+    "record forgotten",
+    "records deleted in parts",
+    "result stored",
+    "schedule begins anew",
+    "schedule run by hand",
+    "second publisher recorded",
+    "status continued by a correction",
+    "traceback moved with its message",
+    "traceback replaced",
+];
+
 /// Counts of what a run reached.
 #[derive(Clone, Debug, Default)]
 pub struct Coverage {
@@ -368,12 +406,21 @@ impl Coverage {
         }
     }
 
+    /// Counts a status on which core and model agree.
+    pub fn see_stage(&mut self, stage: &Stage) {
+        self.add("status", stage_name(stage), 1);
+    }
+
     fn see_outcome(&mut self, outcome: &Outcome) {
         self.add("outcome", outcome_name(outcome), 1);
         match outcome {
             Outcome::Rejected(rejection) => {
                 self.add("rejection", rejection_name(rejection), 1);
             }
+            Outcome::Advanced {
+                outcome: OccurrenceOutcome::Skipped(reason),
+                ..
+            } => self.add("skip", skip_name(reason), 1),
             Outcome::Removed { outcomes } => {
                 for removal in outcomes {
                     self.add("removal", removal_name(removal), 1);

@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::{AttachConsumer, QueueDeclaration};
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{Event, Labelled, LeaseTime, QueueId, QueueKind, SessionId, limits};
+use ticketrail_core::{Event, Exit, Labelled, LeaseTime, QueueId, QueueKind, SessionId, limits};
 
 use super::normal::invalid;
 use super::queues::{check_length, check_name};
@@ -139,14 +139,16 @@ impl Model {
                 count: count as u64,
             });
         }
-        if first.len() + leases < queue.messages.len() {
+        let has_more = first.len() + leases < queue.messages.len();
+        self.record_exits(id, &first, Exit::Deleted);
+        if has_more {
             self.reached("unused queue that is deleted in parts");
             let queue = self.queue_mut(id);
             queue.take_all(&first);
             queue.tally.purged += first.len() as u64;
             return first.len();
         }
-        if self.unbind_some_of_queue(id).is_some() {
+        if self.delete_some_records(id).is_some() || self.unbind_some_of_queue(id).is_some() {
             let queue = self.queue_mut(id);
             queue.take_all(&first);
             queue.tally.purged += first.len() as u64;

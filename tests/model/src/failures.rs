@@ -46,6 +46,7 @@ impl Model {
         if self.version < 3 {
             return;
         }
+        self.record_traceback(id, offset);
         if text.is_some() {
             self.reached("failed with a reason");
         }

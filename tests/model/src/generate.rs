@@ -15,6 +15,8 @@ mod producers;
 mod queues;
 mod rabbitmq;
 mod redis;
+mod schedules;
+mod statuses;
 mod streams;
 mod tls;
 mod transactions;
@@ -26,6 +28,7 @@ mod wild_letters;
 mod wild_rabbitmq;
 mod wild_redis;
 mod wild_routing;
+mod wild_statuses;
 mod wild_streams;
 mod wild_users;
 
@@ -66,6 +69,9 @@ const RABBITMQ_OF_ELEVEN: u64 = 4;
 
 /// Of thirteen episodes, so many have what clients of Redis need.
 const REDIS_OF_THIRTEEN: u64 = 4;
+
+/// Of seventeen episodes, so many have results, cancellations and schedules.
+const STATUSES_OF_SEVENTEEN: u64 = 7;
 
 /// What an episode is like.
 #[derive(Clone, Debug)]
@@ -112,6 +118,8 @@ struct Habits {
     rabbitmq: bool,
     /// There are lists and named consumers.
     redis: bool,
+    /// Most queues keep results, and there are cancellations and schedules.
+    statuses: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
     keys: Option<KeyHabits>,
 }
@@ -192,6 +200,7 @@ impl Generator {
             streams: seed.is_multiple_of(STREAMS_EVERY),
             rabbitmq: seed % 11 < RABBITMQ_OF_ELEVEN,
             redis: seed % 13 < REDIS_OF_THIRTEEN,
+            statuses: seed % 17 < STATUSES_OF_SEVENTEEN,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
                 .then(|| KeyHabits::new(&mut dice)),
@@ -283,6 +292,7 @@ impl Generator {
             commands.extend(operator.map(|command| self.with_keys(model, command)));
             commands.extend(self.redis(model));
         }
+        self.add_statuses(model, &mut commands);
         commands.extend(self.tls_policy(model));
         let acts = Vec::new();
         self.with_users(

@@ -2,9 +2,10 @@
 
 use ticketrail_core::event::{Event, GivenUp};
 use ticketrail_core::{
-    DeathReason, Fence, Happened, Offset, OnReject, Overflow, QueueId, RetryBackoff,
+    DeathReason, FailureKind, Fence, Happened, Offset, OnReject, Overflow, QueueId, RetryBackoff,
 };
 
+use super::failures::Said;
 use super::settings::{backoff, deliveries_max, is_next_alone, priority_in};
 use super::settle::remember;
 use super::state::{Message, Model, Phase, Queue};
@@ -26,9 +27,14 @@ impl Model {
         &mut self,
         id: QueueId,
         offset: Offset,
+        (kind, said): (FailureKind, &Said),
         delay_ms: Option<u64>,
         fence: Option<Fence>,
     ) {
+        if self.remove_if_cancelled(id, offset, fence) {
+            return;
+        }
+        self.count_failure(id, offset, kind, said);
         let is_spared = self.version >= 4 && self.note_answer(id, offset, fence.is_some());
         let (now, is_careful) = (self.lease_now, self.is_careful());
         let seed = self.bootstrapped.map_or(0, |(_, seed)| seed);
@@ -103,6 +109,9 @@ impl Model {
         fence: Option<Fence>,
     ) {
         let (now, at) = (self.lease_now, self.wall_now);
+        if self.remove_if_cancelled(id, offset, fence) {
+            return;
+        }
         if self.drop_if_cut(id, offset) {
             if let Some(fence) = fence {
                 remember(self.queue_mut(id), offset, fence, now);
@@ -166,6 +175,7 @@ impl Model {
     pub(super) fn drop_message(&mut self, id: QueueId, offset: Offset) {
         let reason = self.why_parked(id, offset);
         self.trace(id, offset, Happened::Dropped(reason));
+        self.record_exits(id, &[offset], ticketrail_core::Exit::Dropped(reason));
         let queue = self.queue_mut(id);
         queue.take(offset);
         match reason {
@@ -193,6 +203,7 @@ impl Model {
             letter.leave_by("", &self.queues[&target].name);
         }
         self.trace_move(id, &letter, target, Some(reason));
+        self.record_move(id, &letter, &[target], Some(reason));
         self.arrive(target, letter);
         self.queue_mut(id).tally.dead_lettered_out += 1;
         self.queue_mut(target).tally.dead_lettered_in += 1;

@@ -7,8 +7,8 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
-    DeadLetter, Happened, History, JobId, JobPlace, JobRow, JobState, JobTask, Offset, QueueId,
-    limits, split_group,
+    DeadLetter, Exit, Happened, History, JobId, JobPlace, JobRow, JobState, JobTask, Offset,
+    QueueId, limits, split_group,
 };
 
 use super::settings::check_target;
@@ -260,6 +260,7 @@ impl Model {
 
     pub(super) fn delete_letter(&mut self, at: MessageAt) {
         self.trace(at.queue, at.offset, Happened::Deleted);
+        self.record_exits(at.queue, &[at.offset], Exit::Deleted);
         let queue = self.queue_mut(at.queue);
         queue.take(at.offset);
         queue.tally.moved += 1;
@@ -318,6 +319,8 @@ impl Model {
         message.restore_route();
         message.set_failures_aside();
         self.queue_mut(at.queue).tally.moved += 1;
+        let targets = Vec::from_iter(targets);
+        self.record_move(at.queue, &message, &targets, None);
         for target in targets {
             self.trace_move(at.queue, &message, target, None);
             self.arrive(target, message.clone());
@@ -373,6 +376,8 @@ impl Model {
             self.queue_mut(at.queue).tally.moved += 1;
             offset = self.next_place(job.queue, &message);
             self.trace_move(at.queue, &message, job.queue, None);
+            let death = message.history.deaths.last().map(|death| death.reason);
+            self.record_move(at.queue, &message, &[job.queue], death);
             self.arrive(
                 job.queue,
                 Message {

@@ -10,7 +10,7 @@
 //!
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
 //! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows,
-//! on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
+//! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -51,16 +51,19 @@ mod publish;
 mod queues;
 mod quotas;
 mod rate;
+mod records;
 mod removals;
 mod renewals;
 mod requests;
 mod routes;
+mod schedules;
 mod session_modes;
 mod settings;
 mod settle;
 mod short_entries;
 mod single_active;
 mod state;
+mod statuses;
 mod streams;
 mod timers;
 mod times;
@@ -81,6 +84,7 @@ pub use abandoned::Abandoned;
 pub use deduplication::Remembered;
 pub use groups::Group;
 pub use keys::LineRank;
+pub use records::Record;
 pub use state::{Exchange, Message, Model, Phase, Producer, Queue, Request, Session};
 pub use streams::Stream;
 pub use transactions::Transaction;
@@ -142,6 +146,7 @@ impl Model {
         self.forget_requests();
         self.forget_transactions();
         self.forget_ids();
+        self.forget_records();
         self.cut_by_age();
     }
 
@@ -194,6 +199,15 @@ impl Model {
             Command::Expire(c) => self.set_expiry(c),
             Command::AsConsumer(c) => self.act_as_consumer(position, c),
             Command::AcknowledgePending(c) => self.acknowledge_pending(c),
+            Command::SettleWithOutput(c) => self.settle_with_output(position, c),
+            Command::ReportProgress(c) => self.report_progress(c),
+            Command::CancelMessage(c) => Ok(self.cancel_message(c)),
+            Command::CreateSchedule(c) => self.create_schedule(position.index, c),
+            Command::UpdateSchedule(c) => self.update_schedule(position.index, c),
+            Command::PauseSchedule(c) => self.pause_schedule(position.index, c),
+            Command::DeleteSchedule(c) => self.delete_schedule(c),
+            Command::AdvanceSchedule(c) => self.advance_schedule(position, c),
+            Command::RunSchedule(c) => self.run_schedule(position, c),
             Command::NodeBooted(c) => self.node_booted(c),
             Command::SessionsLost(c) => self.sessions_lost(c),
             Command::AdmitNode(c) => self.admit_node(c),

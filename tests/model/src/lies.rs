@@ -8,7 +8,15 @@ use super::state::{Message, Model, Phase, Queue, Session};
 pub type Lie = fn(&mut Model) -> bool;
 
 /// Lies about work queues and all else, by name.
-pub const LIES: [(&str, Lie); 37] = [
+pub const LIES: [(&str, Lie); 39] = [
+    ("a traceback is gone", |m| {
+        let mut records = m.queues.values_mut().flat_map(|q| q.records.values_mut());
+        records.any(|record| record.traceback.take().is_some())
+    }),
+    ("an occurrence is counted twice", |m| {
+        let row = m.schedules.values_mut().next();
+        row.map(|row| row.published += 1).is_some()
+    }),
     ("a user has lost a permission", |m| {
         let mut users = m.users.values_mut();
         users.any(|user| user.permissions.pop().is_some())

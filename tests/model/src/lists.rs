@@ -8,7 +8,7 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
-    Destination, End, Happened, Labels, Located, Offset, Position, QueueId, QueueKind,
+    Destination, End, Exit, Happened, Labels, Located, Offset, Position, QueueId, QueueKind,
     QueueSettings, TimedOffset, Traced, limits,
 };
 
@@ -144,6 +144,7 @@ impl Model {
 
     fn pop_one(&mut self, id: QueueId, end: End) -> Option<Located> {
         let offset = self.queues[&id].next_to_pop(end)?;
+        self.record_exits(id, &[offset], Exit::Acknowledged(None));
         let queue = self.queue_mut(id);
         queue.use_delivery();
         queue.tally.granted += 1;
@@ -213,6 +214,7 @@ impl Model {
             self.reached("list trimmed");
         }
         self.withdraw_ids(id, &going);
+        self.record_exits(id, &going, Exit::Deleted);
         let queue = self.queue_mut(id);
         queue.take_all(&going);
         queue.tally.purged += messages;

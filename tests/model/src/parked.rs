@@ -236,6 +236,8 @@ impl Model {
             message.leave_by(&to.exchange, &key);
         }
         self.queue_mut(id).tally.dead_lettered_out += 1;
+        let targets = Vec::from_iter(targets);
+        self.record_move(id, &message, &targets, Some(reason));
         for target in targets {
             self.trace_move(id, &message, target, Some(reason));
             self.arrive(target, message.clone());

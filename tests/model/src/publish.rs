@@ -6,7 +6,7 @@ use ticketrail_core::command::{Publish, PublishRun, Taken, Timing};
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
 use ticketrail_core::{
     BodyRef, DeduplicationHash, Happened, History, KeyHash, MessageId, Offset, Position, QueueId,
-    WallTime, limits,
+    UserId, WallTime, limits,
 };
 
 use super::capacity::Load;
@@ -111,10 +111,19 @@ impl Model {
             }
             return Ok(refuse_all(judged.verdicts));
         }
+        let targets = match judged.verdicts.first() {
+            Some(Verdict::Accepted(_, queues)) => queues.as_slice(),
+            _ => &[],
+        };
+        let old = taken.as_ref();
+        let continued = old.and_then(|(id, old)| self.hand_over_record(*id, old, targets, None));
         let vacant = taken.and_then(|(id, message)| self.delete_taken(id, message, replaces));
         let (accepted, refused) = self.store(position, c, judged);
         if let Some((id, held, from)) = vacant {
             self.fill_place(id, &held, from);
+        }
+        if let Some(continued) = continued {
+            self.record_correction(continued);
         }
         let answer = Outcome::Published { accepted, refused };
         if let Some(request) = request {
@@ -234,7 +243,12 @@ impl Model {
         }
         self.use_queues(c, &verdicts, &trial.left_out);
         self.count_unroutable(c, &verdicts);
-        self.keep(position, verdicts, &stored)
+        let answer = self.keep(position, c.publisher, verdicts, &stored);
+        for (k, queue) in trial.left_out {
+            let hash = stored[k].deduplication_id.expect("it was left out for one");
+            self.record_duplicate(queue, hash, c.publisher);
+        }
+        answer
     }
 
     /// Only what is published to a queue by its name is a use of it.
@@ -418,6 +432,7 @@ impl Model {
     fn keep(
         &mut self,
         position: Position,
+        publisher: UserId,
         verdicts: Vec<Verdict>,
         stored: &[Stored],
     ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
@@ -464,6 +479,7 @@ impl Model {
                             },
                         );
                         self.queue_mut(*queue).tally.published += 1;
+                        self.record_publish(*queue, offset, publisher, stored.deduplication_id);
                         if let Some(hash) = stored.deduplication_id {
                             self.remember_id(*queue, offset, hash, id);
                         }

@@ -1,6 +1,6 @@
 //! The cluster's own commands, namespaces and queues.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::command::{
     Bootstrap, CreateNamespace, CreateQueue, DeleteNamespace, DeleteQueue, PurgeQueue, PurgeRest,
@@ -9,7 +9,7 @@ use ticketrail_core::command::{
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::row::Counters;
-use ticketrail_core::{Offset, QueueId, QueueKind, QueueSettings, limits, split_group};
+use ticketrail_core::{Exit, Offset, QueueId, QueueKind, QueueSettings, limits, split_group};
 
 use super::settings::{
     check_group_settings, check_queue_settings, differences, filled_in, is_next_alone, overwrite,
@@ -124,8 +124,13 @@ impl Model {
         let queues = queues.count() as u64;
         let exchanges = self.exchanges.iter();
         let exchanges = exchanges.filter(|e| e.namespace == c.namespace).count() as u64;
-        if queues > 0 || exchanges > 0 {
-            return Err(Rejection::NamespaceNotEmpty { queues, exchanges });
+        let schedules = self.schedules_in(&c.namespace);
+        if queues > 0 || exchanges > 0 || schedules > 0 {
+            return Err(Rejection::NamespaceNotEmpty {
+                queues,
+                exchanges,
+                schedules,
+            });
         }
         if let Some(part) = self.forget_some_producers(&c.namespace) {
             return Ok(part);
@@ -215,6 +220,7 @@ impl Model {
             settled: Vec::new(),
             attempts: Vec::new(),
             window: Vec::new(),
+            records: BTreeMap::new(),
             line: Vec::new(),
             active: None,
             alone_next: false,
@@ -372,6 +378,7 @@ impl Model {
             self.reached("purges that leave a rest");
         }
         self.withdraw_ids(id, &first);
+        self.record_exits(id, &first, Exit::Deleted);
         let queue = self.queue_mut(id);
         queue.take_all(&first);
         queue.tally.purged += first.len() as u64;

@@ -64,11 +64,13 @@ impl Model {
         let quota = *self.quotas.get(namespace)?;
         let queues = || self.queues.values().filter(|q| q.namespace == namespace);
         let exchanges = self.exchanges.iter().filter(|e| e.namespace == namespace);
-        let bytes: u128 = queues().map(Queue::bytes).sum();
+        let bytes = queues().map(|queue| queue.bytes() + u128::from(queue.output_bytes()));
+        let bytes: u128 = bytes.sum();
+        let routes: u64 = exchanges.map(|e| 1 + e.bindings.len() as u64).sum();
         let used = QuotaUse {
             queues: queues().count() as u64,
             bytes: u64::try_from(bytes).unwrap_or(u64::MAX),
-            routes: exchanges.map(|e| 1 + e.bindings.len() as u64).sum(),
+            routes: routes + self.schedules_in(namespace),
         };
         Some((quota, used))
     }
@@ -110,8 +112,7 @@ impl Model {
         let (quota, used) = self.quota(namespace)?;
         let freed = removes.into_iter().filter_map(|(id, offset)| {
             let queue = self.queues.get(&id)?;
-            let is_work_queue = queue.stream.is_none() && queue.group.is_none();
-            let message = queue.message(offset).filter(|_| is_work_queue)?;
+            let message = queue.message(offset).filter(|_| queue.is_work_queue())?;
             Some(u128::from(message.bytes))
         });
         (quota.max_bytes > 0).then(|| Room {

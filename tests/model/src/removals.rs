@@ -74,6 +74,7 @@ impl Model {
         }
         self.queue_mut(id).tally.moved += 1;
         self.trace_move(id, &message, target, None);
+        self.record_move(id, &message, &[target], None);
         self.arrive(target, message);
         self.queue_mut(target).tally.redriven_in += 1;
         self.came_at_last(target);

@@ -9,6 +9,7 @@ mod programs;
 mod rabbitmq;
 mod redis;
 pub(super) mod stage;
+mod statuses;
 mod streams;
 mod times;
 
@@ -30,7 +31,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 38] = [
+pub const SCENES: [(&str, Scene); 41] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -117,6 +118,9 @@ pub const SCENES: [(&str, Scene); 38] = [
     ("an exchange with very many sources", rabbitmq::many_sources),
     ("empty lists", redis::empty_lists),
     ("a named consumer that leaves in parts", redis::long_leave),
+    ("status records by the thousand", statuses::many_records),
+    ("outputs at a quota", statuses::full_quota),
+    ("a schedule that cannot publish", statuses::failing_schedule),
 ];
 
 fn all_namespaces() -> Played {

@@ -111,6 +111,7 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.auto_delete, new.auto_delete);
     put(&mut old.max_priority, new.max_priority);
     put(&mut old.rabbitmq_rules, new.rabbitmq_rules);
+    put(&mut old.keep_results_ms, new.keep_results_ms);
     put(&mut old.deduplication, new.deduplication);
     put(
         &mut old.deduplication_window_ms,
@@ -144,7 +145,8 @@ pub(super) fn check_queue_settings(
     let has_keys = version >= 3;
     let is_work = has_keys && settings.kind == QueueKind::Work;
     check_keys_and_ids(settings, [is_work, is_work, has_keys])?;
-    check_rabbitmq_settings(settings, is_work && version >= 4)
+    check_rabbitmq_settings(settings, is_work && version >= 4)?;
+    check_keep_results(settings, is_work && version >= 4)
 }
 
 pub(super) fn check_group_settings(
@@ -165,7 +167,16 @@ pub(super) fn check_group_settings(
         return Err(invalid("settings.dead_letter"));
     }
     check_keys_and_ids(settings, [true, false, false])?;
-    check_rabbitmq_settings(settings, false)
+    check_rabbitmq_settings(settings, false)?;
+    check_keep_results(settings, false)
+}
+
+fn check_keep_results(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {
+    let is_good = |ms| is_allowed && (1_000..=limits::DELAY_MS_MAX).contains(&ms);
+    match settings.keep_results_ms.is_none_or(is_good) {
+        true => Ok(()),
+        false => Err(invalid("settings.keep_results_ms")),
+    }
 }
 
 fn check_rabbitmq_settings(settings: &QueueSettings, are_allowed: bool) -> Result<(), Rejection> {

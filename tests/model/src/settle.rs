@@ -3,7 +3,7 @@
 use ticketrail_core::command::{Settle, SettleKind, SettleRange};
 use ticketrail_core::outcome::{Outcome, SettleException, SettleStatus};
 use ticketrail_core::{
-    DeathReason, FailureKind, Fence, Happened, LeaseTime, Offset, QueueId, SessionId, limits,
+    DeathReason, Exit, FailureKind, Fence, Happened, LeaseTime, Offset, QueueId, SessionId, limits,
 };
 
 use super::failures::{Said, said};
@@ -117,8 +117,13 @@ impl Model {
         match kind {
             SettleKind::Ack => self.acknowledge(id, offset, fence),
             SettleKind::Nack { delay_ms } => {
-                self.count_failure(id, offset, FailureKind::Nacked, said);
-                self.fail(id, offset, delay_ms, Some(fence));
+                self.fail(
+                    id,
+                    offset,
+                    (FailureKind::Nacked, said),
+                    delay_ms,
+                    Some(fence),
+                );
             }
             SettleKind::Reject => {
                 self.count_failure(id, offset, FailureKind::Rejected, said);
@@ -224,6 +229,10 @@ impl Model {
         if self.is_cut(id, offset) {
             self.reached("cut, and acknowledged");
         }
+        if self.output.is_some() {
+            self.reached("result stored");
+        }
+        self.record_exits(id, &[offset], Exit::Acknowledged(self.output));
         let now = self.lease_now;
         let queue = self.queue_mut(id);
         queue.take(offset);
@@ -234,7 +243,7 @@ impl Model {
     /// Back as if it had never been granted, perhaps for later.
     pub(super) fn release(&mut self, id: QueueId, offset: Offset, delay_ms: u64) {
         self.trace(id, offset, Happened::Released);
-        if self.drop_if_cut(id, offset) {
+        if self.drop_if_cut(id, offset) || self.remove_if_cancelled(id, offset, None) {
             return;
         }
         self.forget_lease_of_follower(id, offset);

@@ -2,7 +2,7 @@
 
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::limits::{self, DELETED_PER_COMMAND_MAX as PART};
-use ticketrail_core::{Binding, Destination, Offset, Outcome, QueueId, SessionId};
+use ticketrail_core::{Binding, Destination, Exit, Offset, Outcome, QueueId, SessionId};
 
 use super::state::{Model, Phase};
 
@@ -44,6 +44,7 @@ impl Model {
 
     pub(super) fn delete_part_of_queue(&mut self, id: QueueId) -> Option<Outcome> {
         self.delete_some_holders(id)
+            .or_else(|| self.delete_some_records(id))
             .or_else(|| self.unbind_some_of_queue(id))
     }
 
@@ -66,6 +67,7 @@ impl Model {
                 if let Some(session) = holder {
                     self.tell_lost_one(session, offset);
                 }
+                self.record_exits(id, &[offset], Exit::Deleted);
                 let queue = self.queue_mut(id);
                 queue.take(offset);
                 queue.tally.purged += 1;

@@ -11,14 +11,15 @@ use ticketrail_core::row::{Counters, Named};
 use ticketrail_core::{
     AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, End, ExchangeId,
     ExchangeSettings, Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime,
-    MessageId, NodeId, Offset, Owner, ProducerId, QueueId, QueueSettings, Quota, SessionId,
-    SessionMode, Traced, UserId, WallTime,
+    MessageId, NodeId, Offset, Output, Owner, ProducerId, QueueId, QueueSettings, Quota,
+    ScheduleName, ScheduleRow, SessionId, SessionMode, Traced, UserId, WallTime,
 };
 
 use super::abandoned::Abandoned;
 use super::deduplication::Remembered;
 use super::groups::Group;
 use super::keys::LineRank;
+use super::records::Record;
 use super::streams::Stream;
 use super::transactions::Transaction;
 use super::users::{self, Users};
@@ -62,6 +63,10 @@ pub struct Model {
     pub nodes: BTreeMap<NodeId, Option<DiskId>>,
     /// Work on dead letters.
     pub jobs: BTreeMap<JobId, JobRow>,
+    /// All schedules.
+    pub schedules: BTreeMap<ScheduleName, ScheduleRow>,
+    /// The result or traceback of the settlement that is being applied.
+    pub(super) output: Option<Output>,
     /// The commands that changed the TLS policy, oldest first.
     pub(super) tls_changes: Vec<SetTlsPolicy>,
     pub(super) users: Users,
@@ -158,6 +163,8 @@ pub struct Queue {
     pub attempts: Vec<Attempt>,
     /// The deduplication ids that it remembers for a window.
     pub window: Vec<Remembered>,
+    /// Its status records.
+    pub records: BTreeMap<Offset, Record>,
     /// Sessions that can take messages, in the order of their turns.
     pub line: Vec<SessionId>,
     /// The only one that gets messages, where there may be only one.
@@ -470,9 +477,8 @@ impl Queue {
         let arrived = t.published + t.dead_lettered_in + t.redriven_in;
         let left = t.acknowledged + t.dead_lettered_out + t.expired + t.dropped;
         let left = left + t.purged + t.moved + t.cut + t.skipped;
-        let is_work_queue = self.stream.is_none() && self.group.is_none();
         arrived + t.replayed == left + self.size() as u64
-            && (arrived == self.next_offset || !is_work_queue)
+            && (arrived == self.next_offset || !self.is_work_queue())
     }
 }
 

@@ -121,7 +121,8 @@ impl Queue {
         let (stream, settings) = (self.stream.as_ref()?, &self.settings);
         let count = stream.kept.len() as u64;
         let is_too_large = |max| count > 1 && stream.bytes() > u128::from(max);
-        if self.next_cut().is_some_and(|at| at <= now) {
+        let age = stream.kept.first().zip(settings.max_age_ms);
+        if age.is_some_and(|(oldest, age)| oldest.has_age(age, now)) {
             Some("cut by age")
         } else if settings.max_messages.is_some_and(|max| count > max) {
             Some("cut by count")
@@ -129,6 +130,13 @@ impl Queue {
             let is_passed = settings.max_bytes.is_some_and(is_too_large);
             is_passed.then_some("cut by bytes")
         }
+    }
+}
+
+impl Message {
+    /// By a difference, since a sum would saturate at the end of time, where no message gets older.
+    fn has_age(&self, age_ms: u64, now: WallTime) -> bool {
+        now.0.saturating_sub(self.published_at.0) >= age_ms
     }
 }
 
@@ -219,7 +227,7 @@ impl Model {
         let stream = queue.group.map_or(queue.id, |group| group.stream);
         let age = self.queues[&stream].settings.max_age_ms;
         let is_leased = matches!(message.phase, Phase::Leased { .. });
-        !is_leased && age.is_some_and(|age| message.published_at.plus_ms(age) <= self.wall_now)
+        !is_leased && age.is_some_and(|age| message.has_age(age, self.wall_now))
     }
 
     /// A stream cuts what is beyond its limits.

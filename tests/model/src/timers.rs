@@ -130,8 +130,13 @@ impl Model {
                     self.tell_lost_one(session, offset);
                 }
                 self.queue_mut(queue).tally.leases_expired += 1;
-                self.count_failure(queue, offset, FailureKind::LeaseExpired, &None);
-                self.fail(queue, offset, None, None);
+                self.fail(
+                    queue,
+                    offset,
+                    (FailureKind::LeaseExpired, &None),
+                    None,
+                    None,
+                );
                 self.end_lease(queue, holder);
                 self.line_up(holder);
                 if let (Some(session), Some(fence), true) = (holder, fence, self.is_careful()) {

@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::{CancelDelayed, Timing};
 use ticketrail_core::outcome::Outcome;
-use ticketrail_core::{DeathReason, Happened, MessageId, Offset, QueueId, WallTime, limits};
+use ticketrail_core::{DeathReason, Exit, Happened, MessageId, Offset, QueueId, WallTime, limits};
 
 use super::state::{Message, Model, Phase, Queue};
 use super::{Answer, normal::invalid};
@@ -96,7 +96,7 @@ impl Model {
         });
         let queues = self.queues.values();
         let ticks = queues.filter_map(|queue| queue.next_tick(self.wall_now));
-        times.chain(ticks).min()
+        times.chain(ticks).chain(self.next_record_end()).min()
     }
 
     pub(super) fn cancel_delayed(&mut self, c: &CancelDelayed) -> Answer {
@@ -142,6 +142,7 @@ impl Model {
         };
         self.withdraw_ids(queue, &[offset]);
         self.trace(queue, offset, Happened::Deleted);
+        self.record_exits(queue, &[offset], Exit::Deleted);
         let queue = self.queue_mut(queue);
         queue.take(offset);
         queue.tally.moved += 1;

@@ -136,6 +136,9 @@ impl Model {
                     if !self.is_current(range) {
                         self.reached("late settlement in a transaction");
                     }
+                    if self.queues[&range.queue].is_cancelled(range.first_offset) {
+                        self.reached("cancelled message in a transaction");
+                    }
                     let one = Settle {
                         ranges: vec![range.clone()],
                         ..c.clone()

@@ -12,6 +12,8 @@ use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
 use ticketrail_proto::v1::message_service_client::MessageServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient;
+use ticketrail_proto::v1::schedule_service_client::ScheduleServiceClient;
+use ticketrail_proto::v1::status_service_client::StatusServiceClient;
 use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient;
@@ -53,6 +55,10 @@ pub struct Clients {
     pub streams: StreamServiceClient<Line>,
     /// Transactions.
     pub transactions: TransactionServiceClient<Line>,
+    /// Statuses, progress and results.
+    pub statuses: StatusServiceClient<Line>,
+    /// Schedules.
+    pub schedules: ScheduleServiceClient<Line>,
     /// The cluster.
     pub cluster: ClusterServiceClient<Line>,
     /// Users and the audit log.
@@ -125,6 +131,8 @@ impl Clients {
             messages: client!(MessageServiceClient),
             streams: client!(StreamServiceClient),
             transactions: client!(TransactionServiceClient),
+            statuses: client!(StatusServiceClient),
+            schedules: client!(ScheduleServiceClient),
             cluster: client!(ClusterServiceClient),
             users: client!(UserServiceClient),
             channel,

@@ -180,6 +180,22 @@ pub struct Counts {
     pub exclusive_queues: u64,
     /// Auto-delete queues that got a consumer.
     pub auto_delete_queues: u64,
+    /// Results that were stored.
+    pub results: u64,
+    /// Results that a client read.
+    pub results_read: u64,
+    /// Results read from a node's disk and compared, after a snapshot or in the end.
+    pub results_on_disk: u64,
+    /// Deliveries that came with the progress of an earlier one.
+    pub resumed: u64,
+    /// Messages that were cancelled while they waited.
+    pub cancelled_waiting: u64,
+    /// Messages that were cancelled while a worker had them.
+    pub cancelled_in_flight: u64,
+    /// Occurrences of schedules that were published.
+    pub occurrences: u64,
+    /// Steps that skipped occurrences.
+    pub occurrences_skipped: u64,
     /// What happened to messages between the nodes.
     pub carried: Carried,
     /// Faults, by name.
@@ -219,7 +235,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 90] {
+    fn numbers(&mut self) -> [&mut u64; 98] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -306,6 +322,14 @@ impl Counts {
             &mut self.consumers_cancelled,
             &mut self.exclusive_queues,
             &mut self.auto_delete_queues,
+            &mut self.results,
+            &mut self.results_read,
+            &mut self.results_on_disk,
+            &mut self.resumed,
+            &mut self.cancelled_waiting,
+            &mut self.cancelled_in_flight,
+            &mut self.occurrences,
+            &mut self.occurrences_skipped,
             &mut self.carried.sent,
             &mut self.carried.lost,
             &mut self.carried.duplicated,

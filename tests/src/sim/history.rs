@@ -9,7 +9,7 @@ use ticketrail_broker::NewMessage;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
 use ticketrail_core::version::{
-    KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, SESSION_MODES, STREAMS,
+    KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, SESSION_MODES, STATUSES, STREAMS,
 };
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
@@ -23,9 +23,10 @@ use super::clients::{DEAD_ID, WORK_ID, neighbour};
 use super::counts::Counts;
 use super::invariants::{
     DeadLetters, Delivered, Deliveries, Gone, Memberships, Payloads, Redeliveries, Replay,
-    Replicas, ReplicatedTime, Violation, Writes, conserved, not_dropped,
+    Replicas, ReplicatedTime, Statuses, Violation, Writes, conserved, not_dropped,
 };
 use super::network::Reachable;
+use super::statuses::StatusLedger;
 use super::streams::StreamRecord;
 use crate::model::key_order::KeyOrder;
 
@@ -69,6 +70,7 @@ struct Record {
     memberships: Memberships,
     payloads: Payloads,
     stream: StreamRecord,
+    ledger: StatusLedger,
     key_order: KeyOrder,
 }
 
@@ -95,6 +97,7 @@ impl History {
             memberships: Memberships::default(),
             payloads: Payloads::default(),
             stream: StreamRecord::new(),
+            ledger: StatusLedger::default(),
             key_order: KeyOrder::default(),
         };
         Arc::new(Self {
@@ -182,6 +185,16 @@ impl History {
     /// The same for sessions that end with their connection.
     pub(crate) fn has_bound_sessions(&self) -> bool {
         self.lock().version >= SESSION_MODES
+    }
+
+    /// The same for results and schedules.
+    pub(crate) fn has_statuses(&self) -> bool {
+        self.lock().version >= STATUSES
+    }
+
+    /// Tells the invariant of statuses something, or asks it.
+    pub(crate) fn statuses<T>(&self, tell: impl FnOnce(&mut Statuses) -> T) -> T {
+        tell(&mut self.lock().ledger.statuses)
     }
 
     /// The bytes of a message, if the log has it.
@@ -324,23 +337,43 @@ impl History {
 
     /// A node must have the bytes of this message, as they were published.
     pub(crate) fn check_body(&self, node: &Reachable, id: MessageId, body: BodyRef) {
+        let stored = self.bytes_of(id);
+        self.check_stored(node, format_args!("message {id}"), body, stored);
+    }
+
+    /// A node must have the bytes of each result that it has applied.
+    pub(crate) fn check_results(&self, node: &Reachable) {
+        let applied = node.broker.replica().with_state(State::applied_index);
+        let mut results = self.lock().ledger.results.clone();
+        results.retain(|(body, _)| body.position.index <= applied);
+        self.count(|counts| counts.results_on_disk += results.len() as u64);
+        for (body, stored) in results {
+            self.check_stored(node, format_args!("a result"), body, Some(stored));
+        }
+    }
+
+    fn check_stored(
+        &self,
+        node: &Reachable,
+        what: fmt::Arguments<'_>,
+        body: BodyRef,
+        stored: Option<Bytes>,
+    ) {
         let payload = match node.broker.replica().body(body.position.index) {
             Ok(payload) => payload,
             // A disk that was made to fail says nothing about its bytes.
             Err(StorageError::Io { .. } | StorageError::Stopped { .. }) => return,
             Err(error) => {
-                return self
-                    .violation(format!("n{} has no body of message {id}: {error}", node.id));
+                return self.violation(format!("n{} has no body of {what}: {error}", node.id));
             }
         };
         let found = decode_bodies(payload)
             .ok()
             .and_then(|bodies| Some(bodies.get(body.position.place, body.item)?.message.clone()));
-        let stored = self.lock().writes.bytes_of(id).cloned();
         if found.is_none() || stored != found {
             let n = node.id;
             self.violation(format!(
-                "n{n} has other bytes for message {id} at {body:?}: {found:?}, and the log {stored:?}"
+                "n{n} has other bytes for {what} at {body:?}: {found:?}, and the log {stored:?}"
             ));
         }
         self.count(|counts| counts.bodies += 1);
@@ -466,7 +499,10 @@ impl Record {
         self.counts.see(applied, &mut self.job_terms);
         self.gone(applied.events);
         self.stream.committed(state, applied, &self.last_fences)?;
-        self.granted(applied);
+        self.granted(applied)?;
+        let kept = (&mut self.writes, &mut self.counts);
+        self.ledger
+            .committed(applied, state.wall_now(), &self.last_fences, kept)?;
         self.time
             .after(index, state.lease_now(), state.wall_now())?;
         state
@@ -492,7 +528,7 @@ impl Record {
     }
 
     /// Notes the grants, and the last fence that each queue gave.
-    fn granted(&mut self, applied: &AppliedEntry<'_>) {
+    fn granted(&mut self, applied: &AppliedEntry<'_>) -> Result<(), Violation> {
         let pushed = applied.events.iter().filter_map(|event| match event {
             Event::Delivered { grant, .. } => Some(grant),
             _ => None,
@@ -502,11 +538,15 @@ impl Record {
             _ => &[],
         });
         for grant in pushed.chain(pulled) {
-            ids(grant.first_message_id, grant.count).for_each(|id| self.redeliveries.granted(id));
+            for (id, fence) in ids(grant.first_message_id, grant.count).zip(grant.first_fence.0..) {
+                self.redeliveries.granted(id);
+                self.ledger.statuses.granted(id, Fence(fence))?;
+            }
             let last = Fence(grant.first_fence.0 + u64::from(grant.count) - 1);
             let known = self.last_fences.entry(grant.queue).or_default();
             *known = last.max(*known);
         }
+        Ok(())
     }
 
     /// What may be gone without a client's settle.

@@ -25,6 +25,7 @@ mod rollback;
 pub mod run;
 mod runtime;
 mod snapshots;
+mod statuses;
 mod streams;
 pub mod succession;
 mod unreachable;

@@ -17,7 +17,8 @@ use ticketrail_raft::PeerAddress;
 use tokio::task::JoinHandle;
 
 use super::clients::{
-    COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, streams,
+    COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, reports,
+    streams,
 };
 use super::counts::Counts;
 use super::dice::Dice;
@@ -42,10 +43,11 @@ const AGREEMENT: Duration = Duration::from_secs(40);
 const DRAIN: Duration = Duration::from_secs(60);
 
 /// Namespaces that have invariants of their own, and keep their messages.
-const APART: [&str; 3] = [
+const APART: [&str; 4] = [
     streams::NAMESPACE,
     orders::NAMESPACE,
     connections::NAMESPACE,
+    reports::NAMESPACE,
 ];
 
 /// What is simulated.
@@ -56,7 +58,7 @@ pub struct Options {
     /// How many replicas at first.
     pub nodes: u64,
     /// How many clients in the default namespace. One more works in a second one, some on a stream in a third one, some
-    /// with keys and transactions in a fourth one, and some with bound sessions in a fifth one.
+    /// with keys and transactions in a fourth one, some with bound sessions in a fifth one, and some with results and schedules in a sixth one.
     pub clients: u64,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
@@ -152,7 +154,7 @@ async fn simulate(options: Options) -> Arc<History> {
     let mut ids = options.clients + 1..;
     let mut next_client = || world.client(ids.next().expect("there is no last one"), &stop);
     // No planted bug needs these clients, and the search for each takes many seeds.
-    let apart = match options.planted {
+    let mut apart = match options.planted {
         Some(_) => Vec::new(),
         None => vec![
             (
@@ -169,6 +171,12 @@ async fn simulate(options: Options) -> Arc<History> {
             ),
         ],
     };
+    // Runs that look at a few kinds of faults do without these, unless snapshots are among them.
+    let has_snapshots = options.only.is_empty() || options.only.contains(&Fault::SnapshotKills);
+    if has_snapshots && options.planted.is_none() {
+        let violation = "not all reports end, or a schedule does not catch up";
+        apart.push((tokio::spawn(reports::run(&mut next_client)), violation));
+    }
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);
     if !history.is_violated() {
@@ -469,11 +477,12 @@ async fn insist(client: &mut Client, queue: &str, settings: &QueueSettings) -> O
     tokio::time::timeout(RECOVERY, declared).await.ok()
 }
 
-/// A node has the bytes of all that its queues hold.
+/// A node has the bytes of all that its queues hold, and of their results.
 pub(crate) fn check_bodies(history: &History, node: &Reachable) {
     for (_, message) in peeked(node, |_| true) {
         history.check_body(node, message.message_id, message.body);
     }
+    history.check_results(node);
 }
 
 fn has_parked(node: &Reachable) -> bool {

@@ -38,6 +38,8 @@ const OVERLOOKED: &[&str] = &[
     "OpenProducer.may_take_over",
     // Versions before 4 do not look at this, and the broker does not set it there.
     "Settle.owner",
+    // Only status records have this, and versions before 4 have none.
+    "Publish.publisher",
     // The defaults of version 1 are written beside these.
     "QueueChanges.max_deliveries_open",
     "QueueSettings.max_deliveries_open",
@@ -49,6 +51,7 @@ const OVERLOOKED: &[&str] = &[
     "QueueChanges.deduplication_window_ms",
     "QueueChanges.hold_keys",
     "QueueChanges.idle_expiry_ms",
+    "QueueChanges.keep_results_ms",
     "QueueChanges.max_age_ms",
     "QueueChanges.max_bytes",
     "QueueChanges.max_messages",

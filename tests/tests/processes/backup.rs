@@ -1,6 +1,7 @@
 //! A copy of a running cluster, and a new cluster from it: byte by byte what was there.
 
 mod clocks_and_disks;
+mod results;
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -14,6 +14,7 @@ mod message_stories;
 mod needs_and_workers;
 mod playground;
 mod reading;
+mod schedules;
 mod standalone;
 mod streams;
 mod tabs;
@@ -82,6 +83,12 @@ async fn the_topology_is_edited() {
 #[ignore = "needs chromium and Python"]
 async fn streams_and_groups_are_made_and_moved() {
     in_a_browser(async |browser, demo| streams::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn a_schedule_is_made_and_its_job_followed() {
+    in_a_browser(async |browser, demo| schedules::all(browser, &demo.client).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

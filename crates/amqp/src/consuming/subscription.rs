@@ -215,6 +215,7 @@ impl Subscription {
                 ConsumerEvent::Settled(_)
                 | ConsumerEvent::CreditChanged
                 | ConsumerEvent::LeasesLost { .. }
+                | ConsumerEvent::CancelRequested { .. }
                 | ConsumerEvent::GoAway => continue,
             });
         }

@@ -2266,6 +2266,25 @@ pub struct Delivery {
     /// The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0.
     #[prost(message, optional, boxed, tag = "17")]
     pub arrived_by: ::core::option::Option<::prost::alloc::boxed::Box<Route>>,
+    /// An acknowledgement may carry a result: see StatusService.SettleWithOutput. Since release 0.4.0.
+    #[prost(bool, tag = "18")]
+    pub keeps_result: bool,
+    /// The last progress that a worker reported for the message. Absent if none did. Since release 0.4.0.
+    #[prost(message, optional, boxed, tag = "19")]
+    pub progress: ::core::option::Option<::prost::alloc::boxed::Box<Progress>>,
+    /// Somebody has cancelled the message while this lease ran: see StatusService.CancelMessage. Since release 0.4.0.
+    #[prost(bool, tag = "20")]
+    pub cancel_requested: bool,
+}
+/// How far the work on a message has come.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Progress {
+    /// The finished share of the work: 0..1, kept in millionths.
+    #[prost(double, optional, tag = "1")]
+    pub fraction: ::core::option::Option<f64>,
+    /// Up to 4 KiB of text: for people, or for the next attempt to resume from.
+    #[prost(string, optional, tag = "2")]
+    pub note: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The effect of a NACK or a REJECT on its message. It is meant for logs: a settlement takes effect
 /// whether or not its fate is reported.
@@ -2443,7 +2462,7 @@ pub struct ConsumeDrain {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeResponse {
     /// Exactly one kind is set. Skip a kind that you do not know.
-    #[prost(oneof = "consume_response::Frame", tags = "1, 2, 3, 4, 5, 6, 7")]
+    #[prost(oneof = "consume_response::Frame", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
     pub frame: ::core::option::Option<consume_response::Frame>,
 }
 /// Nested message and enum types in `ConsumeResponse`.
@@ -2474,6 +2493,9 @@ pub mod consume_response {
         /// This subscription answers settlements for a few more seconds.
         #[prost(message, tag = "7")]
         GoAway(super::GoAway),
+        /// Messages of this subscription were cancelled. Since release 0.4.0.
+        #[prost(message, tag = "8")]
+        CancelRequested(super::ConsumeCancelRequested),
     }
 }
 /// The subscription is open.
@@ -2579,6 +2601,14 @@ pub struct ConsumeLeaseLost {
     /// Nodes before 0.4.0 never set it.
     #[prost(bool, tag = "3")]
     pub revoked: bool,
+}
+/// Somebody has cancelled messages that this subscription has. Their leases continue. Stop working on them, and settle them with
+/// NACK: they are not retried. An ACK still counts, if the work is done anyway.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConsumeCancelRequested {
+    /// Their `delivery_id`s, in ascending order.
+    #[prost(uint64, repeated, tag = "1")]
+    pub delivery_ids: ::prost::alloc::vec::Vec<u64>,
 }
 /// No delivery will follow on this subscription.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3036,6 +3066,8 @@ pub enum FateKind {
     /// The message is gone, because retention or a purge deleted it from its stream while it was
     /// leased.
     Cut = 7,
+    /// The message is deleted, because it was cancelled while it was leased.
+    Cancelled = 8,
 }
 impl FateKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -3052,6 +3084,7 @@ impl FateKind {
             Self::Held => "FATE_KIND_HELD",
             Self::Dropped => "FATE_KIND_DROPPED",
             Self::Cut => "FATE_KIND_CUT",
+            Self::Cancelled => "FATE_KIND_CANCELLED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -3065,6 +3098,7 @@ impl FateKind {
             "FATE_KIND_HELD" => Some(Self::Held),
             "FATE_KIND_DROPPED" => Some(Self::Dropped),
             "FATE_KIND_CUT" => Some(Self::Cut),
+            "FATE_KIND_CANCELLED" => Some(Self::Cancelled),
             _ => None,
         }
     }
@@ -4019,6 +4053,12 @@ pub struct QueueStats {
     /// The messages that were not stored because of their `deduplication_id`, since the queue was created.
     #[prost(uint64, tag = "30")]
     pub deduplicated: u64,
+    /// The messages that have left, and whose end the queue remembers: see `keep_results`. Since release 0.4.0.
+    #[prost(uint64, tag = "31")]
+    pub kept_results: u64,
+    /// The bytes of the results and tracebacks that it keeps. Since release 0.4.0.
+    #[prost(uint64, tag = "32")]
+    pub result_bytes: u64,
 }
 /// Asks to pause a queue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -4870,6 +4910,1293 @@ pub mod queue_admin_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// The settings of a schedule. Exactly one of `cron` and `every` must be set.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ScheduleSettings {
+    /// A cron expression of up to 255 bytes: minute, hour, day of the month, month and day of the week, such as `0 2 * * MON-FRI`. A
+    /// sixth field before them gives the second. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` work, too.
+    ///
+    /// A time that daylight saving skips fires once, at the end of the gap. A time that occurs twice fires the first time. An
+    /// expression whose hour begins with `*` runs through both hours.
+    #[prost(string, tag = "1")]
+    pub cron: ::prost::alloc::string::String,
+    /// The time zone of `cron`, by its IANA name, such as `Europe/Zurich`; default UTC. Not allowed with `every`.
+    #[prost(string, tag = "2")]
+    pub zone: ::prost::alloc::string::String,
+    /// The interval: 1 s..1 year. The first occurrence is one interval after the creation.
+    #[prost(message, optional, tag = "3")]
+    pub every: ::core::option::Option<::prost_types::Duration>,
+    /// The exchange to publish to. Empty means the default exchange.
+    #[prost(string, tag = "4")]
+    pub exchange: ::prost::alloc::string::String,
+    /// The routing key. On the default exchange it is required, and names the queue.
+    #[prost(string, tag = "5")]
+    pub routing_key: ::prost::alloc::string::String,
+    /// The message: up to 64 KiB with its headers, and without `deduplication_id` or `deliver_at`. If absent, it is empty. Each copy
+    /// gets the headers `ticketrail-schedule`, with the schedule's name, and `ticketrail-scheduled-at`, with the occurrence as a time.
+    #[prost(message, optional, tag = "6")]
+    pub message: ::core::option::Option<Message>,
+    /// The policy for missed occurrences. Default ONCE.
+    #[prost(enumeration = "MissedPolicy", tag = "7")]
+    pub on_missed: i32,
+    /// An occurrence is skipped while the previous message is ready, delayed or in flight. Only its first 100 copies in work queues
+    /// count. Not allowed if the target is a stream.
+    #[prost(bool, tag = "8")]
+    pub skip_overlapping: bool,
+}
+/// A schedule.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Schedule {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Its settings, defaults filled in. `message` is absent in lists, and for a user who may not peek.
+    #[prost(message, optional, tag = "3")]
+    pub settings: ::core::option::Option<ScheduleSettings>,
+    /// Changes with each change of the settings, and when the schedule is paused or resumed. Opaque.
+    #[prost(string, tag = "4")]
+    pub etag: ::prost::alloc::string::String,
+    /// Its creation time (replicated UTC, milliseconds).
+    #[prost(message, optional, tag = "5")]
+    pub created_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// It is paused.
+    #[prost(bool, tag = "6")]
+    pub paused: bool,
+    /// Its next five occurrences; fewer if the expression has no more. For a paused schedule, those that it would have from now on.
+    #[prost(message, repeated, tag = "7")]
+    pub next_times: ::prost::alloc::vec::Vec<::prost_types::Timestamp>,
+    /// The number of its occurrences that were published.
+    #[prost(uint64, tag = "8")]
+    pub published: u64,
+    /// The number of its occurrences that were skipped.
+    #[prost(uint64, tag = "9")]
+    pub skipped: u64,
+    /// What became of its latest occurrences and manual runs: up to 10 records, the newest first.
+    #[prost(message, repeated, tag = "10")]
+    pub history: ::prost::alloc::vec::Vec<ScheduleRecord>,
+    /// Why its last attempt to publish failed. UNSPECIFIED if it did not, or if the schedule is paused.
+    #[prost(enumeration = "SkipReason", tag = "11")]
+    pub failure: i32,
+}
+/// One published message, or consecutive occurrences that were skipped for one reason.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScheduleRecord {
+    /// When the first of the occurrences was due; for a manual run, when it ran.
+    #[prost(message, optional, tag = "1")]
+    pub first_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// The same for the last.
+    #[prost(message, optional, tag = "2")]
+    pub last_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// Their number, from 1.
+    #[prost(uint64, tag = "3")]
+    pub count: u64,
+    /// The id of the message that was published; 0 if the occurrences were skipped.
+    #[prost(uint64, tag = "4")]
+    pub message_id: u64,
+    /// Why they were skipped. UNSPECIFIED if a message was published.
+    #[prost(enumeration = "SkipReason", tag = "5")]
+    pub skip_reason: i32,
+    /// RunSchedule published the message.
+    #[prost(bool, tag = "6")]
+    pub manual: bool,
+}
+/// Asks to create a schedule.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CreateScheduleRequest {
+    /// The namespace; it must exist.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// 1..255 bytes.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Required.
+    #[prost(message, optional, tag = "3")]
+    pub settings: ::core::option::Option<ScheduleSettings>,
+}
+/// The schedule exists.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CreateScheduleResponse {
+    /// The schedule.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<Schedule>,
+    /// It existed before, with these settings.
+    #[prost(bool, tag = "2")]
+    pub already_existed: bool,
+    /// The commit position of the creation. If it existed, a position at or after its creation.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks for a schedule.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetScheduleRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The schedule.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetScheduleResponse {
+    /// The schedule.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<Schedule>,
+}
+/// Asks for a page of schedules.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListSchedulesRequest {
+    /// Their namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// 1..1,000; default 100.
+    #[prost(uint32, optional, tag = "2")]
+    pub page_size: ::core::option::Option<u32>,
+    /// `next_page_token` of the previous page. Empty for the first page.
+    #[prost(string, tag = "3")]
+    pub page_token: ::prost::alloc::string::String,
+    /// Only the schedules that have a `failure`.
+    #[prost(bool, tag = "4")]
+    pub failing_only: bool,
+}
+/// A page of schedules.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListSchedulesResponse {
+    /// Sorted by name, bytewise.
+    #[prost(message, repeated, tag = "1")]
+    pub schedules: ::prost::alloc::vec::Vec<Schedule>,
+    /// Pass it as `page_token` to the next call. Empty after the last page.
+    #[prost(string, tag = "2")]
+    pub next_page_token: ::prost::alloc::string::String,
+}
+/// Asks to replace the settings of a schedule.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateScheduleRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// All its new settings. Required.
+    #[prost(message, optional, tag = "3")]
+    pub settings: ::core::option::Option<ScheduleSettings>,
+    /// The `etag` that was read. If empty, it is not checked.
+    #[prost(string, tag = "4")]
+    pub etag: ::prost::alloc::string::String,
+}
+/// The schedule is changed.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UpdateScheduleResponse {
+    /// The schedule.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<Schedule>,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks to pause a schedule.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PauseScheduleRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The schedule is paused.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PauseScheduleResponse {
+    /// The schedule.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<Schedule>,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks to resume a schedule.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ResumeScheduleRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The schedule is resumed.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ResumeScheduleResponse {
+    /// The schedule.
+    #[prost(message, optional, tag = "1")]
+    pub schedule: ::core::option::Option<Schedule>,
+    /// The commit position of the change.
+    #[prost(message, optional, tag = "2")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks to publish a schedule's message now.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunScheduleRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Makes the call idempotent, as in PublishRequest.
+    #[prost(string, tag = "3")]
+    pub request_id: ::prost::alloc::string::String,
+}
+/// The message is published.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RunScheduleResponse {
+    /// Its id.
+    #[prost(uint64, tag = "1")]
+    pub message_id: u64,
+    /// This `request_id` was committed before, so nothing was published this time.
+    #[prost(bool, tag = "2")]
+    pub duplicate: bool,
+    /// The commit position of the publish.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks to delete a schedule.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteScheduleRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// The schedule is deleted.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeleteScheduleResponse {
+    /// The commit position of the deletion.
+    #[prost(message, optional, tag = "1")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// The policy for occurrences that the cluster has missed by more than a minute, because it had no leader. Those that are less late,
+/// as after a failover, are always published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum MissedPolicy {
+    /// Means ONCE.
+    Unspecified = 0,
+    /// The last missed occurrence is published, unless a later one is due already. The others are skipped.
+    Once = 1,
+    /// All missed occurrences are skipped.
+    Skip = 2,
+    /// The last 1,000 missed occurrences are published, ten a second. Earlier ones are skipped.
+    All = 3,
+}
+impl MissedPolicy {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "MISSED_POLICY_UNSPECIFIED",
+            Self::Once => "MISSED_POLICY_ONCE",
+            Self::Skip => "MISSED_POLICY_SKIP",
+            Self::All => "MISSED_POLICY_ALL",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "MISSED_POLICY_UNSPECIFIED" => Some(Self::Unspecified),
+            "MISSED_POLICY_ONCE" => Some(Self::Once),
+            "MISSED_POLICY_SKIP" => Some(Self::Skip),
+            "MISSED_POLICY_ALL" => Some(Self::All),
+            _ => None,
+        }
+    }
+}
+/// Why an occurrence was not published. With TARGET_MISSING and all later values, the schedule has tried and failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum SkipReason {
+    /// It was published.
+    Unspecified = 0,
+    /// The cluster missed it: see MissedPolicy.
+    Missed = 1,
+    /// The schedule was paused.
+    Paused = 2,
+    /// The previous message was not done: see `skip_overlapping`.
+    Overlap = 3,
+    /// The queue or exchange did not exist.
+    TargetMissing = 4,
+    /// The exchange routed the message to no queue.
+    Unroutable = 5,
+    /// A queue was full.
+    QueueFull = 6,
+    /// The namespace had reached its `max_bytes`.
+    QuotaFull = 7,
+    /// The message exceeded another limit: on a queue's ordering keys, or on the copies of a publish.
+    Refused = 8,
+}
+impl SkipReason {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "SKIP_REASON_UNSPECIFIED",
+            Self::Missed => "SKIP_REASON_MISSED",
+            Self::Paused => "SKIP_REASON_PAUSED",
+            Self::Overlap => "SKIP_REASON_OVERLAP",
+            Self::TargetMissing => "SKIP_REASON_TARGET_MISSING",
+            Self::Unroutable => "SKIP_REASON_UNROUTABLE",
+            Self::QueueFull => "SKIP_REASON_QUEUE_FULL",
+            Self::QuotaFull => "SKIP_REASON_QUOTA_FULL",
+            Self::Refused => "SKIP_REASON_REFUSED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "SKIP_REASON_UNSPECIFIED" => Some(Self::Unspecified),
+            "SKIP_REASON_MISSED" => Some(Self::Missed),
+            "SKIP_REASON_PAUSED" => Some(Self::Paused),
+            "SKIP_REASON_OVERLAP" => Some(Self::Overlap),
+            "SKIP_REASON_TARGET_MISSING" => Some(Self::TargetMissing),
+            "SKIP_REASON_UNROUTABLE" => Some(Self::Unroutable),
+            "SKIP_REASON_QUEUE_FULL" => Some(Self::QueueFull),
+            "SKIP_REASON_QUOTA_FULL" => Some(Self::QuotaFull),
+            "SKIP_REASON_REFUSED" => Some(Self::Refused),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod schedule_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Manages schedules. Each *occurrence* of a schedule is published exactly once, or recorded as skipped with its reason, whichever
+    /// nodes fail. Reads are linearizable. Since release 0.4.0.
+    ///
+    /// Permissions match the name of a schedule as they match that of a queue. `watch` shows it, and `peek` its message. `configure`
+    /// creates, changes and deletes it; creating and changing also need `publish` on its target. `pause` pauses and resumes it, and
+    /// `operate` runs it.
+    #[derive(Debug, Clone)]
+    pub struct ScheduleServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl ScheduleServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> ScheduleServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> ScheduleServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            ScheduleServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Creates a schedule. If it exists with the same settings, the call returns it.
+        ///
+        /// Errors:
+        ///
+        /// * INVALID_ARGUMENT INVALID_FIELD: also for an expression that never fires, or an unknown zone.
+        /// * NOT_FOUND QUEUE_NOT_FOUND or EXCHANGE_NOT_FOUND: the target does not exist.
+        /// * ALREADY_EXISTS ALREADY_EXISTS: it exists with other settings. Change them with UpdateSchedule.
+        /// * RESOURCE_EXHAUSTED TOO_MANY_SCHEDULES: the cluster has 1,000,000 schedules, or 256 MiB of their messages.
+        /// * RESOURCE_EXHAUSTED QUOTA_EXCEEDED: a schedule counts towards `max_routes`.
+        pub async fn create_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CreateScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/CreateSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ScheduleService", "CreateSchedule"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns a schedule.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        pub async fn get_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/GetSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ScheduleService", "GetSchedule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists the schedules of a namespace by name, without their messages.
+        pub async fn list_schedules(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListSchedulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListSchedulesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/ListSchedules",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ScheduleService", "ListSchedules"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Replaces the settings of a schedule. It keeps its history, and stays paused if it was. A new `cron`, `zone` or `every` counts
+        /// from now.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND; ABORTED ETAG_MISMATCH; those of CreateSchedule for the settings.
+        pub async fn update_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::UpdateScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UpdateScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/UpdateSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ScheduleService", "UpdateSchedule"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Pauses a schedule. When it is resumed, the occurrences of the pause are recorded as skipped. Safe to repeat.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        pub async fn pause_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PauseScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PauseScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/PauseSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ScheduleService", "PauseSchedule"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Resumes a schedule. Safe to repeat.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        pub async fn resume_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ResumeScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ResumeScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/ResumeSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ScheduleService", "ResumeSchedule"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Publishes a schedule's message now, even if the schedule is paused or its previous message is not done. Its occurrences do not
+        /// change. With a `request_id`, the call is safe to repeat.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND; those of PublisherService.Publish.
+        pub async fn run_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RunScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RunScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/RunSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ScheduleService", "RunSchedule"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes a schedule. The messages that it has published stay.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        pub async fn delete_schedule(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeleteScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteScheduleResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ScheduleService/DeleteSchedule",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ScheduleService", "DeleteSchedule"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod schedule_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with ScheduleServiceServer.
+    #[async_trait]
+    pub trait ScheduleService: std::marker::Send + std::marker::Sync + 'static {
+        /// Creates a schedule. If it exists with the same settings, the call returns it.
+        ///
+        /// Errors:
+        ///
+        /// * INVALID_ARGUMENT INVALID_FIELD: also for an expression that never fires, or an unknown zone.
+        /// * NOT_FOUND QUEUE_NOT_FOUND or EXCHANGE_NOT_FOUND: the target does not exist.
+        /// * ALREADY_EXISTS ALREADY_EXISTS: it exists with other settings. Change them with UpdateSchedule.
+        /// * RESOURCE_EXHAUSTED TOO_MANY_SCHEDULES: the cluster has 1,000,000 schedules, or 256 MiB of their messages.
+        /// * RESOURCE_EXHAUSTED QUOTA_EXCEEDED: a schedule counts towards `max_routes`.
+        async fn create_schedule(
+            &self,
+            request: tonic::Request<super::CreateScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CreateScheduleResponse>,
+            tonic::Status,
+        >;
+        /// Returns a schedule.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        async fn get_schedule(
+            &self,
+            request: tonic::Request<super::GetScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetScheduleResponse>,
+            tonic::Status,
+        >;
+        /// Lists the schedules of a namespace by name, without their messages.
+        async fn list_schedules(
+            &self,
+            request: tonic::Request<super::ListSchedulesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListSchedulesResponse>,
+            tonic::Status,
+        >;
+        /// Replaces the settings of a schedule. It keeps its history, and stays paused if it was. A new `cron`, `zone` or `every` counts
+        /// from now.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND; ABORTED ETAG_MISMATCH; those of CreateSchedule for the settings.
+        async fn update_schedule(
+            &self,
+            request: tonic::Request<super::UpdateScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::UpdateScheduleResponse>,
+            tonic::Status,
+        >;
+        /// Pauses a schedule. When it is resumed, the occurrences of the pause are recorded as skipped. Safe to repeat.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        async fn pause_schedule(
+            &self,
+            request: tonic::Request<super::PauseScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PauseScheduleResponse>,
+            tonic::Status,
+        >;
+        /// Resumes a schedule. Safe to repeat.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        async fn resume_schedule(
+            &self,
+            request: tonic::Request<super::ResumeScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ResumeScheduleResponse>,
+            tonic::Status,
+        >;
+        /// Publishes a schedule's message now, even if the schedule is paused or its previous message is not done. Its occurrences do not
+        /// change. With a `request_id`, the call is safe to repeat.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND; those of PublisherService.Publish.
+        async fn run_schedule(
+            &self,
+            request: tonic::Request<super::RunScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RunScheduleResponse>,
+            tonic::Status,
+        >;
+        /// Deletes a schedule. The messages that it has published stay.
+        ///
+        /// Errors: NOT_FOUND SCHEDULE_NOT_FOUND.
+        async fn delete_schedule(
+            &self,
+            request: tonic::Request<super::DeleteScheduleRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeleteScheduleResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Manages schedules. Each *occurrence* of a schedule is published exactly once, or recorded as skipped with its reason, whichever
+    /// nodes fail. Reads are linearizable. Since release 0.4.0.
+    ///
+    /// Permissions match the name of a schedule as they match that of a queue. `watch` shows it, and `peek` its message. `configure`
+    /// creates, changes and deletes it; creating and changing also need `publish` on its target. `pause` pauses and resumes it, and
+    /// `operate` runs it.
+    #[derive(Debug)]
+    pub struct ScheduleServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> ScheduleServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for ScheduleServiceServer<T>
+    where
+        T: ScheduleService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/ticketrail.v1.ScheduleService/CreateSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct CreateScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::CreateScheduleRequest>
+                    for CreateScheduleSvc<T> {
+                        type Response = super::CreateScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::create_schedule(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/GetSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::GetScheduleRequest>
+                    for GetScheduleSvc<T> {
+                        type Response = super::GetScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::get_schedule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/ListSchedules" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListSchedulesSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::ListSchedulesRequest>
+                    for ListSchedulesSvc<T> {
+                        type Response = super::ListSchedulesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListSchedulesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::list_schedules(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListSchedulesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/UpdateSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct UpdateScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::UpdateScheduleRequest>
+                    for UpdateScheduleSvc<T> {
+                        type Response = super::UpdateScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UpdateScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::update_schedule(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpdateScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/PauseSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct PauseScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::PauseScheduleRequest>
+                    for PauseScheduleSvc<T> {
+                        type Response = super::PauseScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PauseScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::pause_schedule(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PauseScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/ResumeSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct ResumeScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::ResumeScheduleRequest>
+                    for ResumeScheduleSvc<T> {
+                        type Response = super::ResumeScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ResumeScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::resume_schedule(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ResumeScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/RunSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct RunScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::RunScheduleRequest>
+                    for RunScheduleSvc<T> {
+                        type Response = super::RunScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RunScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::run_schedule(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RunScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ScheduleService/DeleteSchedule" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeleteScheduleSvc<T: ScheduleService>(pub Arc<T>);
+                    impl<
+                        T: ScheduleService,
+                    > tonic::server::UnaryService<super::DeleteScheduleRequest>
+                    for DeleteScheduleSvc<T> {
+                        type Response = super::DeleteScheduleResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeleteScheduleRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ScheduleService>::delete_schedule(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeleteScheduleSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for ScheduleServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "ticketrail.v1.ScheduleService";
+    impl<T> tonic::server::NamedService for ScheduleServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// A namespace. No message, binding or dead letter crosses from one namespace to another.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Namespace {
@@ -4898,10 +6225,11 @@ pub struct Quota {
     /// Its queues, streams and consumer groups.
     #[prost(uint64, tag = "1")]
     pub max_queues: u64,
-    /// The bytes of the messages in all its queues and streams. A message counts in each queue that has a copy.
+    /// The bytes of the messages in all its queues and streams. A message counts in each queue that has a copy. Kept
+    /// results and tracebacks count, too.
     #[prost(uint64, tag = "2")]
     pub max_bytes: u64,
-    /// Its exchanges and bindings.
+    /// Its exchanges, bindings and schedules.
     #[prost(uint64, tag = "3")]
     pub max_routes: u64,
 }
@@ -4911,10 +6239,10 @@ pub struct QuotaUse {
     /// Its queues, streams and consumer groups.
     #[prost(uint64, tag = "1")]
     pub queues: u64,
-    /// The bytes of its messages.
+    /// The bytes of its messages, results and tracebacks.
     #[prost(uint64, tag = "2")]
     pub bytes: u64,
-    /// Its exchanges and bindings.
+    /// Its exchanges, bindings and schedules.
     #[prost(uint64, tag = "3")]
     pub routes: u64,
 }
@@ -5055,6 +6383,10 @@ pub struct QueueSettings {
     /// * Without `dead_letter.routing_key`, a dead letter keeps the key by which it came to this queue, also on the default exchange.
     #[prost(bool, tag = "21")]
     pub rabbitmq_rules: bool,
+    /// The time for which the queue remembers how each message ended, and its result: 1 s..1 year; by default not at all. See
+    /// StatusService. A change applies to messages that end afterwards. Only for work queues. Since release 0.4.0.
+    #[prost(message, optional, tag = "22")]
+    pub keep_results: ::core::option::Option<::prost_types::Duration>,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.
@@ -5881,7 +7213,8 @@ pub struct AlternateStep {
     #[prost(string, tag = "2")]
     pub alternate_exchange: ::prost::alloc::string::String,
 }
-/// The declaration of the queues, exchanges and bindings of a namespace: up to 10,000 in total, and up to 3 MiB including labels.
+/// The declaration of the queues, exchanges, bindings and schedules of a namespace: up to 10,000 in total, and up to 3 MiB including
+/// labels.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Topology {
     /// The queues. Responses omit each setting that has its default value.
@@ -5899,6 +7232,19 @@ pub struct Topology {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// The schedules. Since release 0.4.0.
+    #[prost(message, repeated, tag = "5")]
+    pub schedules: ::prost::alloc::vec::Vec<DeclaredSchedule>,
+}
+/// A schedule as it is declared. Whether it is paused is not a setting, so a declaration does not change that.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeclaredSchedule {
+    /// Its name.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Required.
+    #[prost(message, optional, tag = "2")]
+    pub settings: ::core::option::Option<ScheduleSettings>,
 }
 /// A queue as it is declared.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5961,7 +7307,7 @@ pub struct ApplyTopologyRequest {
     /// Return the changes without making them.
     #[prost(bool, tag = "3")]
     pub validate_only: bool,
-    /// Delete the queues, exchanges and bindings that are not declared. Declared objects must not route messages or send dead
+    /// Delete the queues, exchanges, bindings and schedules that are not declared. Declared objects must not send messages or dead
     /// letters to them. The call is refused if such a queue contains messages: purge it first. With `validate_only`, each such queue
     /// is reported instead, with its `messages`. Exclusive queues are kept, and so is what leads to them.
     #[prost(bool, tag = "4")]
@@ -5990,7 +7336,7 @@ pub struct TopologyChange {
     #[prost(string, tag = "8")]
     pub group: ::prost::alloc::string::String,
     /// Exactly one is set.
-    #[prost(oneof = "topology_change::Subject", tags = "2, 3, 4, 7")]
+    #[prost(oneof = "topology_change::Subject", tags = "2, 3, 4, 7, 9")]
     pub subject: ::core::option::Option<topology_change::Subject>,
 }
 /// Nested message and enum types in `TopologyChange`.
@@ -6010,6 +7356,9 @@ pub mod topology_change {
         /// The namespace itself. Only its labels can change.
         #[prost(bool, tag = "7")]
         NamespaceItself(bool),
+        /// The schedule of this name. Since release 0.4.0.
+        #[prost(string, tag = "9")]
+        Schedule(::prost::alloc::string::String),
     }
 }
 /// A setting that changes.
@@ -6519,7 +7868,7 @@ pub mod topology_service_client {
         ///
         /// Errors:
         ///
-        /// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+        /// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
         /// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
         pub async fn delete_namespace(
             &mut self,
@@ -7080,7 +8429,7 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        /// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
         /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
         ///
         /// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
@@ -7156,7 +8505,7 @@ pub mod topology_service_server {
         ///
         /// Errors:
         ///
-        /// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+        /// * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
         /// * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
         async fn delete_namespace(
             &self,
@@ -7389,7 +8738,7 @@ pub mod topology_service_server {
             tonic::Response<super::ApplyTopologyResponse>,
             tonic::Status,
         >;
-        /// Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        /// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
         /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
         ///
         /// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
@@ -12546,6 +13895,853 @@ pub mod publisher_service_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+/// The status of a message. A field is absent, empty or 0 where it does not apply.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct MessageStatus {
+    /// What is happening to it.
+    #[prost(enumeration = "MessageStatusKind", tag = "1")]
+    pub kind: i32,
+    /// Its id. After a correction, that of the new message.
+    #[prost(uint64, tag = "2")]
+    pub message_id: u64,
+    /// The queue that has the message now. Empty if it is in none, or if it has moved to a queue that the caller may not watch.
+    #[prost(string, tag = "3")]
+    pub queue: ::prost::alloc::string::String,
+    /// Its offset in `queue`.
+    #[prost(uint64, tag = "4")]
+    pub offset: u64,
+    /// The time of publishing (replicated UTC), while it is in a queue.
+    #[prost(message, optional, tag = "5")]
+    pub published_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// The number of its deliveries in its present queue. For IN_FLIGHT, that is the number of the running attempt.
+    #[prost(uint32, tag = "6")]
+    pub delivery_count: u32,
+    /// For DELAYED, IN_FLIGHT and RETRYING, when that ends (replicated UTC).
+    #[prost(message, optional, tag = "7")]
+    pub until: ::core::option::Option<::prost_types::Timestamp>,
+    /// For DONE, DEAD and CANCELLED, when it ended (replicated UTC).
+    #[prost(message, optional, tag = "8")]
+    pub ended_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// For IN_FLIGHT, the `consumer_name` of the worker. Empty if it has none, or if the answering node does not know it.
+    #[prost(string, tag = "9")]
+    pub consumer_name: ::prost::alloc::string::String,
+    /// For IN_FLIGHT, the address of the worker, as `host:port`.
+    #[prost(string, tag = "10")]
+    pub client: ::prost::alloc::string::String,
+    /// For IN_FLIGHT, somebody has cancelled the message.
+    #[prost(bool, tag = "11")]
+    pub cancel_requested: bool,
+    /// The last progress that a worker reported, until the message leaves its queue.
+    #[prost(message, optional, tag = "12")]
+    pub progress: ::core::option::Option<Progress>,
+    /// Its failed deliveries. Absent for DONE and CANCELLED.
+    #[prost(message, optional, tag = "13")]
+    pub failures: ::core::option::Option<Failures>,
+    /// The traceback of the last of `failures`, if the worker sent one.
+    #[prost(string, tag = "14")]
+    pub traceback: ::prost::alloc::string::String,
+    /// For DEAD, why.
+    #[prost(enumeration = "DeathReason", tag = "15")]
+    pub death_reason: i32,
+    /// For DONE, the result, if the acknowledgement had one.
+    #[prost(message, optional, tag = "16")]
+    pub result: ::core::option::Option<JobResult>,
+}
+/// What a job has produced.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct JobResult {
+    /// Up to 1 MiB.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub body: ::prost::bytes::Bytes,
+    /// The media type of the body, such as `application/json`: up to 255 bytes.
+    #[prost(string, tag = "2")]
+    pub content_type: ::prost::alloc::string::String,
+}
+/// Asks for the status of a message.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetMessageStatusRequest {
+    /// The queue's namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// The work queue that the message was published or routed to.
+    #[prost(string, tag = "2")]
+    pub queue: ::prost::alloc::string::String,
+    /// The longest wait for a final status: 0..20 s; default 0. The call then returns the status as it is. To wait longer, repeat it.
+    #[prost(message, optional, tag = "5")]
+    pub wait: ::core::option::Option<::prost_types::Duration>,
+    /// The message. Exactly one must be set.
+    #[prost(oneof = "get_message_status_request::Key", tags = "3, 4")]
+    pub key: ::core::option::Option<get_message_status_request::Key>,
+}
+/// Nested message and enum types in `GetMessageStatusRequest`.
+pub mod get_message_status_request {
+    /// The message. Exactly one must be set.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Key {
+        /// Its id.
+        #[prost(uint64, tag = "3")]
+        MessageId(u64),
+        /// Its deduplication id. If several messages had it, the newest is meant.
+        #[prost(string, tag = "4")]
+        DeduplicationId(::prost::alloc::string::String),
+    }
+}
+/// The status of a message.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetMessageStatusResponse {
+    /// The status.
+    #[prost(message, optional, tag = "1")]
+    pub status: ::core::option::Option<MessageStatus>,
+}
+/// Asks to cancel a message.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CancelMessageRequest {
+    /// The queue's namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// The work queue that the message was published or routed to.
+    #[prost(string, tag = "2")]
+    pub queue: ::prost::alloc::string::String,
+    /// The message, as in GetMessageStatusRequest. Exactly one must be set.
+    #[prost(oneof = "cancel_message_request::Key", tags = "3, 4")]
+    pub key: ::core::option::Option<cancel_message_request::Key>,
+}
+/// Nested message and enum types in `CancelMessageRequest`.
+pub mod cancel_message_request {
+    /// The message, as in GetMessageStatusRequest. Exactly one must be set.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Key {
+        /// Its id.
+        #[prost(uint64, tag = "3")]
+        MessageId(u64),
+        /// Its deduplication id.
+        #[prost(string, tag = "4")]
+        DeduplicationId(::prost::alloc::string::String),
+    }
+}
+/// The message is cancelled, or had ended before.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CancelMessageResponse {
+    /// Its status after the call, without result and traceback: CANCELLED, IN_FLIGHT with `cancel_requested`, or how it had ended.
+    #[prost(message, optional, tag = "1")]
+    pub status: ::core::option::Option<MessageStatus>,
+}
+/// Reports the progress of a delivery.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReportProgressRequest {
+    /// The receipt of the delivery.
+    #[prost(bytes = "bytes", tag = "1")]
+    pub receipt: ::prost::bytes::Bytes,
+    /// The new values. A field that is absent keeps its value.
+    #[prost(message, optional, tag = "2")]
+    pub progress: ::core::option::Option<Progress>,
+}
+/// The answer to a report of progress.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportProgressResponse {
+    /// The lease has ended, so nothing was stored. Stop working on the message.
+    #[prost(bool, tag = "1")]
+    pub lease_lost: bool,
+    /// Somebody has cancelled the message. Stop working on it, and settle it with NACK.
+    #[prost(bool, tag = "2")]
+    pub cancel_requested: bool,
+}
+/// Settles a delivery with its output.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SettleWithOutputRequest {
+    /// The settlement: an ACK, a NACK or a REJECT. Required.
+    #[prost(message, optional, tag = "1")]
+    pub item: ::core::option::Option<SettleItem>,
+    /// The output. Exactly one must be set.
+    #[prost(oneof = "settle_with_output_request::Output", tags = "2, 3")]
+    pub output: ::core::option::Option<settle_with_output_request::Output>,
+}
+/// Nested message and enum types in `SettleWithOutputRequest`.
+pub mod settle_with_output_request {
+    /// The output. Exactly one must be set.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Output {
+        /// The result. Only with ACK.
+        #[prost(message, tag = "2")]
+        Result(super::JobResult),
+        /// The traceback of the failure. Only with NACK and REJECT. Of a text over 16 KiB, the server keeps the first and the last 8 KiB.
+        #[prost(string, tag = "3")]
+        Traceback(::prost::alloc::string::String),
+    }
+}
+/// The settlement is committed.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SettleWithOutputResponse {
+    /// Its outcome. The output was stored only with OK.
+    #[prost(enumeration = "SettleOutcome", tag = "1")]
+    pub outcome: i32,
+    /// What a NACK or a REJECT did with the message.
+    #[prost(message, optional, tag = "2")]
+    pub fate: ::core::option::Option<Fate>,
+    /// The commit position of the settlement.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// What is happening to a message. DONE and all later values are final, except that a dead message can be redriven or deleted, and
+/// that every status is forgotten in the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum MessageStatusKind {
+    /// Never sent.
+    Unspecified = 0,
+    /// It waits for its delivery time, `until`.
+    Delayed = 1,
+    /// It waits for a worker.
+    Ready = 2,
+    /// A worker has it. Its lease ends at `until`, unless it is extended.
+    InFlight = 3,
+    /// It has failed, and is retried at `until`. `failures` says why.
+    Retrying = 4,
+    /// It was acknowledged.
+    Done = 5,
+    /// It has failed permanently: see `death_reason`. `queue` says where it is now, if it still exists.
+    Dead = 6,
+    /// It was cancelled, deleted or purged.
+    Cancelled = 7,
+    /// The queue does not have it, and does not remember it: it has no `keep_results`, or that time is over. An id that belongs to
+    /// another queue may get this status, too.
+    Gone = 8,
+    /// No message with this id was published to the queue. For a deduplication id: none that the queue still remembers.
+    NeverPublished = 9,
+}
+impl MessageStatusKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "MESSAGE_STATUS_KIND_UNSPECIFIED",
+            Self::Delayed => "MESSAGE_STATUS_KIND_DELAYED",
+            Self::Ready => "MESSAGE_STATUS_KIND_READY",
+            Self::InFlight => "MESSAGE_STATUS_KIND_IN_FLIGHT",
+            Self::Retrying => "MESSAGE_STATUS_KIND_RETRYING",
+            Self::Done => "MESSAGE_STATUS_KIND_DONE",
+            Self::Dead => "MESSAGE_STATUS_KIND_DEAD",
+            Self::Cancelled => "MESSAGE_STATUS_KIND_CANCELLED",
+            Self::Gone => "MESSAGE_STATUS_KIND_GONE",
+            Self::NeverPublished => "MESSAGE_STATUS_KIND_NEVER_PUBLISHED",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "MESSAGE_STATUS_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "MESSAGE_STATUS_KIND_DELAYED" => Some(Self::Delayed),
+            "MESSAGE_STATUS_KIND_READY" => Some(Self::Ready),
+            "MESSAGE_STATUS_KIND_IN_FLIGHT" => Some(Self::InFlight),
+            "MESSAGE_STATUS_KIND_RETRYING" => Some(Self::Retrying),
+            "MESSAGE_STATUS_KIND_DONE" => Some(Self::Done),
+            "MESSAGE_STATUS_KIND_DEAD" => Some(Self::Dead),
+            "MESSAGE_STATUS_KIND_CANCELLED" => Some(Self::Cancelled),
+            "MESSAGE_STATUS_KIND_GONE" => Some(Self::Gone),
+            "MESSAGE_STATUS_KIND_NEVER_PUBLISHED" => Some(Self::NeverPublished),
+            _ => None,
+        }
+    }
+}
+/// Generated client implementations.
+pub mod status_service_client {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    use tonic::codegen::http::Uri;
+    /// Reports and changes the status of single messages in work queues. Since release 0.4.0.
+    ///
+    /// A queue with `keep_results` remembers for that long how each message ended. It also follows a message into a dead-letter queue,
+    /// and through a redrive, a move or a correction. Any other queue knows a message only while it has it.
+    #[derive(Debug, Clone)]
+    pub struct StatusServiceClient<T> {
+        inner: tonic::client::Grpc<T>,
+    }
+    impl StatusServiceClient<tonic::transport::Channel> {
+        /// Attempt to create a new client by connecting to a given endpoint.
+        pub async fn connect<D>(dst: D) -> Result<Self, tonic::transport::Error>
+        where
+            D: TryInto<tonic::transport::Endpoint>,
+            D::Error: Into<StdError>,
+        {
+            let conn = tonic::transport::Endpoint::new(dst)?.connect().await?;
+            Ok(Self::new(conn))
+        }
+    }
+    impl<T> StatusServiceClient<T>
+    where
+        T: tonic::client::GrpcService<tonic::body::Body>,
+        T::Error: Into<StdError>,
+        T::ResponseBody: Body<Data = Bytes> + std::marker::Send + 'static,
+        <T::ResponseBody as Body>::Error: Into<StdError> + std::marker::Send,
+    {
+        pub fn new(inner: T) -> Self {
+            let inner = tonic::client::Grpc::new(inner);
+            Self { inner }
+        }
+        pub fn with_origin(inner: T, origin: Uri) -> Self {
+            let inner = tonic::client::Grpc::with_origin(inner, origin);
+            Self { inner }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> StatusServiceClient<InterceptedService<T, F>>
+        where
+            F: tonic::service::Interceptor,
+            T::ResponseBody: Default,
+            T: tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+                Response = http::Response<
+                    <T as tonic::client::GrpcService<tonic::body::Body>>::ResponseBody,
+                >,
+            >,
+            <T as tonic::codegen::Service<
+                http::Request<tonic::body::Body>,
+            >>::Error: Into<StdError> + std::marker::Send + std::marker::Sync,
+        {
+            StatusServiceClient::new(InterceptedService::new(inner, interceptor))
+        }
+        /// Compress requests with the given encoding.
+        ///
+        /// This requires the server to support it otherwise it might respond with an
+        /// error.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.send_compressed(encoding);
+            self
+        }
+        /// Enable decompressing responses.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.inner = self.inner.accept_compressed(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_decoding_message_size(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.inner = self.inner.max_encoding_message_size(limit);
+            self
+        }
+        /// Returns the status of a message. The read is linearizable, on any node.
+        ///
+        /// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
+        /// duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+        ///
+        /// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
+        pub async fn get_message_status(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetMessageStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetMessageStatusResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.StatusService/GetMessageStatus",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.StatusService", "GetMessageStatus"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Cancels a message. One that is ready, delayed or waiting for a retry is deleted. One that is in flight is marked, and is deleted
+        /// instead of retried when its lease ends. Its worker is told, and may still acknowledge it. A message that has ended stays as it
+        /// is. Safe to repeat.
+        ///
+        /// It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
+        /// published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+        ///
+        /// Errors: as GetMessageStatus.
+        pub async fn cancel_message(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CancelMessageRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CancelMessageResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.StatusService/CancelMessage",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.StatusService", "CancelMessage"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Stores how far the work on a leased message has come. It works in every work queue, and does not extend the lease. The next
+        /// delivery of the message has the last progress. A request without `progress` only asks whether the message was cancelled. Safe to
+        /// repeat.
+        ///
+        /// Errors: INVALID_ARGUMENT INVALID_FIELD: also for a receipt of a consumer group; RESOURCE_EXHAUSTED OVERLOADED: also if the
+        /// cluster has 256 MiB of notes.
+        pub async fn report_progress(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReportProgressRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReportProgressResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.StatusService/ReportProgress",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.StatusService", "ReportProgress"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
+        ///
+        /// After these errors the delivery is not settled. Settle it without the output then:
+        ///
+        /// * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
+        /// * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.
+        /// * RESOURCE_EXHAUSTED OVERLOADED: also for an output over 17 KiB, while the cluster is short of memory or disk space.
+        pub async fn settle_with_output(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SettleWithOutputRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SettleWithOutputResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.StatusService/SettleWithOutput",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.StatusService", "SettleWithOutput"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+    }
+}
+/// Generated server implementations.
+pub mod status_service_server {
+    #![allow(
+        unused_variables,
+        dead_code,
+        missing_docs,
+        clippy::wildcard_imports,
+        clippy::let_unit_value,
+    )]
+    use tonic::codegen::*;
+    /// Generated trait containing gRPC methods that should be implemented for use with StatusServiceServer.
+    #[async_trait]
+    pub trait StatusService: std::marker::Send + std::marker::Sync + 'static {
+        /// Returns the status of a message. The read is linearizable, on any node.
+        ///
+        /// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
+        /// duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+        ///
+        /// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
+        async fn get_message_status(
+            &self,
+            request: tonic::Request<super::GetMessageStatusRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetMessageStatusResponse>,
+            tonic::Status,
+        >;
+        /// Cancels a message. One that is ready, delayed or waiting for a retry is deleted. One that is in flight is marked, and is deleted
+        /// instead of retried when its lease ends. Its worker is told, and may still acknowledge it. A message that has ended stays as it
+        /// is. Safe to repeat.
+        ///
+        /// It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
+        /// published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+        ///
+        /// Errors: as GetMessageStatus.
+        async fn cancel_message(
+            &self,
+            request: tonic::Request<super::CancelMessageRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CancelMessageResponse>,
+            tonic::Status,
+        >;
+        /// Stores how far the work on a leased message has come. It works in every work queue, and does not extend the lease. The next
+        /// delivery of the message has the last progress. A request without `progress` only asks whether the message was cancelled. Safe to
+        /// repeat.
+        ///
+        /// Errors: INVALID_ARGUMENT INVALID_FIELD: also for a receipt of a consumer group; RESOURCE_EXHAUSTED OVERLOADED: also if the
+        /// cluster has 256 MiB of notes.
+        async fn report_progress(
+            &self,
+            request: tonic::Request<super::ReportProgressRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReportProgressResponse>,
+            tonic::Status,
+        >;
+        /// Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
+        ///
+        /// After these errors the delivery is not settled. Settle it without the output then:
+        ///
+        /// * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
+        /// * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.
+        /// * RESOURCE_EXHAUSTED OVERLOADED: also for an output over 17 KiB, while the cluster is short of memory or disk space.
+        async fn settle_with_output(
+            &self,
+            request: tonic::Request<super::SettleWithOutputRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SettleWithOutputResponse>,
+            tonic::Status,
+        >;
+    }
+    /// Reports and changes the status of single messages in work queues. Since release 0.4.0.
+    ///
+    /// A queue with `keep_results` remembers for that long how each message ended. It also follows a message into a dead-letter queue,
+    /// and through a redrive, a move or a correction. Any other queue knows a message only while it has it.
+    #[derive(Debug)]
+    pub struct StatusServiceServer<T> {
+        inner: Arc<T>,
+        accept_compression_encodings: EnabledCompressionEncodings,
+        send_compression_encodings: EnabledCompressionEncodings,
+        max_decoding_message_size: Option<usize>,
+        max_encoding_message_size: Option<usize>,
+    }
+    impl<T> StatusServiceServer<T> {
+        pub fn new(inner: T) -> Self {
+            Self::from_arc(Arc::new(inner))
+        }
+        pub fn from_arc(inner: Arc<T>) -> Self {
+            Self {
+                inner,
+                accept_compression_encodings: Default::default(),
+                send_compression_encodings: Default::default(),
+                max_decoding_message_size: None,
+                max_encoding_message_size: None,
+            }
+        }
+        pub fn with_interceptor<F>(
+            inner: T,
+            interceptor: F,
+        ) -> InterceptedService<Self, F>
+        where
+            F: tonic::service::Interceptor,
+        {
+            InterceptedService::new(Self::new(inner), interceptor)
+        }
+        /// Enable decompressing requests with the given encoding.
+        #[must_use]
+        pub fn accept_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.accept_compression_encodings.enable(encoding);
+            self
+        }
+        /// Compress responses with the given encoding, if the client supports it.
+        #[must_use]
+        pub fn send_compressed(mut self, encoding: CompressionEncoding) -> Self {
+            self.send_compression_encodings.enable(encoding);
+            self
+        }
+        /// Limits the maximum size of a decoded message.
+        ///
+        /// Default: `4MB`
+        #[must_use]
+        pub fn max_decoding_message_size(mut self, limit: usize) -> Self {
+            self.max_decoding_message_size = Some(limit);
+            self
+        }
+        /// Limits the maximum size of an encoded message.
+        ///
+        /// Default: `usize::MAX`
+        #[must_use]
+        pub fn max_encoding_message_size(mut self, limit: usize) -> Self {
+            self.max_encoding_message_size = Some(limit);
+            self
+        }
+    }
+    impl<T, B> tonic::codegen::Service<http::Request<B>> for StatusServiceServer<T>
+    where
+        T: StatusService,
+        B: Body + std::marker::Send + 'static,
+        B::Error: Into<StdError> + std::marker::Send + 'static,
+    {
+        type Response = http::Response<tonic::body::Body>;
+        type Error = std::convert::Infallible;
+        type Future = BoxFuture<Self::Response, Self::Error>;
+        fn poll_ready(
+            &mut self,
+            _cx: &mut Context<'_>,
+        ) -> Poll<std::result::Result<(), Self::Error>> {
+            Poll::Ready(Ok(()))
+        }
+        fn call(&mut self, req: http::Request<B>) -> Self::Future {
+            match req.uri().path() {
+                "/ticketrail.v1.StatusService/GetMessageStatus" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetMessageStatusSvc<T: StatusService>(pub Arc<T>);
+                    impl<
+                        T: StatusService,
+                    > tonic::server::UnaryService<super::GetMessageStatusRequest>
+                    for GetMessageStatusSvc<T> {
+                        type Response = super::GetMessageStatusResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GetMessageStatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as StatusService>::get_message_status(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetMessageStatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.StatusService/CancelMessage" => {
+                    #[allow(non_camel_case_types)]
+                    struct CancelMessageSvc<T: StatusService>(pub Arc<T>);
+                    impl<
+                        T: StatusService,
+                    > tonic::server::UnaryService<super::CancelMessageRequest>
+                    for CancelMessageSvc<T> {
+                        type Response = super::CancelMessageResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CancelMessageRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as StatusService>::cancel_message(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelMessageSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.StatusService/ReportProgress" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReportProgressSvc<T: StatusService>(pub Arc<T>);
+                    impl<
+                        T: StatusService,
+                    > tonic::server::UnaryService<super::ReportProgressRequest>
+                    for ReportProgressSvc<T> {
+                        type Response = super::ReportProgressResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReportProgressRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as StatusService>::report_progress(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReportProgressSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.StatusService/SettleWithOutput" => {
+                    #[allow(non_camel_case_types)]
+                    struct SettleWithOutputSvc<T: StatusService>(pub Arc<T>);
+                    impl<
+                        T: StatusService,
+                    > tonic::server::UnaryService<super::SettleWithOutputRequest>
+                    for SettleWithOutputSvc<T> {
+                        type Response = super::SettleWithOutputResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SettleWithOutputRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as StatusService>::settle_with_output(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SettleWithOutputSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                _ => {
+                    Box::pin(async move {
+                        let mut response = http::Response::new(
+                            tonic::body::Body::default(),
+                        );
+                        let headers = response.headers_mut();
+                        headers
+                            .insert(
+                                tonic::Status::GRPC_STATUS,
+                                (tonic::Code::Unimplemented as i32).into(),
+                            );
+                        headers
+                            .insert(
+                                http::header::CONTENT_TYPE,
+                                tonic::metadata::GRPC_CONTENT_TYPE,
+                            );
+                        Ok(response)
+                    })
+                }
+            }
+        }
+    }
+    impl<T> Clone for StatusServiceServer<T> {
+        fn clone(&self) -> Self {
+            let inner = self.inner.clone();
+            Self {
+                inner,
+                accept_compression_encodings: self.accept_compression_encodings,
+                send_compression_encodings: self.send_compression_encodings,
+                max_decoding_message_size: self.max_decoding_message_size,
+                max_encoding_message_size: self.max_encoding_message_size,
+            }
+        }
+    }
+    /// Generated gRPC service name
+    pub const SERVICE_NAME: &str = "ticketrail.v1.StatusService";
+    impl<T> tonic::server::NamedService for StatusServiceServer<T> {
+        const NAME: &'static str = SERVICE_NAME;
+    }
+}
 /// A consumer group of a stream.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Group {
@@ -15801,6 +17997,25 @@ crate::unary::methods!(
     list_leases(ListLeasesRequest),
     end_leases(EndLeasesRequest),
 );
+crate::unary::call!("/ticketrail.v1.ScheduleService/CreateSchedule", CreateScheduleRequest, CreateScheduleResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/GetSchedule", GetScheduleRequest, GetScheduleResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/ListSchedules", ListSchedulesRequest, ListSchedulesResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/UpdateSchedule", UpdateScheduleRequest, UpdateScheduleResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/PauseSchedule", PauseScheduleRequest, PauseScheduleResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/ResumeSchedule", ResumeScheduleRequest, ResumeScheduleResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/RunSchedule", RunScheduleRequest, RunScheduleResponse);
+crate::unary::call!("/ticketrail.v1.ScheduleService/DeleteSchedule", DeleteScheduleRequest, DeleteScheduleResponse);
+crate::unary::methods!(
+    schedule_service_server, ScheduleServiceServer, ScheduleService,
+    create_schedule(CreateScheduleRequest),
+    get_schedule(GetScheduleRequest),
+    list_schedules(ListSchedulesRequest),
+    update_schedule(UpdateScheduleRequest),
+    pause_schedule(PauseScheduleRequest),
+    resume_schedule(ResumeScheduleRequest),
+    run_schedule(RunScheduleRequest),
+    delete_schedule(DeleteScheduleRequest),
+);
 crate::unary::call!("/ticketrail.v1.TopologyService/CreateNamespace", CreateNamespaceRequest, CreateNamespaceResponse);
 crate::unary::call!("/ticketrail.v1.TopologyService/GetNamespace", GetNamespaceRequest, GetNamespaceResponse);
 crate::unary::call!("/ticketrail.v1.TopologyService/ListNamespaces", ListNamespacesRequest, ListNamespacesResponse);
@@ -15891,6 +18106,17 @@ crate::unary::call!("/ticketrail.v1.PublisherService/OpenProducer", OpenProducer
 crate::unary::call!("/ticketrail.v1.PublisherService/ListProducers", ListProducersRequest, ListProducersResponse);
 crate::unary::call!("/ticketrail.v1.PublisherService/DeleteProducer", DeleteProducerRequest, DeleteProducerResponse);
 crate::unary::call!("/ticketrail.v1.PublisherService/CancelDelayed", CancelDelayedRequest, CancelDelayedResponse);
+crate::unary::call!("/ticketrail.v1.StatusService/GetMessageStatus", GetMessageStatusRequest, GetMessageStatusResponse);
+crate::unary::call!("/ticketrail.v1.StatusService/CancelMessage", CancelMessageRequest, CancelMessageResponse);
+crate::unary::call!("/ticketrail.v1.StatusService/ReportProgress", ReportProgressRequest, ReportProgressResponse);
+crate::unary::call!("/ticketrail.v1.StatusService/SettleWithOutput", SettleWithOutputRequest, SettleWithOutputResponse);
+crate::unary::methods!(
+    status_service_server, StatusServiceServer, StatusService,
+    get_message_status(GetMessageStatusRequest),
+    cancel_message(CancelMessageRequest),
+    report_progress(ReportProgressRequest),
+    settle_with_output(SettleWithOutputRequest),
+);
 crate::unary::call!("/ticketrail.v1.StreamService/CreateGroup", CreateGroupRequest, CreateGroupResponse);
 crate::unary::call!("/ticketrail.v1.StreamService/GetGroup", GetGroupRequest, GetGroupResponse);
 crate::unary::call!("/ticketrail.v1.StreamService/ListGroups", ListGroupsRequest, ListGroupsResponse);

@@ -8,13 +8,14 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{
-    Act, Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges,
-    StreamPosition, join_group, split_group,
+    Act, Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges, Recurrence,
+    ScheduleName, ScheduleSettings, StreamPosition, join_group, split_group,
 };
 
 use super::authorized::AuthorizedBroker;
 use super::required_rights::{pauses, target_name};
 use crate::access::resource::Resource;
+use crate::input::schedule::target_of;
 use crate::log::visibility::name_of;
 
 /// An audit entry without its user. For a consumer group, `name` combines the stream name and the group name.
@@ -68,6 +69,10 @@ impl Description {
             name: name.to_owned(),
             detail: String::new(),
         }
+    }
+
+    fn of_schedule(action: &'static str, schedule: &ScheduleName) -> Self {
+        Self::new(action, &schedule.namespace, &schedule.name)
     }
 
     fn with(mut self, words: impl IntoIterator<Item = String>) -> Self {
@@ -134,6 +139,18 @@ fn description(command: &Command) -> Option<Description> {
         }
         Command::RemoveMessages(c) => removal(c),
         Command::StartJob(c) => job(c),
+        Command::CreateSchedule(c) => {
+            Description::of_schedule("CreateSchedule", &c.schedule).with(schedule(&c.settings))
+        }
+        Command::UpdateSchedule(c) => {
+            Description::of_schedule("UpdateSchedule", &c.schedule).with(schedule(&c.settings))
+        }
+        Command::PauseSchedule(c) if c.paused => {
+            Description::of_schedule("PauseSchedule", &c.schedule)
+        }
+        Command::PauseSchedule(c) => Description::of_schedule("ResumeSchedule", &c.schedule),
+        Command::RunSchedule(c) => Description::of_schedule("RunSchedule", &c.schedule),
+        Command::DeleteSchedule(c) => Description::of_schedule("DeleteSchedule", &c.schedule),
         // Lists come and go with their elements, and trims are part of how programs use them.
         Command::Push(c) if c.end.is_none() && c.create.is_some() => {
             Description::new("CreateQueue", &c.publish.namespace, &c.queue)
@@ -220,6 +237,14 @@ fn job(start: &StartJob) -> Description {
         JobTask::Delete => description("DeleteDeadLetters").with(filtered),
         JobTask::Undo { job } => description("UndoRedrive").with([format!("job {job}")]),
     }
+}
+
+fn schedule(settings: &ScheduleSettings) -> [String; 2] {
+    let when = match &settings.recurrence {
+        Recurrence::Cron { expression, zone } => format!("`{expression}` in {zone}"),
+        Recurrence::Interval { ms } => format!("every {} s", *ms as f64 / 1_000.0),
+    };
+    [when, format!("to `{}`", target_of(settings))]
 }
 
 fn binding(binding: &Binding) -> String {

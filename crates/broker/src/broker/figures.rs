@@ -6,6 +6,7 @@ use ticketrail_core::WallTime;
 use ticketrail_raft::HistogramCounts;
 
 use super::Broker;
+use crate::hub::counts::SKIP_REASONS;
 use crate::hub::recent_losses::Losses;
 
 /// The metrics of a broker. Histograms count from the start of the process.
@@ -31,6 +32,12 @@ pub struct BrokerFigures {
     pub sessions: usize,
     /// Long polls that wait here now.
     pub long_polls: usize,
+    /// For each occurrence that this node published as the leader, the time since it was due, in nanoseconds.
+    pub occurrences: HistogramCounts,
+    /// The occurrences that this node skipped as the leader, as (reason, count).
+    pub skipped_occurrences: Vec<(&'static str, u64)>,
+    /// The messages that calls on this node have cancelled.
+    pub cancelled_messages: u64,
 }
 
 impl Broker {
@@ -50,6 +57,11 @@ impl Broker {
             waiting_bytes: log.waiting_bytes(),
             sessions: log.hub.served().len(),
             long_polls: log.hub.polling(),
+            occurrences: counts.occurrences.counts(),
+            skipped_occurrences: (SKIP_REASONS.iter().zip(&counts.skipped_occurrences))
+                .map(|((_, word), count)| (*word, count.load(Ordering::Relaxed)))
+                .collect(),
+            cancelled_messages: counts.cancelled.load(Ordering::Relaxed),
         }
     }
 

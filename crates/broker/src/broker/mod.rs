@@ -31,6 +31,7 @@ use crate::access::Access;
 use crate::bodies::Bodies;
 use crate::cluster::Cluster;
 use crate::consuming::Deliverer;
+use crate::consuming::drain::Drain;
 use crate::input::valid::Valid;
 use crate::log::Log;
 use crate::overload::Admission;
@@ -76,6 +77,11 @@ impl Broker {
     /// The source of bodies for messages that consumers get.
     pub(crate) fn delivered(&self) -> &Arc<Bodies> {
         &self.parts.deliverer.bodies
+    }
+
+    /// Tells whether this node is stopping.
+    pub(crate) fn drain(&self) -> &Drain {
+        &self.parts.deliverer.drain
     }
 
     /// 128 random bits.

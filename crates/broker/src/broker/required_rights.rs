@@ -2,18 +2,19 @@
 //! operations on lists and streams.
 
 use ticketrail_core::command::{
-    ConsumerAction, CreateBinding, CreateLabelled, Declare, DeleteQueue, Pop, PurgeQueue,
-    UpdateQueue,
+    ConsumerAction, CreateBinding, CreateLabelled, CreateSchedule, Declare, DeleteQueue, Pop,
+    PurgeQueue, UpdateQueue, UpdateSchedule,
 };
 use ticketrail_core::view::SessionView;
 use ticketrail_core::{
-    Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges, Right, State,
-    join_group, split_group,
+    Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges, Right,
+    ScheduleName, State, join_group, split_group,
 };
 use ticketrail_proto::error::Problem;
 
 use super::authorized::AuthorizedBroker;
 use crate::access::resource::Resource;
+use crate::input::schedule::target_of;
 use crate::log::visibility::name_of;
 
 /// The rights that a caller needs in one namespace, in the order in which missing ones are reported.
@@ -47,6 +48,10 @@ impl RequiredRights {
     /// One right on one name.
     pub(crate) fn on(right: Right, namespace: &str, name: &str) -> Self {
         Self::of(namespace, Requirement::On(right, name.to_owned()))
+    }
+
+    fn on_schedule(right: Right, schedule: &ScheduleName) -> Self {
+        Self::on(right, &schedule.namespace, &schedule.name)
     }
 
     pub(crate) fn and(mut self, right: Right, name: &str) -> Self {
@@ -255,6 +260,18 @@ impl AuthorizedBroker {
                 &c.namespace,
                 &join_group(&c.stream, &c.group),
             ),
+            Command::CreateSchedule(CreateSchedule {
+                schedule, settings, ..
+            })
+            | Command::UpdateSchedule(UpdateSchedule {
+                schedule, settings, ..
+            }) => RequiredRights::on_schedule(Right::Configure, schedule)
+                .and(Right::Publish, target_of(settings)),
+            Command::DeleteSchedule(c) => {
+                RequiredRights::on_schedule(Right::Configure, &c.schedule)
+            }
+            Command::PauseSchedule(c) => RequiredRights::on_schedule(Right::Pause, &c.schedule),
+            Command::RunSchedule(c) => RequiredRights::on_schedule(Right::Operate, &c.schedule),
             _ => RequiredRights::of("", Requirement::Admin),
         }
     }

@@ -56,6 +56,11 @@ pub enum ConsumerEvent {
         /// Whether an operator ended the leases.
         revoked: bool,
     },
+    /// Somebody has cancelled a message that the client has. Its lease continues.
+    CancelRequested {
+        /// The message's delivery id.
+        delivery_id: u64,
+    },
     /// The answer to [`Consumer::drain`]: no delivery follows.
     Drained {
         /// How many unsettled deliveries were released.
@@ -176,6 +181,8 @@ impl Consumer {
             let is_stopped =
                 self.phase == Phase::Draining { stopped: true } || self.fetched.is_some();
             let may_leave = self.phase == Phase::Delivering && !self.mode.passive;
+            // A drained client may still work on its last deliveries.
+            let finishes = has_room && self.phase == Phase::Drained { released: false };
             let mut event = None;
             tokio::select! {
                 biased;
@@ -188,7 +195,7 @@ impl Consumer {
                     Err(problem) => self.fail(problem),
                 },
                 input = &mut read, if reads => return Step::Read(input),
-                next = poll_fn(|cx| poll_attachment(&mut self.attachment, is_stopped, cx)), if delivers => match next {
+                next = poll_fn(|cx| poll_attachment(&mut self.attachment, is_stopped, finishes, cx)), if delivers || finishes => match next {
                     Some(next) => event = self.on_event(next),
                     None => event = Some(match self.fetched.take() {
                         Some(ready) => ConsumerEvent::Fetched { ready },
@@ -292,6 +299,10 @@ impl Consumer {
                     });
                 }
             }
+            AttachmentEvent::CancelRequested(offset) => {
+                let delivery_id = self.settlements.held.id_of(offset)?;
+                return Some(ConsumerEvent::CancelRequested { delivery_id });
+            }
             AttachmentEvent::Ended(end) => self.on_detached(end),
         }
         None
@@ -354,8 +365,12 @@ fn has_key(delivery: &v1::Delivery) -> bool {
 fn poll_attachment(
     attachment: &mut Attachment,
     is_stopped: bool,
+    only_cancellations: bool,
     cx: &mut Context<'_>,
 ) -> Poll<Option<AttachmentEvent>> {
+    if only_cancellations {
+        return pin!(attachment.next_cancellation()).poll(cx).map(Some);
+    }
     let next = pin!(attachment.next()).poll(cx);
     match next {
         Poll::Pending if is_stopped && !attachment.is_preparing() => Poll::Ready(None),

@@ -1,13 +1,14 @@
 //! Turns grants into deliveries for a consumer.
 
+use std::collections::BTreeMap;
 use std::ops::Deref;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_core::limits::REASON_BYTES_MAX;
+use ticketrail_core::limits::{NOTE_BYTES_MAX, REASON_BYTES_MAX};
 use ticketrail_core::{
-    BodyRef, Death, Failures, Fence, Grant, LeaseTime, MessageId, Offset, Position, QueueId, Route,
-    State, WallTime,
+    BodyRef, Death, DeliveryStatus, Failures, Fence, Grant, LeaseTime, MessageId, Offset, Position,
+    QueueId, Route, State, WallTime,
 };
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::Bodies as EntryBodies;
@@ -43,6 +44,8 @@ pub struct Delivery {
     pub deaths: Vec<Death>,
     /// For a dead letter, its failed deliveries. Boxed, since few messages have any.
     pub failures: Option<Box<Failures>>,
+    /// The message's progress and cancel mark, and whether its result is kept. Only in a queue with statuses.
+    pub status: Option<Box<DeliveryStatus>>,
     /// Whether the message was already sent to this session before the session was resumed.
     pub resent: bool,
     /// The exchange that the message was published to; empty for the default exchange.
@@ -61,6 +64,8 @@ const DEATH_BYTES: usize = 96;
 const ROUTE_BYTES: usize = 10;
 /// The bytes reserved for a dead letter's failure details. Always the maximum, since they are looked up later and may change.
 const FAILURES_BYTES: usize = 24 + REASON_BYTES_MAX;
+/// The bytes of a delivery's status, beside its note.
+const STATUS_BYTES: usize = 24;
 
 /// The maximum size of a message in an answer. `published`: the bytes of its exchange and its routing key.
 pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -> usize {
@@ -78,11 +83,15 @@ pub(crate) fn answer_bytes(message: &[u8], published: usize, deaths: &[Death]) -
 }
 
 impl Delivery {
-    /// An upper bound on this delivery's size in an answer, on any protocol. The value never changes, so that a retried `Receive` gets the
-    /// same messages.
+    /// An upper bound on this delivery's size in an answer, on any protocol. Only the lease's holder can change the value, by a new note, so a
+    /// retried `Receive` gets the same messages.
     pub(crate) fn answer_bytes(&self) -> usize {
         let published = self.exchange.len() + self.routing_key.len();
-        answer_bytes(&self.message, published, &self.deaths)
+        let status = self.status.as_ref().map_or(0, |status| {
+            let note = status.progress.as_ref().and_then(|it| it.note.as_ref());
+            STATUS_BYTES + note.map_or(0, |note| note.len())
+        });
+        answer_bytes(&self.message, published, &self.deaths) + status
     }
 
     fn failures_in(&self, state: &State) -> Option<Failures> {
@@ -93,7 +102,35 @@ impl Delivery {
     }
 }
 
+/// The statuses of granted messages, by offset.
+pub(crate) type Statuses = BTreeMap<Offset, DeliveryStatus>;
+
 impl Deliverer {
+    /// Adds their statuses to deliveries of one queue. Returns whether that queue still has statuses.
+    pub(super) fn add_statuses(&self, queue: QueueId, batch: &mut [Delivery]) -> bool {
+        self.log.replica.with_state(|state| {
+            for delivery in batch {
+                delivery.status = Some(Box::new(state.delivery_status(queue, delivery.offset)));
+            }
+            state.has_statuses(queue)
+        })
+    }
+
+    /// Reads the statuses of the messages that a `Receive` got in the entry `index`. Locks the state only if they may have any.
+    pub(super) fn statuses_of(&self, grants: &[Grant], index: u64) -> Statuses {
+        if !self.log.hub.may_have_statuses(index) {
+            return Statuses::new();
+        }
+        self.log.replica.with_state(|state| {
+            let grants = grants.iter().filter(|it| state.has_statuses(it.queue));
+            let each = grants.flat_map(|grant| {
+                let offsets = (0..grant.count).map(|k| grant.first_offset.plus(k.into()));
+                offsets.map(|at| (at, state.delivery_status(grant.queue, at)))
+            });
+            each.collect()
+        })
+    }
+
     /// Adds failure details from the state to a batch's dead letters, since grants lack them. Locks the state only if there are any.
     pub(super) fn add_failures(&self, batch: &mut [Delivery]) {
         let has_died = |delivery: &Delivery| !delivery.deaths.is_empty();
@@ -219,7 +256,11 @@ pub(crate) const BATCH_BYTES_MAX: usize = 256 * 1024;
 /// A message that would push a batch over this size starts a new batch, so that a large message is sent alone.
 const BATCH_BYTES_HARD: usize = 2 * BATCH_BYTES_MAX;
 
-const _: () = assert!(BATCH_BYTES_HARD + ANSWER_SPARE_BYTES <= ANSWER_BYTES_MAX);
+// Statuses are added to a finished batch.
+const _: () = assert!(
+    BATCH_BYTES_HARD + BATCH_MESSAGES_MAX * (STATUS_BYTES + NOTE_BYTES_MAX) + ANSWER_SPARE_BYTES
+        <= ANSWER_BYTES_MAX
+);
 
 /// Moves messages from the front of `grant` into `batch` until the batch is full.
 /// Returns whether the grant is used up.
@@ -276,6 +317,7 @@ fn first(
         position: grant.body.position,
         deaths: grant.deaths.clone(),
         failures: None,
+        status: None,
         resent,
         exchange,
         routing_key,
@@ -293,6 +335,8 @@ pub(crate) struct Answer {
     rest: Vec<Grant>,
     /// The first grant whose messages had to be read from the disk.
     cold: Option<Grant>,
+    /// The statuses of the messages that are not read yet.
+    statuses: Statuses,
 }
 
 impl Answer {
@@ -300,10 +344,14 @@ impl Answer {
     pub(crate) async fn read(
         bodies: &Bodies,
         grants: Vec<Grant>,
+        statuses: Statuses,
         seen: Seen,
         until: Instant,
     ) -> Result<Self, Problem> {
-        let mut answer = Self::default();
+        let mut answer = Self {
+            statuses,
+            ..Self::default()
+        };
         let mut bytes_left = ANSWER_BYTES_MAX - ANSWER_SPARE_BYTES;
         let mut grants = grants.into_iter();
         while let Some(mut grant) = grants.next() {
@@ -368,6 +416,7 @@ impl Answer {
         let lease_left = seen.left(grant.deadline);
         while grant.count > 0 {
             if let Some(mut delivery) = first(bodies, &entry.messages, grant, lease_left, false)? {
+                delivery.status = self.statuses.remove(&delivery.offset).map(Box::new);
                 let bytes = delivery.answer_bytes();
                 if bytes > *bytes_left && !self.deliveries.is_empty() {
                     break;

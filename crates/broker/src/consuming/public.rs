@@ -30,7 +30,14 @@ impl Receipts {
 
 fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Result<v1::Delivery, Problem> {
     let deaths = death_records(&delivery.deaths, &delivery.exchange, &delivery.routing_key);
+    let status = delivery.status.as_deref();
     Ok(v1::Delivery {
+        keeps_result: status.is_some_and(|status| status.keeps_result),
+        cancel_requested: status.is_some_and(|status| status.cancel_requested),
+        progress: status
+            .and_then(|status| status.progress.as_ref())
+            .map(public::progress)
+            .map(Box::new),
         delivery_id: id,
         receipt,
         message_id: delivery.message_id.0,
@@ -145,6 +152,14 @@ mod tests {
             ..v1::Message::default()
         };
         Delivery {
+            status: Some(Box::new(ticketrail_core::DeliveryStatus {
+                keeps_result: true,
+                cancel_requested: true,
+                progress: Some(ticketrail_core::Progress {
+                    millionths: Some(1),
+                    note: Some("n".repeat(ticketrail_core::limits::NOTE_BYTES_MAX).into()),
+                }),
+            })),
             queue: QueueId(u64::MAX),
             offset: Offset(u64::MAX),
             fence: Fence(u64::MAX),

@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::Deliverer;
-use super::deliver::{Answer, Deliveries, Seen};
+use super::deliver::{Answer, Deliveries, Seen, Statuses};
 use super::requests::ReceiveRequest;
 use super::unseen::{GIVE_BACK_MAX, Unseen};
 use super::workers::guards::CallGuard;
@@ -249,7 +249,8 @@ impl Deliverer {
         if grants.is_empty() {
             return Ok((position, Deliveries::default()));
         }
-        let read = self.read(grants, before, deadline).await;
+        let statuses = self.statuses_of(&grants, position.index);
+        let read = self.read(grants, statuses, before, deadline).await;
         let (deliveries, rest) = match check_right(caller, request).and(read) {
             Ok(read) => read,
             Err(problem) => {
@@ -269,6 +270,7 @@ impl Deliverer {
     async fn read(
         &self,
         grants: Vec<Grant>,
+        statuses: Statuses,
         before: Seen,
         deadline: Instant,
     ) -> Result<(Deliveries, Vec<Grant>), Problem> {
@@ -286,7 +288,7 @@ impl Deliverer {
         }
         let mut share = self.admission.answer(half_way(deadline)).await?;
         let seen = before.caught_up(self.log.hub.lease_now());
-        let answer = Answer::read(&self.bodies, grants, seen, until).await?;
+        let answer = Answer::read(&self.bodies, grants, statuses, seen, until).await?;
         for share in from_disk.iter_mut().chain([&mut share]) {
             share.shrink_to(answer.bytes());
         }

@@ -88,6 +88,7 @@ impl AuthorizedBroker {
         self.check_extras(&message)?;
         let publishing = Publishing {
             known_by: None,
+            publisher: self.caller().user(),
             atomic: true,
             takes: Some(takes),
             state_version: self.log().state_version(),

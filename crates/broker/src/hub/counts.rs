@@ -1,8 +1,8 @@
 //! Metrics of a node: what its broker did since the start.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use ticketrail_core::Command;
+use ticketrail_core::{Command, SkipReason};
 use ticketrail_raft::Histogram;
 use tokio::time::Instant;
 
@@ -21,6 +21,18 @@ const ENTRY_BYTES_BOUNDS: &[u64] = &[
     16 << 20,
 ];
 
+/// The reasons for which occurrences are skipped, with their words in metrics.
+pub const SKIP_REASONS: [(SkipReason, &str); 8] = [
+    (SkipReason::Missed, "missed"),
+    (SkipReason::Paused, "paused"),
+    (SkipReason::Overlap, "overlap"),
+    (SkipReason::TargetMissing, "target_missing"),
+    (SkipReason::Unroutable, "unroutable"),
+    (SkipReason::QueueFull, "queue_full"),
+    (SkipReason::QuotaFull, "quota_full"),
+    (SkipReason::Refused, "refused"),
+];
+
 /// The broker's metrics, updated by the code that does the work.
 #[derive(Debug)]
 pub(crate) struct Counts {
@@ -30,6 +42,12 @@ pub(crate) struct Counts {
     pub(crate) entry_commands: Histogram,
     pub(crate) entry_bytes: Histogram,
     pub(crate) clock_alarm: AtomicBool,
+    /// For each occurrence that this node published as the leader, how late that was.
+    pub(crate) occurrences: Histogram,
+    /// The occurrences that it skipped, in the order of [`SKIP_REASONS`].
+    pub(crate) skipped_occurrences: [AtomicU64; SKIP_REASONS.len()],
+    /// The messages that calls on this node have cancelled.
+    pub(crate) cancelled: AtomicU64,
 }
 
 impl Default for Counts {
@@ -41,6 +59,9 @@ impl Default for Counts {
             entry_commands: Histogram::new(ENTRY_COMMANDS_BOUNDS),
             entry_bytes: Histogram::new(ENTRY_BYTES_BOUNDS),
             clock_alarm: AtomicBool::new(false),
+            occurrences: Histogram::of_durations(),
+            skipped_occurrences: Default::default(),
+            cancelled: AtomicU64::new(0),
         }
     }
 }
@@ -51,12 +72,20 @@ impl Counts {
         let histogram = match command {
             Command::Publish(_) | Command::Push(_) => &self.publishes,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => &self.publishes,
-            Command::Settle(_) | Command::Transact(_) | Command::AcknowledgePending(_) => {
-                &self.settles
-            }
+            Command::Settle(_)
+            | Command::SettleWithOutput(_)
+            | Command::Transact(_)
+            | Command::AcknowledgePending(_) => &self.settles,
             _ => &self.others,
         };
         histogram.record_duration(since.elapsed());
+    }
+
+    pub(crate) fn note_skipped(&self, reason: SkipReason, count: u64) {
+        let mut counters = SKIP_REASONS.iter().zip(&self.skipped_occurrences);
+        if let Some((_, counter)) = counters.find(|((known, _), _)| *known == reason) {
+            counter.fetch_add(count, Ordering::Relaxed);
+        }
     }
 
     /// Records the size of an entry that this node proposed as the leader.

@@ -134,6 +134,7 @@ mod tests {
             request: None,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: ticketrail_core::UserId::ANONYMOUS,
         });
         let delete = Command::DeleteQueue(DeleteQueue {
             namespace: namespace(),

@@ -7,6 +7,7 @@
 //! `event_ring` for message histories, and `dead_letter_news` for the dead-letter worker.
 //!
 //! Start at `applied` in this file, then `waiters` and `sessions`. `witness` and `lines` serve the operations on lists and streams.
+//! `status_waits` serves the calls that wait for a message to end.
 
 pub(crate) mod counts;
 pub(crate) mod dead_letter_news;
@@ -17,6 +18,7 @@ mod progress;
 pub(crate) mod queue_signal;
 pub(crate) mod recent_losses;
 pub(crate) mod sessions;
+mod status_waits;
 mod traffic;
 pub(crate) mod waiters;
 pub(crate) mod witness;
@@ -25,7 +27,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
-use ticketrail_core::{Event, Owner, QueueId, SessionId, State};
+use ticketrail_core::{Event, Outcome, Owner, QueueId, SessionId, State};
 use ticketrail_raft::{AppliedEntry, AppliedSink, Observer, Origin, Replaced};
 use tokio::sync::{Notify, mpsc, oneshot};
 use tokio::time::Instant;
@@ -37,6 +39,7 @@ use self::lines::Lines;
 use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
+use self::status_waits::StatusWaits;
 use self::traffic::Traffic;
 use self::waiters::{Answer, Waiters};
 use self::witness::Witness;
@@ -63,6 +66,11 @@ pub(crate) struct Hub {
     next_deadline: AtomicU64,
     knows_requests: AtomicBool,
     moved: Notify,
+    /// The earliest occurrence of any schedule, and the signal that it or the term has changed.
+    next_occurrence: AtomicU64,
+    schedules_moved: Notify,
+    /// The index of the last entry in which a `Receive` of this process got messages from a queue with statuses.
+    statuses_received_at: AtomicU64,
     began: Instant,
     /// When the last entry was applied, in milliseconds since the hub was created.
     applied_at: AtomicU64,
@@ -72,6 +80,8 @@ pub(crate) struct Hub {
     lost_at: Mutex<Option<Instant>>,
     /// The clients that wait for their turn at a list or stream.
     pub(crate) lines: Lines,
+    /// The calls that wait for a message to end.
+    pub(crate) status_waits: StatusWaits,
     /// This node's metrics.
     pub(crate) counts: Counts,
     /// Counts of the messages that queues gave up on, for the operator's log.
@@ -108,11 +118,15 @@ impl Hub {
             next_deadline: AtomicU64::new(NO_DEADLINE),
             knows_requests: AtomicBool::new(false),
             moved: Notify::new(),
+            next_occurrence: AtomicU64::new(NO_DEADLINE),
+            schedules_moved: Notify::new(),
+            statuses_received_at: AtomicU64::new(0),
             began: Instant::now(),
             applied_at: AtomicU64::new(0),
             sought_at: Mutex::default(),
             lost_at: Mutex::default(),
             lines: Lines::default(),
+            status_waits: StatusWaits::default(),
             counts: Counts::default(),
             given_up: given_up_log::Notes::default(),
             losses: RecentLosses::default(),
@@ -137,6 +151,11 @@ impl Hub {
     /// When any session on this node last lost leases. Grants from before that time may no longer be valid.
     pub(crate) fn lost_at(&self) -> Option<Instant> {
         *lock(&self.lost_at)
+    }
+
+    /// Whether the messages that a `Receive` of this process got in the entry `index` may have statuses.
+    pub(crate) fn may_have_statuses(&self, index: u64) -> bool {
+        self.statuses_received_at.load(Ordering::Acquire) >= index
     }
 
     /// The number of commands that are waiting for their outcome.
@@ -217,6 +236,14 @@ impl Hub {
     fn answer(&self, state: &State, applied: &AppliedEntry<'_>) {
         let mut waiters = lock(&self.waiters);
         for (place, correlation) in self.own(applied.origins) {
+            if let Outcome::Received { grants } = &applied.outcomes[place]
+                && grants
+                    .first()
+                    .is_some_and(|it| state.has_statuses(it.queue))
+            {
+                self.statuses_received_at
+                    .store(applied.index, Ordering::Release);
+            }
             waiters.complete(
                 correlation,
                 applied.index,
@@ -250,6 +277,7 @@ impl AppliedSink for Hub {
         self.events.applied(state, &applied);
         self.note_progress(state, applied.term);
         self.lines.applied(state, applied.events);
+        self.status_waits.applied(applied.trace);
         self.answer(state, &applied);
     }
 

@@ -48,6 +48,17 @@ impl Hub {
         self.moved.notified().await;
     }
 
+    /// The earliest occurrence of any schedule that is not paused, after the last applied entry.
+    pub(crate) fn next_occurrence(&self) -> Option<WallTime> {
+        let ms = self.next_occurrence.load(Ordering::Acquire);
+        (ms != NO_DEADLINE).then_some(WallTime(ms))
+    }
+
+    /// Resolves when an entry was applied that brought a new term or a new earliest occurrence. Only one task may wait.
+    pub(crate) async fn schedules_moved(&self) {
+        self.schedules_moved.notified().await;
+    }
+
     /// The time since the last entry was applied, which is how far [`Self::lease_now`] is behind.
     pub(crate) fn since_applied(&self) -> Duration {
         let applied_at = Duration::from_millis(self.applied_at.load(Ordering::Acquire));
@@ -67,6 +78,11 @@ impl Hub {
         let other_requests = self.knows_requests.swap(knows, Ordering::AcqRel) != knows;
         if new_deadline || new_term || other_requests {
             self.moved.notify_one();
+        }
+        let first = state.schedules_by_time().next();
+        let first = first.map_or(NO_DEADLINE, |(due, _)| due.0);
+        if self.next_occurrence.swap(first, Ordering::AcqRel) != first || new_term {
+            self.schedules_moved.notify_one();
         }
         if new_term {
             self.letters.ring();

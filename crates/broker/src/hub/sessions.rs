@@ -21,7 +21,11 @@ pub(crate) enum SessionEvent {
         grant: Grant,
         lease_now: LeaseTime,
         at: Instant,
+        /// Whether their queue has statuses, which the deliveries must then look up.
+        has_statuses: bool,
     },
+    /// Somebody has cancelled the session's message at this offset.
+    CancelRequested(Offset),
     /// The session lost some of its leases.
     LeasesLost {
         queue: QueueId,
@@ -100,8 +104,14 @@ impl Hub {
                         grant: grant.clone(),
                         lease_now,
                         at,
+                        has_statuses: state.has_statuses(grant.queue),
                     },
                 ),
+                Event::CancelRequested {
+                    session,
+                    owner,
+                    offset,
+                } => (*session, owner, SessionEvent::CancelRequested(*offset)),
                 Event::LeasesLost {
                     session,
                     owner,

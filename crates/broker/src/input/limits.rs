@@ -29,7 +29,7 @@ pub(crate) const AMQP_PROPERTIES_BYTES_MAX: usize = 4 << 10;
 /// The maximum size of a routing key.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
 
-/// The maximum total number of queues, exchanges and bindings in one declared or exported topology.
+/// The maximum total number of queues, exchanges, bindings and schedules in one declared or exported topology.
 pub const TOPOLOGY_PARTS_MAX: usize = 10_000;
 /// The maximum number of consumer groups in one declared topology.
 pub const TOPOLOGY_GROUPS_MAX: usize = 20_000;
@@ -96,6 +96,21 @@ pub const READ_MESSAGES_DEFAULT: u32 = 100;
 /// The most messages that a read of a stream may ask for.
 pub const READ_MESSAGES_MAX: u32 = 1_000;
 
+/// The longest wait of a `GetMessageStatus`.
+pub const STATUS_WAIT_MAX: Duration = Duration::from_secs(20);
+/// The maximum size of a result's body.
+pub const RESULT_BYTES_MAX: usize = 1 << 20;
+/// The maximum size of a traceback. Of a longer one, the start and the end are kept.
+pub const TRACEBACK_BYTES_MAX: usize = 16 << 10;
+/// An output up to this stored size is treated as a settlement, and a larger one as a publish. Every traceback is small.
+pub(crate) const SMALL_OUTPUT_BYTES_MAX: u32 = 17 << 10;
+/// How late an occurrence of a schedule may be before it counts as missed.
+pub const OCCURRENCE_LATE_MS_MAX: u64 = 60_000;
+/// How many missed occurrences the policy ALL publishes.
+pub const MISSED_OCCURRENCES_MAX: u64 = 1_000;
+/// The pause between two of them.
+pub const MISSED_OCCURRENCE_PAUSE: Duration = Duration::from_millis(100);
+
 /// How long a stream's message may wait for its share of the budget before its client is told to pause.
 pub(crate) const FLOW_PATIENCE: Duration = Duration::from_millis(100);
 /// How often the pause notice to a client is repeated while the pause lasts.
@@ -150,6 +165,10 @@ const _: () = {
     assert!(core::PUBLISH_MESSAGES_MAX <= STREAM_CREDIT_MESSAGES as usize);
     assert!(PREFETCH_DEFAULT <= core::PREFETCH_MAX);
     assert!(TOPOLOGY_BYTES_MAX < ANSWER_BYTES_MAX);
+    assert!(RESULT_BYTES_MAX + PROPERTY_BYTES_MAX + 32 <= core::OUTPUT_BYTES_MAX as usize);
+    assert!(TRACEBACK_BYTES_MAX + 32 <= SMALL_OUTPUT_BYTES_MAX as usize);
+    // Otherwise a schedule would never catch up.
+    assert!(MISSED_OCCURRENCE_PAUSE.as_millis() < core::INTERVAL_MS_MIN as u128);
     assert!(PAGE_DEFAULT <= PAGE_MAX && PEEK_PAGE_DEFAULT <= PAGE_MAX);
     assert!(PASSWORD_HASHES_MAX <= PASSWORDS_OF_HOST_MAX);
     assert!(PASSWORDS_OF_HOST_MAX < PASSWORDS_WAITING_MAX);

@@ -4,6 +4,8 @@ use ticketrail_core::Command;
 use ticketrail_proto::stored::StoredCommand;
 use tokio::sync::mpsc;
 
+use crate::input::limits::SMALL_OUTPUT_BYTES_MAX;
+
 /// How many reserved-lane items are taken before one publish-lane item, when both lanes have items waiting.
 const RESERVED_IN_A_ROW: u32 = 8;
 
@@ -13,7 +15,7 @@ const RESERVED_IN_A_ROW: u32 = 8;
 pub(crate) enum Lane {
     /// All commands except publishes: settlements, lease extensions, credit, receives, sessions and topology.
     Reserved,
-    /// Commands that store messages.
+    /// Commands that store messages or large results.
     Publish,
 }
 
@@ -23,6 +25,10 @@ impl Lane {
             Command::Publish(_) => Self::Publish,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => Self::Publish,
             Command::Push(push) if !push.publish.runs.is_empty() => Self::Publish,
+            Command::SettleWithOutput(output) if output.bytes > SMALL_OUTPUT_BYTES_MAX => {
+                Self::Publish
+            }
+            Command::AdvanceSchedule(_) | Command::RunSchedule(_) => Self::Publish,
             _ => Self::Reserved,
         }
     }

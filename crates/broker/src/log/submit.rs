@@ -243,6 +243,7 @@ fn is_idempotent(command: &Command) -> bool {
     match command {
         Command::Publish(publish) => publish.producer.is_some() || publish.request.is_some(),
         Command::Transact(transact) => transact.request.is_some(),
+        Command::RunSchedule(run) => run.publish.request.is_some(),
         Command::Receive(receive) => !receive.attempt.is_empty(),
         _ => false,
     }

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use ticketrail_core::view::ExchangeView;
 use ticketrail_core::{
-    Binding, Destination, QueueView, Right, State, UserId, UserRow, pattern_matches, split_group,
+    Binding, Destination, QueueView, Right, ScheduleName, ScheduleRow, State, UserId, UserRow,
+    pattern_matches, split_group,
 };
 
 use crate::input::namespace::namespace_or_default;
@@ -106,6 +107,26 @@ impl Visibility {
         let one = move |name| state.exchange(namespace, name);
         let from = move |after| state.exchanges(namespace, after);
         self.walk(namespace, after, one, from, |view| view.name)
+    }
+
+    /// Those of [`State::schedules`] that the user sees, with their names.
+    pub(crate) fn schedules<'a>(
+        &'a self,
+        state: &'a State,
+        namespace: &'a str,
+        after: Option<&'a str>,
+    ) -> impl Iterator<Item = (&'a str, &'a ScheduleRow)> {
+        let one = move |name| {
+            Some((
+                name,
+                state.schedule(&ScheduleName::new(namespace, name)).ok()?,
+            ))
+        };
+        let from = move |after: Option<&'a str>| {
+            let rest = state.schedules(namespace, after.unwrap_or_default());
+            rest.map(|(schedule, row)| (&*schedule.name, row))
+        };
+        self.walk(namespace, after, one, from, |(name, _)| *name)
     }
 
     /// Those of [`State::groups`] that the user sees.

@@ -7,11 +7,12 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
     GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES,
-    RABBITMQ_RULES, SESSION_MODES, SINGLE_MESSAGES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    RABBITMQ_RULES, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
+    TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
-    Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission,
-    SessionMode, UserId, split_group,
+    Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
+    ScheduleSettings, SessionMode, UserId, split_group,
 };
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
@@ -27,6 +28,7 @@ const A_KEY: Needs = since(KEYS, "`message.properties.group_key`");
 const AN_ID: Needs = since(DEDUPLICATION, "`message.properties.deduplication_id`");
 const A_MODE: Needs = since(SESSION_MODES, "consuming over AMQP");
 const LONG_TTL: Needs = since(RABBITMQ_RULES, "`message.properties.ttl` above a year");
+const A_SCHEDULE: Needs = since(SCHEDULES, "a schedule");
 const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// The state machine versions that a command needs. Formatted as a table, with one command per line.
@@ -101,6 +103,18 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),
         Command::StartJob(StartJob { namespace: _, queue, task, filter, rate: _ }) => of_name(queue).and(kinds::job_task(task)).and(of_filter(filter)),
         Command::ChangeJob(ChangeJob { namespace: _, job: _, change }) => kinds::job_change(*change),
+
+        Command::SettleWithOutput(SettleWithOutput { settle, bytes: _ }) => since(STATUSES, "a result or a traceback").and(each(&settle.ranges, of_range)),
+        Command::ReportProgress(ReportProgress { queue: _, offset: _, fence: _, progress: Progress { millionths: _, note: _ } }) => since(STATUSES, "`progress`"),
+        Command::CancelMessage(CancelMessage { at }) => since(STATUSES, "cancelling a message").and(of_place(at)),
+
+        Command::CreateSchedule(CreateSchedule { schedule: _, settings, first: _ })
+        | Command::UpdateSchedule(UpdateSchedule { schedule: _, settings, first: _, revision: _ }) => of_schedule(settings),
+        Command::PauseSchedule(PauseSchedule { schedule: _, paused: _ })
+        | Command::DeleteSchedule(DeleteSchedule { schedule: _ })
+        | Command::AdvanceSchedule(AdvanceSchedule { schedule: _, revision: _, due: _, step: ScheduleStep::Skip { count: _, last: _, paused: _ }, next: _ }) => A_SCHEDULE,
+        Command::AdvanceSchedule(AdvanceSchedule { schedule: _, revision: _, due: _, step: ScheduleStep::Publish(publish), next: _ })
+        | Command::RunSchedule(RunSchedule { schedule: _, revision: _, publish }) => A_SCHEDULE.and(of_publish(publish)),
     }
 }
 
@@ -109,9 +123,23 @@ fn of_name(queue: &str) -> Needs {
     A_GROUP.when(split_group(queue).1.is_some())
 }
 
+fn of_schedule(settings: &ScheduleSettings) -> Needs {
+    let ScheduleSettings {
+        recurrence: _,
+        exchange: _,
+        routing_key: _,
+        message: _,
+        on_missed: _,
+        skip_overlapping: _,
+    } = settings;
+    A_SCHEDULE
+}
+
 fn of_publish(publish: &Publish) -> Needs {
+    // `publisher` needs no check: only status records read it, and older versions have none.
     let Publish {
         namespace: _,
+        publisher: _,
         producer,
         atomic: _,
         runs,

@@ -74,6 +74,7 @@ fn a_publish_needs_what_one_of_its_messages_uses() {
             request: None,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
         }))
     };
     assert_eq!(publish(run("", 4, none), None), Needs::NOTHING);
@@ -274,6 +275,7 @@ fn keys_ids_and_transactions_are_refused_by_name() {
         runs: Vec::new(),
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
         takes: None,
         request: None,
     };

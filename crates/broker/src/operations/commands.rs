@@ -149,6 +149,7 @@ impl AuthorizedBroker {
         };
         let plain = Publishing {
             known_by: None,
+            publisher: self.caller().user(),
             atomic: true,
             takes: None,
             state_version: self.log().state_version(),

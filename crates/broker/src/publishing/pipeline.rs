@@ -140,6 +140,7 @@ impl Pipeline {
         let known_by = |producer| (KnownBy::Sequence(producer, first_sequence), caller);
         let publishing = Publishing {
             known_by: self.producer.map(known_by),
+            publisher: caller.user(),
             atomic: false,
             takes: None,
             state_version: self.log.state_version(),

@@ -156,6 +156,7 @@ impl AuthorizedBroker {
         self.check_batch(&messages)?;
         let atomic = Publishing {
             known_by: known_by.map(|known_by| (known_by, self.caller())),
+            publisher: self.caller().user(),
             atomic: true,
             takes: None,
             state_version: self.log().state_version(),
@@ -253,6 +254,8 @@ impl Published {
 pub(crate) struct Publishing<'a> {
     /// How a retry is recognised, and the user who owns that producer or request id.
     pub(crate) known_by: Option<(KnownBy<'a>, &'a Caller)>,
+    /// The user who may read the statuses of the messages.
+    pub(crate) publisher: UserId,
     /// All or nothing.
     pub(crate) atomic: bool,
     /// The message that the new ones replace.
@@ -338,6 +341,7 @@ pub(crate) fn publish_of(
         keys,
         deduplication_ids,
         takes: publishing.takes,
+        publisher: publishing.publisher,
         request,
     };
     (publish, bodies)
@@ -380,7 +384,7 @@ fn claim(
 }
 
 /// Hashes a request id and its messages for the log. Ids are scoped per user; anonymous ids are hashed as in earlier releases.
-pub(super) fn publish_request(
+pub(crate) fn publish_request(
     user_key: Option<u128>,
     namespace: &str,
     id: &str,
@@ -456,6 +460,7 @@ mod tests {
     fn plain() -> Publishing<'static> {
         Publishing {
             known_by: None,
+            publisher: UserId::ANONYMOUS,
             atomic: true,
             takes: None,
             state_version: LASTING_NAMES,

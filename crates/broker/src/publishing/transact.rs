@@ -162,6 +162,7 @@ impl AuthorizedBroker {
         let request = request(self.caller().key(), namespace, &transaction);
         let publishing = Publishing {
             known_by: None,
+            publisher: self.caller().user(),
             atomic: true,
             takes: None,
             state_version: self.log().state_version(),

@@ -32,6 +32,7 @@ use crate::log::Log;
 use crate::log::peers::Peers;
 use crate::log::route::Link;
 use crate::overload::{self, Admission};
+use crate::schedules;
 use crate::streams::largest;
 
 /// Why a broker did not start.
@@ -129,6 +130,8 @@ impl Broker {
         spawn("word of what is given up", given_up.boxed());
         let letters = dead_letters::work(Arc::clone(&log), Arc::clone(&browsed));
         spawn("work on dead letters", letters.boxed());
+        let schedules = schedules::work(Arc::clone(&log), Arc::clone(&admission));
+        spawn("work on schedules", schedules.boxed());
         let looks = health::watch(Arc::clone(&cluster));
         spawn("watch over health", looks.boxed());
         let tries = health::probe_leader(Arc::clone(&cluster), link);

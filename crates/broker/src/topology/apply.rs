@@ -3,13 +3,13 @@
 use futures::future::try_join_all;
 use futures::{StreamExt, TryStreamExt};
 use ticketrail_core::command::{CreateQueue, Creation};
-use ticketrail_core::{Right, State, join_group, split_group};
+use ticketrail_core::{Command, Right, State, join_group, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::ChangeKind;
 use tokio::time::Instant;
 
-use super::changes::{Subject, TopologyChange};
+use super::changes::{Changed, Subject, TopologyChange};
 use super::declared::{DeclaredTopology, labels_of};
 use super::dry_run;
 use super::groups::each_group;
@@ -81,7 +81,7 @@ impl AuthorizedBroker {
         let parts = declared.parts();
         if parts > TOPOLOGY_PARTS_MAX {
             let must = format!(
-                "up to {TOPOLOGY_PARTS_MAX} queues, exchanges and bindings together, it has {parts}"
+                "up to {TOPOLOGY_PARTS_MAX} queues, exchanges, bindings and schedules together, it has {parts}"
             );
             return Err(Problem::invalid_field("topology", must));
         }
@@ -101,11 +101,16 @@ impl AuthorizedBroker {
             };
             known.add_groups(state, namespace, declared, now);
             let labels = labels_of(state, namespace, declared.labels.keys().cloned());
-            Ok::<_, Problem>(Known { labels, ..known })
+            Ok::<_, Problem>(Known {
+                labels,
+                now,
+                ..known
+            })
         };
         let known = self.read_namespace(namespace, deadline, look).await??;
         let changes = plan(namespace, declared, &known, options.delete_others)?;
         self.require_for_plan(&changes).await?;
+        self.check_schedules(&changes)?;
         dry_run::check(namespace, &known, &changes)?;
         check_answer(&changes)?;
         if !options.validate_only {
@@ -203,8 +208,17 @@ impl AuthorizedBroker {
     ) -> Result<(), Problem> {
         for command in planned.commands() {
             let act = self.act_of_part("ApplyTopology", command);
-            match self.write_whole(namespace, act, command, deadline).await {
-                Ok(_) => {}
+            let made = match command {
+                Command::UpdateSchedule(update) => {
+                    self.submit_update(act, update, deadline).await.map(drop)
+                }
+                _ => self
+                    .write_whole(namespace, act, command, deadline)
+                    .await
+                    .map(drop),
+            };
+            match made {
+                Ok(()) => {}
                 // Not an error: somebody else has already deleted the resource.
                 Err(problem) if planned.deletes() && is_gone(problem.reason()) => {}
                 Err(problem) if planned.declared_at.is_empty() => return Err(problem),
@@ -253,17 +267,19 @@ fn is_gone(reason: Reason) -> bool {
             | Reason::GroupNotFound
             | Reason::ExchangeNotFound
             | Reason::BindingNotFound
+            | Reason::ScheduleNotFound
     )
 }
 
 impl PlannedChange {
-    /// Whether two adjacent changes can be submitted concurrently: the same operation on two queues, two groups or two bindings.
+    /// Whether two adjacent changes can be submitted concurrently: the same operation on two queues, groups, bindings or schedules.
     /// Exchanges never can, since one may refer to another.
     fn goes_with(&self, other: &Self) -> bool {
         let is_group = |name| split_group(name).1.is_some();
         let are_of_a_kind = match (&self.change.subject, &other.change.subject) {
-            (Subject::Queue(one), Subject::Queue(other)) => is_group(one) == is_group(other),
-            (Subject::Binding(_), Subject::Binding(_)) => true,
+            (Changed::Queue(one), Changed::Queue(other)) => is_group(one) == is_group(other),
+            (Changed::Binding(_), Changed::Binding(_))
+            | (Changed::Schedule(_), Changed::Schedule(_)) => true,
             _ => false,
         };
         are_of_a_kind && self.change.kind == other.change.kind
@@ -276,11 +292,12 @@ fn deleted(changes: &[TopologyChange]) -> Option<String> {
     for change in changes.iter().filter(|one| one.kind == ChangeKind::Delete) {
         match &change.subject {
             // A topology never deletes its namespace; it can only change the namespace's labels.
-            Subject::Namespace => {}
-            Subject::Binding(_) => bindings += 1,
+            Changed::Namespace => {}
+            Changed::Binding(_) => bindings += 1,
             _ if names.len() == DELETED_NAMED_MAX => others += 1,
-            Subject::Queue(name) => names.push(QueueName(name.clone()).to_string()),
-            Subject::Exchange(name) => names.push(format!("exchange {name}")),
+            Changed::Queue(name) => names.push(QueueName(name.clone()).to_string()),
+            Changed::Exchange(name) => names.push(format!("exchange {name}")),
+            Changed::Schedule(name) => names.push(format!("schedule {name}")),
         }
     }
     names.extend((others > 0).then(|| format!("other queues and exchanges: {others}")));

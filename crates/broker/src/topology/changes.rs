@@ -14,7 +14,7 @@ const PART_BYTES: usize = 12;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TopologyChange {
     pub(crate) kind: ChangeKind,
-    pub(crate) subject: Subject,
+    pub(crate) subject: Changed,
     /// For an update: what differs.
     pub(crate) settings: Vec<SettingChange>,
     /// For a queue to be deleted: its message count. The deletion is allowed only if this is 0.
@@ -24,14 +24,35 @@ pub(crate) struct TopologyChange {
 /// A resource in a topology. A consumer group is represented as a queue, under its combined stream and group name.
 pub(crate) type Subject = Labelled;
 
+/// What a change is about: a [`Subject`], or a schedule, which has no labels.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Changed {
+    Namespace,
+    Queue(String),
+    Exchange(String),
+    Binding(Binding),
+    Schedule(String),
+}
+
+impl From<Subject> for Changed {
+    fn from(subject: Subject) -> Self {
+        match subject {
+            Subject::Namespace => Self::Namespace,
+            Subject::Queue(name) => Self::Queue(name),
+            Subject::Exchange(name) => Self::Exchange(name),
+            Subject::Binding(binding) => Self::Binding(binding),
+        }
+    }
+}
+
 impl TopologyChange {
     /// An upper bound on the change's size in an answer.
     #[must_use]
     pub(crate) fn answer_bytes(&self) -> usize {
         let subject = match &self.subject {
-            Subject::Namespace => 0,
-            Subject::Queue(name) | Subject::Exchange(name) => name.len(),
-            Subject::Binding(binding) => binding_bytes(binding),
+            Changed::Namespace => 0,
+            Changed::Queue(name) | Changed::Exchange(name) | Changed::Schedule(name) => name.len(),
+            Changed::Binding(binding) => binding_bytes(binding),
         };
         let setting = |setting: &SettingChange| {
             PART_BYTES + setting.name.len() + setting.before.len() + setting.after.len()

@@ -1,11 +1,11 @@
-//! Declarations of queues, exchanges and bindings, and the export of a namespace in that form.
+//! Declarations of queues, exchanges, bindings and schedules, and the export of a namespace in that form.
 
 use std::collections::BTreeMap;
 
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
-    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
-    StreamPosition, split_group,
+    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, Right,
+    ScheduleSettings, State, StreamPosition, split_group,
 };
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -18,7 +18,7 @@ use crate::input::names::Namespace;
 use crate::log::visibility::Visibility;
 use crate::streams::position::StartPosition;
 
-/// Queues, exchanges and bindings of a namespace. The headers of a binding come in the order of their names.
+/// Queues, exchanges, bindings and schedules of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeclaredTopology {
     /// The queues by name, with their settings. Whether a queue is paused is not declared.
@@ -29,6 +29,8 @@ pub struct DeclaredTopology {
     pub exchanges: Vec<(String, ExchangeSettings)>,
     /// The bindings.
     pub bindings: Vec<Binding>,
+    /// The schedules by name, with their settings. Whether a schedule is paused is not declared.
+    pub schedules: Vec<(String, ScheduleSettings)>,
     /// The labels of the parts that have any, and of the namespace.
     pub labels: BTreeMap<Subject, Labels>,
 }
@@ -45,10 +47,10 @@ pub struct DeclaredGroup {
 }
 
 impl DeclaredTopology {
-    /// How many queues, exchanges and bindings there are together.
+    /// How many queues, exchanges, bindings and schedules there are together.
     #[must_use]
     pub fn parts(&self) -> usize {
-        self.queues.len() + self.exchanges.len() + self.bindings.len()
+        self.queues.len() + self.exchanges.len() + self.bindings.len() + self.schedules.len()
     }
 
     /// How many groups all its streams have together.
@@ -82,7 +84,7 @@ impl DeclaredTopology {
     ) -> Result<Self, Problem> {
         let max = TOPOLOGY_PARTS_MAX;
         if !has_few_parts(state, visibility, namespace) {
-            let what = format!("more than {max} queues, exchanges and bindings");
+            let what = format!("more than {max} queues, exchanges, bindings and schedules");
             return Err(Problem::topology_too_large(&what));
         }
         if visibility
@@ -115,6 +117,9 @@ impl DeclaredTopology {
                 .map(|exchange| (exchange.name.to_owned(), exchange.settings()))
                 .collect(),
             bindings,
+            schedules: (visibility.schedules(state, namespace, None))
+                .map(|(name, row)| (name.to_owned(), row.settings.clone()))
+                .collect(),
             labels: BTreeMap::new(),
         })
     }
@@ -205,14 +210,20 @@ fn has_few_parts(state: &State, visibility: &Visibility, namespace: &str) -> boo
     take(queues.take(max).count())
         && take(exchanges.take(max).count())
         && take(declared.take(max).count())
+        && take(
+            visibility
+                .schedules(state, namespace, None)
+                .take(max)
+                .count(),
+        )
 }
 
 impl AuthorizedBroker {
-    /// Exports all queues, exchanges and bindings of a namespace that the caller may watch, with their labels.
+    /// Exports all queues, exchanges, bindings and schedules of a namespace that the caller may watch, with their labels.
     /// Exclusive queues are left out.
     ///
     /// # Errors
-    /// No such namespace; too many resources for one response; no leader in time.
+    /// No such namespace; the caller may not peek at the message of a schedule; too many resources for one response; no leader in time.
     pub async fn export_topology(
         &self,
         Namespace(namespace): Namespace<'_>,
@@ -221,9 +232,16 @@ impl AuthorizedBroker {
         let look = |state: &State, visibility: &Visibility| {
             let all = DeclaredTopology::of(state, visibility, namespace)?;
             let declared = all.without_exclusive(state, namespace);
-            Ok(declared.with_labels(state, namespace))
+            Ok::<_, Problem>(declared.with_labels(state, namespace))
         };
-        self.read_namespace(namespace, deadline, look).await?
+        let declared = self.read_namespace(namespace, deadline, look).await??;
+        // Applying an export without the messages would erase them.
+        for (name, settings) in &declared.schedules {
+            if !settings.message.is_empty() {
+                self.require(Right::Peek, namespace, name).await?;
+            }
+        }
+        Ok(declared)
     }
 }
 

@@ -114,6 +114,7 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, now: WallTime) -> v1::Qu
         place: 0,
     };
     let age = |published: WallTime| duration(now.0.saturating_sub(published.0));
+    let (kept_results, result_bytes) = state.kept_results(view.id);
     v1::QueueStats {
         position: Some(public::commit_position(position)),
         ready: view.ready,
@@ -145,6 +146,8 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, now: WallTime) -> v1::Qu
         held_keys: view.held_keys,
         deduplication_ids: view.deduplication_ids,
         deduplicated: counters.deduplicated,
+        kept_results,
+        result_bytes,
     }
 }
 

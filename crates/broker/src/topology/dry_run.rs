@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use ticketrail_core::command::{
     Bootstrap, CreateBinding, CreateExchange, CreateGroup, CreateNamespace, CreateQueue,
-    SetVersion, UpdateExchange,
+    CreateSchedule, SetVersion, UpdateExchange,
 };
 use ticketrail_core::{
     Command, Destination, Entry, ExchangeSettings, Outcome, Rejection, STATE_VERSION, Stamps,
@@ -14,7 +14,7 @@ use ticketrail_core::{
 use ticketrail_hints::nearest_name;
 use ticketrail_proto::error::{Problem, Problems, Reason};
 
-use super::changes::Subject;
+use super::changes::Changed;
 use super::known::Known;
 use super::planned_change::PlannedChange;
 
@@ -33,7 +33,7 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
         !planned.deletes() && !matches!(planned.command, Command::UpdateLabels(_))
     };
     let made = || plan.iter().filter(is_tried);
-    commands.extend(made().map(|planned| without_messages(&planned.command)));
+    commands.extend(made().map(|planned| on_trial(&planned.command)));
     let stamps = Stamps::default();
     let tried = State::new().apply(
         1,
@@ -72,13 +72,21 @@ pub(super) fn check(namespace: &str, known: &Known, plan: &[PlannedChange]) -> R
     problems.check()
 }
 
-/// Adapts a group's start position to the dry run, whose streams are empty. The plan has already checked it against the real stream.
-fn without_messages(command: &Command) -> Command {
-    let mut command = command.clone();
-    if let Command::CreateGroup(create) = &mut command {
-        create.start = StreamPosition::Earliest;
+/// Adapts a command to the dry run, which has empty streams and no schedules.
+fn on_trial(command: &Command) -> Command {
+    match command.clone() {
+        // The plan has already checked the start position against the real stream.
+        Command::CreateGroup(create) => Command::CreateGroup(CreateGroup {
+            start: StreamPosition::Earliest,
+            ..create
+        }),
+        Command::UpdateSchedule(update) => Command::CreateSchedule(CreateSchedule {
+            schedule: update.schedule,
+            settings: update.settings,
+            first: update.first,
+        }),
+        other => other,
     }
-    command
 }
 
 /// A queue or exchange, as (`true` for a queue, name).
@@ -87,9 +95,9 @@ type Name<'a> = (bool, &'a str);
 /// What a change makes, if that is a queue or an exchange.
 fn made_by(planned: &PlannedChange) -> Option<Name<'_>> {
     match &planned.change.subject {
-        Subject::Queue(name) => Some((true, name.as_str())),
-        Subject::Exchange(name) => Some((false, name.as_str())),
-        Subject::Namespace | Subject::Binding(_) => None,
+        Changed::Queue(name) => Some((true, name.as_str())),
+        Changed::Exchange(name) => Some((false, name.as_str())),
+        Changed::Namespace | Changed::Binding(_) | Changed::Schedule(_) => None,
     }
 }
 
@@ -173,34 +181,40 @@ fn refused(
     let at = &planned.declared_at;
     let made = plan.iter().map(|planned| &planned.change.subject);
     let is_exchange = |name: &String| {
-        let is_it = |made: &Subject| matches!(made, Subject::Exchange(made) if made == name);
+        let is_it = |made: &Changed| matches!(made, Changed::Exchange(made) if made == name);
         known.exchanges.contains_key(name) || made.clone().any(is_it)
+    };
+    let (queue_field, exchange_field) = match planned.change.subject {
+        Changed::Schedule(_) => ("settings.routing_key", "exchange"),
+        _ => ("queue", "to_exchange"),
     };
     match rejection {
         Rejection::InvalidField { field, must } if field.starts_with("binding.") => {
             Problem::field_must(field.replacen("binding", at, 1), must)
         }
         Rejection::QueueNotFound { queue, .. } if is_exchange(queue) => {
-            let must = format!("the name of a queue, `{queue}` is an exchange: use `to_exchange`");
-            Problem::invalid_field(format!("{at}.queue"), must)
+            let must =
+                format!("the name of a queue, `{queue}` is an exchange: use `{exchange_field}`");
+            Problem::invalid_field(format!("{at}.{queue_field}"), must)
         }
         Rejection::QueueNotFound { queue, .. } => {
             let made = made.filter_map(|subject| match subject {
-                Subject::Queue(name) if split_group(name).1.is_none() => Some(name),
+                Changed::Queue(name) if split_group(name).1.is_none() => Some(name),
                 _ => None,
             });
             let names = known.queues.keys().chain(made);
-            missing(format!("{at}.queue"), "queue", queue, names)
+            missing(format!("{at}.{queue_field}"), "queue", queue, names)
         }
         Rejection::ExchangeNotFound { exchange, .. } => {
             let made = made.filter_map(|subject| match subject {
-                Subject::Exchange(name) => Some(name),
+                Changed::Exchange(name) => Some(name),
                 _ => None,
             });
             let names = known.exchanges.keys().chain(made);
             let field = match &planned.change.subject {
-                Subject::Binding(binding) if binding.exchange == *exchange => "exchange",
-                Subject::Binding(_) => "to_exchange",
+                Changed::Binding(binding) if binding.exchange == *exchange => "exchange",
+                Changed::Binding(_) => "to_exchange",
+                Changed::Schedule(_) => "settings.exchange",
                 _ => "settings.alternate_exchange",
             };
             missing(format!("{at}.{field}"), "exchange", exchange, names)

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::view::{BindingFilter, QueueView};
 use ticketrail_core::{
-    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, State,
-    StreamPosition, WallTime, join_group,
+    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, ScheduleName,
+    ScheduleSettings, State, StreamPosition, WallTime, join_group,
 };
 use ticketrail_proto::error::Problem;
 
@@ -26,6 +26,9 @@ pub(super) struct Known {
     pub(super) starts: BTreeMap<String, Result<StreamPosition, Problem>>,
     pub(super) exchanges: BTreeMap<String, ExchangeSettings>,
     pub(super) bindings: Vec<Binding>,
+    pub(super) schedules: BTreeMap<String, ScheduleSettings>,
+    /// The time from which new schedules count.
+    pub(super) now: WallTime,
     /// The current labels of the parts that are declared with labels.
     pub(super) labels: BTreeMap<Subject, Labels>,
 }
@@ -54,6 +57,7 @@ impl Known {
             queues: queues.map(queue).collect(),
             exchanges: all.exchanges.into_iter().collect(),
             bindings: all.bindings,
+            schedules: all.schedules.into_iter().collect(),
             groups: visibility
                 .groups(state, namespace, None, None)
                 .map(queue)
@@ -97,6 +101,15 @@ impl Known {
         }
         let mut queues: BTreeSet<&str> = BTreeSet::new();
         queues.extend(declared.queues.iter().map(|(name, _)| name.as_str()));
+        for (name, settings) in &declared.schedules {
+            if let Ok(there) = state.schedule(&ScheduleName::new(namespace, name)) {
+                known.schedules.insert(name.clone(), there.settings.clone());
+            }
+            match settings.exchange.as_str() {
+                "" => queues.extend([settings.routing_key.as_str()]),
+                exchange => open.push(exchange.to_owned()),
+            }
+        }
         // Bindings beyond the budget are treated as missing. That is harmless: creating one again changes nothing.
         let mut budget = BINDINGS_BUDGET;
         let mut seen = BTreeSet::new();

@@ -7,7 +7,7 @@ use ticketrail_core::{Command, Labels};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::v1::SettingChange;
 
-use super::changes::Subject;
+use super::changes::{Changed, Subject};
 use super::declared::DeclaredTopology;
 use super::known::Known;
 use super::plan::{binding_at, exchange_at, queue_at};
@@ -27,7 +27,7 @@ pub(super) fn add_labels(
         return;
     }
     let places = plan.iter().map(|planned| planned.change.subject.clone());
-    let places: BTreeMap<Subject, usize> = places.zip(0..).collect();
+    let places: BTreeMap<Changed, usize> = places.zip(0..).collect();
     for (place, subject) in declared.subjects() {
         let Some(wanted) = declared.labels.get(&subject) else {
             continue;
@@ -43,7 +43,9 @@ pub(super) fn add_labels(
             problems.add(Problem::field_must(format!("{at}.labels"), must));
             continue;
         }
-        let mut planned = places.get(&subject).and_then(|at| plan.get_mut(*at));
+        let mut planned = places
+            .get(&subject.clone().into())
+            .and_then(|at| plan.get_mut(*at));
         if let Some(planned) = &mut planned
             && let Some(creation) = creation(&planned.command)
         {

@@ -1,8 +1,8 @@
 //! Namespaces, queues, exchanges, bindings and their labels.
 //!
 //! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change a single resource. Creation goes through `declaring`.
-//! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`),
-//! checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
+//! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`,
+//! `schedules`), checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
 //! `reading` has the read-only calls, which use `describe` and `pages`.
 //! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves.
 //!
@@ -31,6 +31,7 @@ mod public_form;
 mod queues;
 mod reading;
 mod rights;
+mod schedules;
 mod setting_changes;
 mod undeclared;
 

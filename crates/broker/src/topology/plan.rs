@@ -1,5 +1,5 @@
 //! Plans the changes that make a namespace match a declaration. They come in dependency order: queues, groups, exchanges (each after its
-//! alternate exchange), bindings, labels, and finally deletions.
+//! alternate exchange), bindings, labels, schedules, and finally deletions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +19,7 @@ use super::known::{Known, KnownQueue};
 use super::labels::add_labels;
 use super::planned_change::PlannedChange;
 use super::protocols::is_lenient;
+use super::schedules::schedule_changes;
 use super::setting_changes;
 use super::undeclared::delete_others;
 use crate::input::routing::check_can_match;
@@ -40,6 +41,7 @@ pub(super) fn plan(
         exchanges,
         bindings,
         groups: _,
+        schedules: _,
         labels: _,
     } = declared;
     let mut problems = Problems::default();
@@ -61,6 +63,7 @@ pub(super) fn plan(
     check_rules(declared, known, &mut problems);
     changes.extend(binding_changes(namespace, bindings, known));
     add_labels(namespace, declared, known, &mut changes, &mut problems);
+    changes.extend(schedule_changes(namespace, declared, known, &mut problems));
     if deletes_others {
         let others = delete_others(namespace, declared, known, &mut problems)?;
         changes.extend(others);

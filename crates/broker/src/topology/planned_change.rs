@@ -3,7 +3,7 @@
 use ticketrail_core::Command;
 use ticketrail_proto::v1::{ChangeKind, SettingChange};
 
-use super::changes::{Subject, TopologyChange};
+use super::changes::{Changed, TopologyChange};
 
 /// One change of a plan, with the commands that make it.
 #[derive(Debug)]
@@ -17,12 +17,16 @@ pub(super) struct PlannedChange {
 }
 
 impl PlannedChange {
-    pub(super) fn create(subject: Subject, command: Command, declared_at: String) -> Self {
+    pub(super) fn create(
+        subject: impl Into<Changed>,
+        command: Command,
+        declared_at: String,
+    ) -> Self {
         Self::new(ChangeKind::Create, subject, command, declared_at)
     }
 
     pub(super) fn update(
-        subject: Subject,
+        subject: impl Into<Changed>,
         settings: Vec<SettingChange>,
         command: Command,
         declared_at: String,
@@ -32,15 +36,20 @@ impl PlannedChange {
         planned
     }
 
-    pub(super) fn delete(subject: Subject, command: Command) -> Self {
+    pub(super) fn delete(subject: impl Into<Changed>, command: Command) -> Self {
         Self::new(ChangeKind::Delete, subject, command, String::new())
     }
 
-    fn new(kind: ChangeKind, subject: Subject, command: Command, declared_at: String) -> Self {
+    fn new(
+        kind: ChangeKind,
+        subject: impl Into<Changed>,
+        command: Command,
+        declared_at: String,
+    ) -> Self {
         Self {
             change: TopologyChange {
                 kind,
-                subject,
+                subject: subject.into(),
                 settings: Vec::new(),
                 messages: 0,
             },

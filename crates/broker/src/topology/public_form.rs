@@ -1,16 +1,17 @@
 //! Converts a topology and its changes to and from the public protobuf messages.
 
 use prost::Message as _;
-use ticketrail_core::{Labels, QueueKind, QueueSettings};
+use ticketrail_core::{Labels, QueueKind, QueueSettings, ScheduleSettings};
 use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::{public, v1};
 
-use super::changes::{Subject, TopologyChange};
+use super::changes::{Changed, Subject, TopologyChange};
 use crate::input::check::new_name;
 use crate::input::limits::TOPOLOGY_BYTES_MAX;
 use crate::input::names::QueueName;
 use crate::input::queue_settings;
 use crate::input::routing::binding;
+use crate::input::schedule::message_of;
 use crate::input::valid::Valid;
 use crate::streams::position::StartPosition;
 use crate::topology::declared::{DeclaredGroup, DeclaredTopology};
@@ -77,6 +78,14 @@ impl Valid<DeclaredTopology> {
                 declared.bindings.push(binding);
             }
         }
+        for (place, schedule) in wire.schedules.into_iter().enumerate() {
+            let checked = new_name(&schedule.name, "name");
+            let checked = checked.and_then(|()| Valid::schedule_settings(schedule.settings));
+            let checked = checked.map_err(|problem| problem.inside(&at("schedules", place)));
+            if let Some(Valid(settings)) = problems.checked(checked) {
+                declared.schedules.push((schedule.name, settings));
+            }
+        }
         problems.check()?;
         Ok(Self(declared))
     }
@@ -120,6 +129,23 @@ fn group_to_proto(group: &DeclaredGroup) -> v1::DeclaredGroup {
     }
 }
 
+/// Exports a schedule, without the settings that have their defaults.
+fn schedule_to_proto(
+    (name, settings): &(String, ScheduleSettings),
+) -> Result<v1::DeclaredSchedule, Problem> {
+    let mut wire = public::schedule_settings(settings);
+    if wire.on_missed() == v1::MissedPolicy::Once {
+        wire.set_on_missed(v1::MissedPolicy::Unspecified);
+    }
+    if !settings.message.is_empty() {
+        wire.message = Some(message_of(settings)?);
+    }
+    Ok(v1::DeclaredSchedule {
+        name: name.clone(),
+        settings: Some(wire),
+    })
+}
+
 impl DeclaredTopology {
     /// Converts the topology to its public protobuf form, which [`Valid::topology`] parses.
     ///
@@ -160,12 +186,18 @@ impl DeclaredTopology {
             queues: queues.collect(),
             exchanges: exchanges.collect(),
             bindings: bindings.collect(),
+            schedules: self
+                .schedules
+                .iter()
+                .map(schedule_to_proto)
+                .collect::<Result<_, _>>()?,
             labels: labels(Subject::Namespace),
         };
         let bytes = wire.encoded_len();
         if bytes > max {
-            let what =
-                format!("{bytes} bytes of queues, groups, exchanges and bindings, at most {max}");
+            let what = format!(
+                "{bytes} bytes of queues, groups, exchanges, bindings and schedules, at most {max}"
+            );
             return Err(Problem::topology_too_large(&what));
         }
         Ok(wire)
@@ -206,14 +238,15 @@ fn chosen(settings: &QueueSettings, mut wire: v1::QueueSettings) -> Option<v1::Q
 pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
     let mut group = String::new();
     let subject = match change.subject {
-        Subject::Namespace => v1::topology_change::Subject::NamespaceItself(true),
-        Subject::Queue(name) => {
+        Changed::Namespace => v1::topology_change::Subject::NamespaceItself(true),
+        Changed::Queue(name) => {
             let queue;
             (queue, group) = QueueName(name).into_fields();
             v1::topology_change::Subject::Queue(queue)
         }
-        Subject::Exchange(name) => v1::topology_change::Subject::Exchange(name),
-        Subject::Binding(binding) => {
+        Changed::Exchange(name) => v1::topology_change::Subject::Exchange(name),
+        Changed::Schedule(name) => v1::topology_change::Subject::Schedule(name),
+        Changed::Binding(binding) => {
             v1::topology_change::Subject::Binding(public::binding(&binding))
         }
     };
@@ -289,7 +322,7 @@ mod tests {
         };
         let change = TopologyChange {
             kind: v1::ChangeKind::Delete,
-            subject: Subject::Binding(binding(large).unwrap()),
+            subject: Changed::Binding(binding(large).unwrap()),
             settings: vec![setting; 6],
             messages: 0,
         };

@@ -7,6 +7,7 @@ use super::declared::DeclaredTopology;
 use super::groups::each_group;
 use super::plan::{binding_at, exchange_at, queue_at};
 use super::planned_change::PlannedChange;
+use super::schedules::schedule_at;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::required_rights::RequiredRights;
 
@@ -42,6 +43,12 @@ impl AuthorizedBroker {
                     binding_at(place),
                     RequiredRights::to_bind(namespace, binding),
                 ));
+            }
+        }
+        for (place, (name, _)) in declared.schedules.iter().enumerate() {
+            if !visibility.sees(namespace, name) {
+                let rights = RequiredRights::on(Right::Configure, namespace, name);
+                hidden.push((schedule_at(place), rights));
             }
         }
         for (at, rights) in &hidden {

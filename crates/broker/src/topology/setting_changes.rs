@@ -165,7 +165,7 @@ pub(super) fn exchange_type(kind: ExchangeType) -> String {
 }
 
 /// Formats a duration in its shortest exact form: `1h30m`, `250ms`, `0s`.
-fn duration(mut ms: u64) -> String {
+pub(super) fn duration(mut ms: u64) -> String {
     let mut text = String::new();
     for (name, length) in UNITS {
         if ms >= length {

@@ -6,15 +6,16 @@ use ticketrail_core::command::{DeleteBinding, DeleteExchange, DeleteQueue};
 use ticketrail_core::{Command, Destination, join_group, split_group};
 use ticketrail_proto::error::{Problem, Problems, Reason};
 
-use super::changes::{Subject, TopologyChange};
+use super::changes::{Changed, Subject, TopologyChange};
 use super::declared::DeclaredTopology;
 use super::groups::each_group;
 use super::known::Known;
 use super::plan::{Key, binding_at, exchange_at, key, order_by_alternates, queue_at};
 use super::planned_change::PlannedChange;
+use super::schedules::{delete_schedules, schedule_at};
 
-/// Plans the deletion of all known but undeclared bindings, exchanges, groups and queues, empty or not. No declared resource may refer to
-/// one of them. Exclusive queues are kept, along with their bindings from exchanges that are kept.
+/// Plans the deletion of all known but undeclared schedules, bindings, exchanges, groups and queues, empty or not. No declared resource may
+/// refer to one of them. Exclusive queues are kept, along with their bindings from exchanges that are kept.
 ///
 /// # Errors
 /// Alternate exchanges form a cycle.
@@ -26,7 +27,7 @@ pub(super) fn delete_others(
 ) -> Result<Vec<PlannedChange>, Problem> {
     let stay = Staying::of(declared);
     stay.check(declared, known, problems);
-    let mut plan = Vec::new();
+    let mut plan = delete_schedules(namespace, declared, known);
     let bindings: BTreeSet<Key<'_>> = declared.bindings.iter().map(key).collect();
     for binding in &known.bindings {
         let serves_one =
@@ -88,7 +89,7 @@ pub(super) fn check_empty(plan: &[PlannedChange]) -> Result<(), Problem> {
     let changes = plan.iter().map(|planned| &planned.change);
     let mut full = changes.filter(|change| change.messages > 0);
     let Some(TopologyChange {
-        subject: Subject::Queue(queue),
+        subject: Changed::Queue(queue),
         messages,
         ..
     }) = full.next()
@@ -169,6 +170,13 @@ impl<'a> Staying<'a> {
             {
                 let field = format!("{}.settings.alternate_exchange", exchange_at(place));
                 check(&self.exchanges, name, field);
+            }
+        }
+        for (place, (_, settings)) in declared.schedules.iter().enumerate() {
+            let field = |name: &str| format!("{}.settings.{name}", schedule_at(place));
+            match settings.exchange.as_str() {
+                "" => check(&self.queues, &settings.routing_key, field("routing_key")),
+                exchange => check(&self.exchanges, exchange, field("exchange")),
             }
         }
         for (place, binding) in declared.bindings.iter().enumerate() {

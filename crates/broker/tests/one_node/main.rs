@@ -16,6 +16,7 @@ mod queues;
 mod receiving;
 mod regressions;
 mod routing;
+mod statuses;
 mod streams;
 mod tls_policy;
 mod tuning;

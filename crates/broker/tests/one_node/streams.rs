@@ -205,7 +205,7 @@ async fn a_consumer_gets_nothing_that_a_seek_has_taken_from_it() {
             AttachmentEvent::Deliveries(batch) => {
                 offsets.extend(batch.iter().map(|one| one.offset.0))
             }
-            AttachmentEvent::LeasesLost { .. } => {}
+            AttachmentEvent::LeasesLost { .. } | AttachmentEvent::CancelRequested(_) => {}
             AttachmentEvent::Ended(end) => panic!("{end:?}"),
         }
     }

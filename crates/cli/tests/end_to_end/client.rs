@@ -36,6 +36,7 @@ async fn promises_of_the_library() {
     crate::client_short::all(&dev).await;
     crate::client_streams::all(&client).await;
     crate::client_keys::all(&client).await;
+    crate::client_results::all(&client).await;
     a_session_outlives_its_node(&client, &mut dev).await;
 }
 
@@ -322,6 +323,11 @@ async fn a_session_outlives_its_node(client: &Client, dev: &mut Dev) {
     let working = next(&mut consumer).await;
     let mut answers = client.exclusive_consumer().start().await.unwrap();
     let own_queue = answers.queue().name();
+    crate::client_results::declare(client, "awaited").await;
+    let id = client.publish_to("awaited", "x").await.unwrap().message_id;
+    let waiter = client.clone();
+    let waiting =
+        tokio::spawn(async move { waiter.wait_for_message("awaited", id, Duration::MAX).await });
     for node in 1..=3 {
         dev.press(&format!("k {node}"));
         dev.line(&format!("node {node} was killed"));
@@ -329,6 +335,14 @@ async fn a_session_outlives_its_node(client: &Client, dev: &mut Dev) {
         dev.line(&format!("node {node} started"));
         settled_cluster(client).await;
     }
+    // A wait for a result has outlived its node, too.
+    let awaited = client.receive("awaited", Wanted::up_to(1)).await.unwrap();
+    client
+        .ack_with_result(awaited[0].receipt(), "42")
+        .await
+        .unwrap();
+    let status = tokio::time::timeout(PATIENCE, waiting).await.unwrap();
+    assert_eq!(status.unwrap().unwrap().result.unwrap().body, "42");
     // Wherever the session lives now: the lease is the same one, and so is a lease by receipt.
     assert_eq!(working.ack().await.unwrap(), SettleOutcome::Ok);
     let outcomes = client.ack("session", [leased[0].receipt()]).await.unwrap();

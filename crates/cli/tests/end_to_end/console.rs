@@ -8,6 +8,7 @@ mod letters;
 mod login;
 mod needs;
 mod queues;
+mod schedules;
 mod streams;
 mod tls;
 
@@ -38,6 +39,7 @@ async fn the_console_does_what_a_page_asks_and_nothing_else() {
     groups::all(&shop).await;
     access::all(&shop).await;
     streams::all(&shop).await;
+    schedules::all(&shop).await;
     for twin in shop.twins.list_queues().await.unwrap() {
         let stats = shop.twins.queue_stats(&twin.name).await.unwrap();
         let found = (stats.published, stats.ready, twin.paused);

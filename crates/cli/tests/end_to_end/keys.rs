@@ -15,7 +15,7 @@ pub(crate) fn all(dev: &Dev, folder: &Path) {
     a_file_has_the_settings(dev, folder);
 }
 
-fn words(line: &str) -> Vec<&str> {
+pub(crate) fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
 }
 
@@ -26,16 +26,16 @@ fn remarks(dev: &Dev, line: &str) -> String {
     text
 }
 
-fn receive(dev: &Dev, queue: &str) -> Value {
+pub(crate) fn receive(dev: &Dev, queue: &str) -> Value {
     dev.json(&["receive", queue, "--wait", "20s"]).remove(0)
 }
 
-fn receipt(delivery: &Value) -> &str {
+pub(crate) fn receipt(delivery: &Value) -> &str {
     delivery["receipt"].as_str().unwrap()
 }
 
 #[track_caller]
-fn assert_has(text: &str, part: &str) {
+pub(crate) fn assert_has(text: &str, part: &str) {
     assert!(text.contains(part), "no `{part}` in:\n{text}");
 }
 

@@ -4,6 +4,7 @@
 mod certificates;
 mod client;
 mod client_keys;
+mod client_results;
 mod client_short;
 mod client_streams;
 mod console;
@@ -22,7 +23,9 @@ mod names;
 mod publishing;
 mod queues;
 mod regressions;
+mod results;
 mod routing;
+mod schedules;
 mod scripts;
 mod select_message;
 mod streams;

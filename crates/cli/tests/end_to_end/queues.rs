@@ -19,6 +19,8 @@ fn a_queue_does_what_it_was_told_and_tells_what_it_gives_up_on() {
     a_look_says_that_there_is_more(&dev);
     crate::streams::all(&dev);
     crate::keys::all(&dev, folder.path());
+    crate::schedules::all(&dev, folder.path());
+    crate::results::all(&dev, folder.path());
 }
 
 fn settings(dev: &Dev, queue: &str) -> Value {

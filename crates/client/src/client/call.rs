@@ -35,9 +35,11 @@ const LAST_ATTEMPT_TIME: Duration = Duration::from_millis(500);
 /// and a later retry would store the messages twice.
 const REQUEST_ID_KNOWN_FOR: Duration = Duration::from_secs(240);
 /// The frequent calls that a follower would only forward to the leader.
-const FORWARDED: [&str; 3] = [
+const FORWARDED: [&str; 5] = [
     v1::PublishRequest::PATH,
+    v1::ReportProgressRequest::PATH,
     v1::SettleRequest::PATH,
+    v1::SettleWithOutputRequest::PATH,
     v1::TransactRequest::PATH,
 ];
 /// Larger requests go to any node, so that they use the memory budgets of all.
@@ -48,6 +50,8 @@ const AT_LEADER_BYTES_MAX: usize = 16 * 1024;
 pub(crate) enum Repeat {
     /// The call is idempotent.
     Always,
+    /// As `Always`, but the call does not wait for room in a queue or a quota.
+    UnlessFull,
     /// This library generated the request id. Like `WithOwnRequestId`, but not retried if the cluster refuses it for having too many ids.
     WithRequestId,
     /// The caller has chosen a request id. The call is repeated only while the cluster is sure to remember that id.
@@ -290,7 +294,10 @@ impl<'a> Attempts<'a> {
         }
         self.sent = now;
         let timeout = match self.repeat {
-            Repeat::Always | Repeat::WithRequestId | Repeat::WithOwnRequestId => {
+            Repeat::Always
+            | Repeat::UnlessFull
+            | Repeat::WithRequestId
+            | Repeat::WithOwnRequestId => {
                 let doubled = ATTEMPT_TIMEOUT.saturating_mul(2_u32.saturating_pow(self.timed_out));
                 left.min(doubled.saturating_add(self.wait))
             }
@@ -386,6 +393,7 @@ impl<'a> Attempts<'a> {
     fn may_repeat(&self, error: &Error) -> bool {
         let is_allowed = match self.repeat {
             Repeat::Always | Repeat::WithOwnRequestId => true,
+            Repeat::UnlessFull => !error.waits_for_room(),
             Repeat::WithRequestId => self.outcome_unknown || !is_full_of_request_ids(error),
             Repeat::IfNothingDone => !error.is_outcome_unknown(),
         };

@@ -106,6 +106,7 @@ impl Client {
         }
         let newer = [
             ("auto_delete", settings.auto_delete),
+            ("keep_results", settings.keep_results.is_some()),
             ("max_priority", settings.max_priority.is_some()),
             ("rabbitmq_rules", settings.rabbitmq_rules),
         ];
@@ -124,17 +125,23 @@ impl Client {
         self.check_settings_of_0_4_0(&newer).await
     }
 
-    /// Fails with `NOT_YET` if one of these settings is set and the cluster is older than release 0.4.0. Success is cached.
+    /// Fails with `NOT_YET` if one of these settings is set and the cluster is older than release 0.4.0.
     async fn check_settings_of_0_4_0(&self, settings: &[(&str, bool)]) -> Result<()> {
+        match settings.iter().find(|(_, is_set)| *is_set) {
+            Some((name, _)) => self.check_field_of_0_4_0(&format!("settings.{name}")).await,
+            None => Ok(()),
+        }
+    }
+
+    /// As `check_field`, for a field that is new in release 0.4.0.
+    pub(crate) async fn check_field_of_0_4_0(&self, field: &str) -> Result<()> {
         let is_known = &self.shared.knows_settings_of_0_4_0;
-        if let Some((name, _)) = settings.iter().find(|(_, is_set)| *is_set)
-            && !is_known.load(Relaxed)
-        {
-            let field = format!("settings.{name}");
-            self.check_field(&field).await?;
+        if !is_known.load(Relaxed) {
+            self.check_field(field).await?;
             // After that check, a still lower version can only come from a node that has just started.
             if self.cluster().await?.state_machine_version == STATE_VERSION_OF_RELEASE_0_3_0 {
-                return Err(not_yet(&format!("`{name}`")).with_field(&field));
+                let name = field.rsplit('.').next().unwrap_or(field);
+                return Err(not_yet(&format!("`{name}`")).with_field(field));
             }
             is_known.store(true, Relaxed);
         }
@@ -157,7 +164,7 @@ impl Client {
         }
     }
 
-    /// Makes a call that is new in release 0.3.0. If a node is too old for it, tries the next, since releases are mixed during an upgrade.
+    /// Makes a call that is new in release 0.3.0 or later. If a node is too old for it, tries the next, since releases are mixed during an upgrade.
     /// If all nodes are too old, fails with a `NOT_YET` error that names `what`.
     pub(crate) async fn call_newer<Q: Unary + Clone>(
         &self,
@@ -169,7 +176,8 @@ impl Client {
             .await
     }
 
-    async fn past_older_nodes<R, F>(&self, what: &str, call: impl Fn() -> F) -> Result<R>
+    /// As `call_newer`, for any way to make the call.
+    pub(crate) async fn past_older_nodes<R, F>(&self, what: &str, call: impl Fn() -> F) -> Result<R>
     where
         F: Future<Output = Result<R>>,
     {

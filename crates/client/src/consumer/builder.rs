@@ -301,7 +301,11 @@ impl ConsumerBuilder {
             messages: self.prefetch.unwrap_or(PREFETCH),
             bytes: self.prefetch_bytes,
         };
-        let shared = Arc::new(Shared::new(&self.queue, given, adaptive).in_group(&self.group));
+        let shared = Arc::new(
+            Shared::new(&self.queue, given, adaptive)
+                .in_group(&self.group)
+                .with_client(&self.client),
+        );
         let (opened, is_open) = oneshot::channel();
         let (queue, names) = watch::channel(self.queue.clone());
         let span = tracing::debug_span!("consumer", queue = self.queue, group = shared.group());

@@ -2,6 +2,7 @@
 
 mod opening;
 mod outages;
+mod outputs;
 mod placement;
 
 use std::sync::Arc;
@@ -11,7 +12,7 @@ use bytes::Bytes;
 use ticketrail_api::v1;
 use ticketrail_api::v1::consume_request::Frame as Out;
 use ticketrail_api::v1::consume_response::Frame as In;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tonic::Status;
@@ -49,6 +50,8 @@ pub(super) struct Driver {
     lease: Duration,
     /// The in-flight unary calls that settle deliveries by receipt, outside the stream.
     by_receipt: JoinSet<()>,
+    /// Limits the calls that carry a result or a traceback.
+    output_turns: Arc<Semaphore>,
     placement: Placement,
     outage: Outage,
     failed: FailedStreams,
@@ -83,6 +86,7 @@ impl Driver {
             has_tried: false,
             lease: Duration::ZERO,
             by_receipt: JoinSet::new(),
+            output_turns: Arc::new(Semaphore::new(outputs::OUTPUT_CALLS_MAX)),
             placement: Placement::new(),
             outage: Outage::default(),
             failed: FailedStreams::default(),
@@ -209,6 +213,8 @@ impl Driver {
             if self.shared.lock().closing {
                 return self.drain(session).await;
             }
+            // The branch below that does this comes last, so a busy stream would let finished calls pile up.
+            while self.by_receipt.try_join_next().is_some() {}
             let overdue_in = self.release_overdue(session);
             self.extend(session);
             if session.leaving_since.is_some() {
@@ -303,10 +309,17 @@ impl Driver {
         Ok(())
     }
 
-    /// Starts a unary call that settles, by receipt, the deliveries with no id on the current stream. Returns `false` if there are none.
+    /// Starts the unary calls for the settlements that cannot go on the current stream. Returns `false` if there are none.
     fn call_by_receipt(&mut self) -> bool {
-        let Some(call) = self.shared.lock().ledger.next_call() else {
-            return false;
+        let (call, has_outputs) = {
+            let ledger = &mut self.shared.lock().ledger;
+            (ledger.next_call(), ledger.has_outputs())
+        };
+        if has_outputs {
+            self.call_with_outputs();
+        }
+        let Some(call) = call else {
+            return has_outputs;
         };
         let client = self.options.client.clone();
         let queue = match self.options.exclusive {
@@ -372,6 +385,10 @@ impl Driver {
                     .lock()
                     .ledger
                     .lost(&lost.delivery_ids, lost.revoked);
+            }
+            Some(In::CancelRequested(cancel)) => {
+                let ledger = &mut self.shared.lock().ledger;
+                ledger.cancel_requested(&cancel.delivery_ids);
             }
             Some(In::Cancelled(cancelled)) => {
                 return Some(match &cancelled.refusal {
@@ -460,7 +477,7 @@ fn log_lost_leases(shared: &Shared, lost: &v1::ConsumeLeaseLost, transacts: bool
     }
     let reason = lost.reason().as_str_name();
     match lost.reason() {
-        // Not worth a warning: this client settled the messages itself, by receipt, after a stream broke.
+        // Not worth a warning: this client settled the messages itself, by receipt, with a result or after a stream broke.
         v1::LeaseLostReason::SettledElsewhere => {
             tracing::debug!(queue, group, leases, reason, "leases lost")
         }

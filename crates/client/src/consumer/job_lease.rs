@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_api::v1::SettleOutcome;
+use ticketrail_api::v1::settle_with_output_request::Output;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
@@ -22,15 +23,18 @@ pub(crate) struct JobLease {
     watcher: Option<oneshot::Sender<Result<Settled>>>,
     /// Whether to send every kind of settlement even after the lease is lost. Otherwise only acks and rejects are sent then.
     pub(crate) always_sends: bool,
+    /// Whether the queue keeps a result or a traceback of this delivery.
+    pub(crate) keeps_result: bool,
 }
 
 impl JobLease {
-    pub(super) fn new(lease: Lease) -> Self {
+    pub(super) fn new(lease: Lease, keeps_result: bool) -> Self {
         Self {
             lease,
             begun: Instant::now(),
             watcher: None,
             always_sends: false,
+            keeps_result,
         }
     }
 
@@ -88,6 +92,14 @@ impl JobLease {
         ledger.summary().begun -= 1;
     }
 
+    /// Releases a message that was cancelled before its handler was called, which deletes it. Returns when that is answered.
+    pub(crate) async fn discard(mut self) {
+        self.lease.settled = true;
+        self.shared().lock().ledger.summary().begun -= 1;
+        // Ignore the outcome: a cancelled message is deleted however its lease ends.
+        let _ = self.lease.settle_soon(Settlement::Release, "").await;
+    }
+
     /// Notes that a transaction is about to settle the delivery, so the end of its lease is expected.
     pub(crate) fn begin_transaction(&self) {
         self.shared().lock().ledger.expect_end(self.lease.key);
@@ -111,16 +123,33 @@ impl JobLease {
 
     /// Settles the delivery. Returns `false` if the lease was already lost, as in [`Shared::settle_worked`].
     pub(crate) fn settle(mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
-        self.settle_once(settlement, reason, panicked)
+        self.settle_once(settlement, reason, panicked, None)
     }
 
-    fn settle_once(&mut self, settlement: Settlement, reason: &str, panicked: bool) -> bool {
+    /// As [`JobLease::settle`], with a result or a traceback if there is one.
+    pub(crate) fn settle_with(
+        mut self,
+        settlement: Settlement,
+        reason: &str,
+        panicked: bool,
+        output: Option<Output>,
+    ) -> bool {
+        self.settle_once(settlement, reason, panicked, output)
+    }
+
+    fn settle_once(
+        &mut self,
+        settlement: Settlement,
+        reason: &str,
+        panicked: bool,
+        output: Option<Output>,
+    ) -> bool {
         self.lease.settled = true;
         let watcher = self.watcher.take();
         // The entry is built outside the lock, for which many handlers compete.
         let entry = self.entry(settlement, watcher).because(reason);
         self.shared()
-            .settle_worked(entry, self.begun, panicked, self.always_sends)
+            .settle_worked(entry, output, self.begun, panicked, self.always_sends)
     }
 
     fn entry(
@@ -144,7 +173,7 @@ impl Drop for JobLease {
                 .interrupted(self.lease.key, &self.lease.receipt);
         } else {
             let reason = "the handler was dropped before it ended";
-            self.settle_once(Settlement::Nack(None), reason, false);
+            self.settle_once(Settlement::Nack(None), reason, false, None);
         }
     }
 }

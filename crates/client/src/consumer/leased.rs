@@ -8,7 +8,8 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use ticketrail_api::v1::SettleOutcome;
+use ticketrail_api::v1::settle_with_output_request::Output;
+use ticketrail_api::v1::{ReportProgressResponse, SettleOutcome};
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
@@ -16,6 +17,7 @@ use super::job_lease::JobLease;
 use super::ledger::{Asker, Key, PendingSettlement};
 use super::shared::Shared;
 use crate::data::delivery::{Delivery, Receipt};
+use crate::data::job_result::IntoJobResult;
 use crate::data::settlement::Settlement;
 use crate::error::{Error, Result};
 
@@ -50,6 +52,17 @@ impl Leased {
     /// Acknowledges the message, which removes it permanently.
     pub fn ack(self) -> Settling {
         self.settle(Settlement::Ack)
+    }
+
+    /// Acknowledges the message, and stores its result in the same log entry. A result that cannot be stored is logged, and the
+    /// message is acknowledged without it: it exceeds 1 MiB or the namespace's quota, or the delivery
+    /// [keeps none](Delivery::keeps_result).
+    ///
+    /// Unlike other settlements, this one does not renew the leases of later deliveries.
+    pub fn ack_with_result(mut self, result: impl IntoJobResult) -> Settling {
+        let output = result.into_job_result().map(Output::Result);
+        self.lease.settled = true;
+        self.lease.settle_soon_with(Settlement::Ack, "", output)
     }
 
     /// Reports a failure: the message returns to its old place in the queue, after the queue's backoff.
@@ -109,6 +122,42 @@ impl Leased {
         self.lease.settle_soon(settlement, &reason)
     }
 
+    /// As [`settle_because`](Self::settle_because), with a traceback for the message's [status](crate::Client::message_status). The
+    /// traceback is ignored unless the settlement is a nack or a reject. One that cannot be stored is logged and left out.
+    pub fn fail_with_traceback(
+        mut self,
+        settlement: Settlement,
+        reason: impl Display,
+        traceback: impl Into<String>,
+    ) -> Settling {
+        let (reason, traceback) = (reason.to_string(), traceback.into());
+        let output = settlement
+            .is_failure()
+            .then_some(Output::Traceback(traceback));
+        self.lease.settled = settlement.check().is_ok();
+        self.lease.settle_soon_with(settlement, &reason, output)
+    }
+
+    /// Stores how far the work has come, as [`Job::report_progress`](crate::Job::report_progress) does.
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::report_progress`](crate::Client::report_progress).
+    pub async fn report_progress<'a>(
+        &self,
+        fraction: impl Into<Option<f64>>,
+        note: impl Into<Option<&'a str>>,
+    ) -> Result<ReportProgressResponse> {
+        let (shared, fraction, note) = (&self.lease.shared, fraction.into(), note.into());
+        shared.report_progress(self.receipt(), fraction, note).await
+    }
+
+    /// A token that is cancelled when somebody [cancels the message](crate::Client::cancel_message). Stop working on it then, and nack
+    /// it: it is not retried. An ack still counts.
+    pub fn cancel_requested(&self) -> CancellationToken {
+        self.lease.shared.cancel_requested(&self.lease.receipt)
+    }
+
     /// Extends the lease to last for `lease` from now (1 ms..12 h).
     pub fn extend(&self, lease: Duration) -> Settling {
         self.lease.settle_soon(Settlement::Extend(lease), "")
@@ -125,12 +174,22 @@ impl Leased {
 
     /// Separates the delivery, which a handler gets, from the lease, which the worker settles.
     pub(crate) fn split(self) -> (Delivery, JobLease) {
-        (self.delivery, JobLease::new(self.lease))
+        let lease = JobLease::new(self.lease, self.delivery.keeps_result());
+        (self.delivery, lease)
     }
 }
 
 impl Lease {
     pub(super) fn settle_soon(&self, settlement: Settlement, reason: &str) -> Settling {
+        self.settle_soon_with(settlement, reason, None)
+    }
+
+    fn settle_soon_with(
+        &self,
+        settlement: Settlement,
+        reason: &str,
+        output: Option<Output>,
+    ) -> Settling {
         let (reply, answer) = oneshot::channel();
         if let Err(error) = settlement.check() {
             // The send cannot fail: the receiver `answer` is still alive.
@@ -139,7 +198,7 @@ impl Lease {
         }
         let asker = Asker::Caller(reply);
         let entry = PendingSettlement::new(self.key, self.receipt.clone(), settlement, asker);
-        self.shared.settle_soon(entry.because(reason));
+        self.shared.settle_soon(entry.because(reason), output);
         Settling { answer }
     }
 }

@@ -34,6 +34,8 @@ struct Held {
     lost: Option<CancellationToken>,
     /// See [`Leases::watch_revocation`].
     revoked: Option<oneshot::Sender<()>>,
+    /// The token to cancel when somebody cancels the message. Created when it is first needed.
+    cancelled: Option<CancellationToken>,
 }
 
 impl Leases {
@@ -43,6 +45,7 @@ impl Leases {
             end,
             lost: None,
             revoked: None,
+            cancelled: None,
         };
         self.held.insert(receipt, held);
     }
@@ -136,6 +139,22 @@ impl Leases {
         let (revoked, watcher) = oneshot::channel();
         self.held.get_mut(receipt.as_bytes())?.revoked = Some(revoked);
         Some(watcher)
+    }
+
+    /// A token that is cancelled when somebody cancels the message. That of a lease which is not held never is.
+    pub(super) fn watch_cancellation(&mut self, receipt: &Receipt) -> CancellationToken {
+        let held = self.held.get_mut(receipt.as_bytes());
+        held.map(|held| held.cancelled.get_or_insert_default().clone())
+            .unwrap_or_default()
+    }
+
+    /// Records that somebody has cancelled the messages of these leases.
+    pub(super) fn cancel_keys(&mut self, cancelled: &HashSet<Key>) {
+        for held in self.held.values_mut() {
+            if cancelled.contains(&held.key) {
+                held.cancelled.get_or_insert_default().cancel();
+            }
+        }
     }
 
     /// Notifies the watchers of leases that seem to have expired, and returns when to check again. Such a lease is

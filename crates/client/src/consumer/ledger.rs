@@ -4,12 +4,14 @@
 //! and is matched to its key by its receipt. A delivery that has an id on the current stream is settled on that stream;
 //! any other is settled by receipt, in a separate unary call.
 
+mod outputs;
 mod releases;
 
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 
 use foldhash::HashMap;
+use ticketrail_api::v1::settle_with_output_request::Output;
 use ticketrail_api::v1::{self, SettleOutcome};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -79,6 +81,10 @@ pub(super) struct Ledger {
     finished: Finished,
     /// The deliveries being settled by a transaction. The stream will report their leases as lost, which is expected.
     expected_ends: HashSet<Key>,
+    /// The settlements with a result or a traceback that are not sent yet.
+    outputs: VecDeque<(PendingSettlement, Output)>,
+    /// The deliveries that such a settlement is ending. They stay held until it is answered, whatever the stream reports meanwhile.
+    with_output: HashSet<Key>,
     summary: WorkSummary,
     /// Delayed releases are sent without their delay, because the cluster is not fully upgraded from release 0.1.0.
     releases_at_once: bool,
@@ -112,9 +118,12 @@ impl Ledger {
         deliveries: Vec<v1::Delivery>,
         now: Instant,
     ) -> Option<Instant> {
-        let mut first_end = None;
+        let (mut first_end, mut cancelled) = (None, Vec::new());
         for delivery in deliveries {
             let delivery_id = delivery.delivery_id;
+            if delivery.cancel_requested {
+                cancelled.push(delivery_id);
+            }
             let end = now + convert::from_proto(delivery.lease_remaining).unwrap_or_default();
             first_end = Some(first_end.map_or(end, |first: Instant| first.min(end)));
             let key = match self.leases.renew(&delivery.receipt, end) {
@@ -123,6 +132,9 @@ impl Ledger {
             };
             self.on_stream.insert(key, delivery_id);
             self.keys.insert(delivery_id, key);
+        }
+        if !cancelled.is_empty() {
+            self.cancel_requested(&cancelled);
         }
         first_end
     }
@@ -187,6 +199,9 @@ impl Ledger {
         if !self.expected_ends.is_empty() {
             self.expected_ends.remove(&key);
         }
+        if !self.with_output.is_empty() {
+            self.with_output.remove(&key);
+        }
     }
 
     pub(super) fn is_on_stream(&self, key: Key) -> bool {
@@ -211,13 +226,14 @@ impl Ledger {
 
     /// Records that leases ended on the server. Their deliveries are dropped if still buffered, so the user never sees them.
     pub(super) fn lost(&mut self, delivery_ids: &[u64], revoked: bool) {
-        let lost: HashSet<Key> = delivery_ids
+        let mut lost: HashSet<Key> = delivery_ids
             .iter()
             .filter_map(|id| self.keys.remove(id))
             .collect();
         for key in &lost {
             self.on_stream.remove(key);
         }
+        lost.retain(|key| !self.with_output.contains(key));
         self.leases.lose_keys(&lost, revoked);
         self.buffer.retain(|(key, ..)| !lost.contains(key));
     }
@@ -277,9 +293,10 @@ impl Ledger {
             .drain(..)
             .partition(|entry| self.on_stream.contains_key(&entry.key));
         self.pending = stay;
-        if go.is_empty() {
-            return None;
-        }
+        (!go.is_empty()).then(|| self.begin_call(go.into()))
+    }
+
+    fn begin_call(&mut self, go: Vec<PendingSettlement>) -> Call {
         self.next_call += 1;
         let number = self.next_call;
         let items = go
@@ -289,8 +306,8 @@ impl Ledger {
                 (receipt, self.supported(entry.settlement), reason)
             })
             .collect();
-        self.calls.insert(number, go.into());
-        Some(Call { number, items })
+        self.calls.insert(number, go);
+        Call { number, items }
     }
 
     /// Records the result of a call; its answers are in the order of its items.
@@ -323,7 +340,12 @@ impl Ledger {
         self.stream_broke();
         self.buffer.clear();
         let called = self.calls.drain().flat_map(|(_, pending)| pending);
-        self.pending.drain(..).chain(called).collect()
+        let outputs = self.outputs.drain(..).map(|(entry, _)| entry);
+        self.pending
+            .drain(..)
+            .chain(called)
+            .chain(outputs)
+            .collect()
     }
 
     /// Whether settlements are in flight on this stream.
@@ -365,7 +387,7 @@ impl Ledger {
                     true => fate_of(delivery_id, &settled.fates),
                     false => None,
                 };
-                self.answer(entry, outcome.map(|outcome| Settled { outcome, fate }));
+                self.answer(entry, outcome.map(|outcome| Settled::new(outcome, fate)));
             }
             if let Some((key, asked)) = first {
                 self.leases.renew_after(key, asked);
@@ -376,9 +398,9 @@ impl Ledger {
     }
 
     pub(super) fn answer(&mut self, entry: PendingSettlement, answer: Result<Settled>) {
-        let (outcome, fate) = match answer {
-            Ok(Settled { outcome, fate }) => (Ok(outcome), fate),
-            Err(error) => (Err(error), None),
+        let outcome = match &answer {
+            Ok(settled) => Ok(settled.outcome),
+            Err(error) => Err(error.clone()),
         };
         let is_over = matches!(
             outcome,
@@ -386,7 +408,9 @@ impl Ledger {
         );
         match entry.settlement {
             Settlement::Extend(_) if is_over => {
-                self.leases.lose(&entry.receipt);
+                if !self.with_output.contains(&entry.key) {
+                    self.leases.lose(&entry.receipt);
+                }
                 self.leave_stream(entry.key);
             }
             Settlement::Extend(lease) if outcome.is_ok() => {
@@ -410,7 +434,7 @@ impl Ledger {
             Asker::WaitingWorker(watcher) => {
                 self.summary.settled(entry.settlement, &outcome);
                 // Ignore a send error: a drain may have aborted the job, or the worker may have stopped waiting.
-                let _ = watcher.send(outcome.map(|outcome| Settled { outcome, fate }));
+                let _ = watcher.send(answer);
             }
             Asker::Drain => self.summary.interruption_settled(&outcome),
             Asker::None => {}

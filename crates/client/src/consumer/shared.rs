@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::task::AtomicWaker;
+use ticketrail_api::v1::ReportProgressResponse;
+use ticketrail_api::v1::settle_with_output_request::Output;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -13,9 +15,10 @@ use super::health::ConsumerHealth;
 use super::ledger::{Key, Ledger, PendingSettlement};
 use super::prefetch::{AdaptivePrefetch, Credit, WAIT_MAX};
 use super::summary::WorkSummary;
+use crate::client::Client;
 use crate::data::delivery::Receipt;
 use crate::data::settlement::Settlement;
-use crate::error::Error;
+use crate::error::{Error, Result};
 
 /// The state shared by a consumer's handles and its driver. Not `Debug`, since it holds messages; handles use [`Shared::describe`].
 #[derive(Default)]
@@ -23,6 +26,8 @@ pub(crate) struct Shared {
     state: Mutex<State>,
     /// The consumer group, if the queue is a stream.
     group: Option<String>,
+    /// The client that reports progress. Only tests have none.
+    client: Option<Client>,
     /// Wakes whoever waits for a delivery.
     pub(super) delivered: AtomicWaker,
     /// Wakes the driver.
@@ -112,6 +117,11 @@ impl Shared {
         self
     }
 
+    pub(super) fn with_client(mut self, client: &Client) -> Self {
+        self.client = Some(client.clone());
+        self
+    }
+
     pub(crate) fn group(&self) -> Option<&str> {
         self.group.as_deref()
     }
@@ -196,10 +206,10 @@ impl Shared {
     }
 
     /// Queues a settlement. If the consumer has ended, drops `entry` instead, which wakes anyone awaiting its outcome.
-    pub(super) fn settle_soon(&self, entry: PendingSettlement) {
+    pub(super) fn settle_soon(&self, entry: PendingSettlement, output: Option<Output>) {
         let mut state = self.lock();
         if !state.ended {
-            state.ledger.settle_soon(entry);
+            state.ledger.settle_soon_with(entry, output);
         }
         drop(state);
         self.asked.notify_one();
@@ -210,6 +220,7 @@ impl Shared {
     pub(super) fn settle_worked(
         &self,
         entry: PendingSettlement,
+        output: Option<Output>,
         begun: Instant,
         panicked: bool,
         always_sends: bool,
@@ -229,7 +240,7 @@ impl Shared {
         summary.panicked += u64::from(panicked);
         summary.lost += u64::from(!is_sent);
         if is_sent {
-            state.ledger.settle_soon(entry);
+            state.ledger.settle_soon_with(entry, output);
             drop(state);
             self.asked.notify_one();
         }
@@ -247,6 +258,27 @@ impl Shared {
             self.watched.notify_one();
         }
         lost
+    }
+
+    /// A token that is cancelled when somebody cancels the message.
+    pub(crate) fn cancel_requested(&self, receipt: &Receipt) -> CancellationToken {
+        self.lock().ledger.leases().watch_cancellation(receipt)
+    }
+
+    /// Stores the progress of a delivery. The answer may tell of a cancellation before the stream does.
+    pub(crate) async fn report_progress(
+        &self,
+        receipt: &Receipt,
+        fraction: Option<f64>,
+        note: Option<&str>,
+    ) -> Result<ReportProgressResponse> {
+        let client = self.client.as_ref();
+        let client = client.ok_or_else(|| Error::closed("consumer"))?;
+        let answer = client.report_progress(receipt, fraction, note).await?;
+        if answer.cancel_requested {
+            self.cancel_requested(receipt).cancel();
+        }
+        Ok(answer)
     }
 
     /// Cancels the `lease_lost` tokens of expired leases by the local clock, so that this works with no node reachable. Never returns.

@@ -159,6 +159,26 @@ impl Delivery {
         last_death(&self.rest.deaths)
     }
 
+    /// Whether an ack may carry a result: see [`keep_results`](crate::QueueOptions::keep_results).
+    pub fn keeps_result(&self) -> bool {
+        self.rest.keeps_result
+    }
+
+    /// The last progress that an earlier delivery reported. A long job can resume from its note.
+    pub fn progress(&self) -> Option<&v1::Progress> {
+        self.rest.progress.as_deref()
+    }
+
+    /// Whether the message had been [cancelled](crate::Client::cancel_message) when the program got this delivery.
+    /// [`Job::cancel_requested`](crate::Job::cancel_requested) also tells of a later cancellation.
+    pub fn was_cancelled(&self) -> bool {
+        self.rest.cancel_requested
+    }
+
+    pub(crate) fn set_cancelled(&mut self) {
+        self.rest.cancel_requested = true;
+    }
+
     /// Writes the `Debug` output of a type that wraps the delivery and is called `name`.
     pub(crate) fn describe(
         &self,

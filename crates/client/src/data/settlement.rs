@@ -41,12 +41,21 @@ pub struct Settled {
     pub outcome: v1::SettleOutcome,
     /// What a nack or a reject did with the message. It may be missing: see [`Fate`](v1::Fate).
     pub fate: Option<v1::Fate>,
+    /// Why a worker's result or traceback was not stored, so that the message was settled without it.
+    pub output_refused: Option<String>,
 }
 
 impl Settled {
     pub(crate) fn without_fate(outcome: v1::SettleOutcome) -> Self {
-        let fate = None;
-        Self { outcome, fate }
+        Self::new(outcome, None)
+    }
+
+    pub(crate) fn new(outcome: v1::SettleOutcome, fate: Option<v1::Fate>) -> Self {
+        Self {
+            outcome,
+            fate,
+            output_refused: None,
+        }
     }
 }
 

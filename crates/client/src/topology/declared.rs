@@ -57,6 +57,9 @@ impl Client {
                     self.check_exchange_settings(settings).await?;
                 }
             }
+            if !topology.schedules.is_empty() {
+                self.check_field_of_0_4_0("topology.schedules").await?;
+            }
             let mut groups = topology.queues.iter().flat_map(|queue| &queue.groups);
             if let Some(group) = groups.next() {
                 self.check_group(&group.name).await?;
@@ -70,7 +73,7 @@ impl Client {
         Ok(response.changes)
     }
 
-    /// All queues, exchanges and bindings of the namespace, as [`apply_topology`](Client::apply_topology) takes them.
+    /// All queues, exchanges, bindings and schedules of the namespace, as [`apply_topology`](Client::apply_topology) takes them.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The calls that manage namespaces, queues, exchanges and bindings, with a file for each kind of resource.
+//! The calls that manage namespaces, queues, exchanges, bindings and schedules, with a file for each kind of resource.
 
 mod bindings;
 mod declared;
@@ -8,6 +8,8 @@ mod labels;
 mod namespaces;
 mod queue_options;
 mod queues;
+mod schedule_options;
+mod schedules;
 mod target;
 mod tuned;
 
@@ -15,6 +17,7 @@ pub use bindings::Binding;
 pub use exchange_options::ExchangeOptions;
 pub use labels::{Labelled, Labels};
 pub use queue_options::QueueOptions;
+pub use schedule_options::ScheduleOptions;
 pub use target::Target;
 
 /// How many items a page of a listing asks for.

@@ -225,6 +225,13 @@ impl QueueOptions {
         self
     }
 
+    /// How long the queue remembers how each message ended, and its result: 1 s to 366 days; by default not at all. See
+    /// [`Client::message_status`]. Not for a stream.
+    pub fn keep_results(mut self, time: Duration) -> Self {
+        self.settings.keep_results = Some(to_proto(time));
+        self
+    }
+
     /// Adds a label, which is set even if the queue already exists. The queue's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());

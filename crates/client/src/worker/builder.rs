@@ -3,9 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
+use futures_util::TryFutureExt;
+
 use super::output::Output;
 use super::{Failure, Handling, Job, JobReport, Reporter, Worker};
 use crate::consumer::{AdaptivePrefetch, ConsumerBuilder};
+use crate::data::job_result::IntoJobResult;
 use crate::error::{Error, Result};
 use crate::publish::Publication;
 
@@ -43,6 +46,58 @@ impl ConsumerBuilder {
         R: Fn(JobReport) -> G + Send + Sync + 'static,
         G: Future<Output = ()> + Send + 'static,
     {
+        let reporter: Reporter = Box::new(move |ended| Box::pin(report(ended)));
+        self.work(handler, Some(reporter)).await
+    }
+
+    /// As [`handle`](Self::handle), for a handler that returns a result. A queue with
+    /// [`keep_results`](crate::QueueOptions::keep_results) stores it with the ack, and any other queue gets a plain ack. A result that
+    /// exceeds 1 MiB or the namespace's quota is logged, and the message is acknowledged without it.
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Client, Failure, Job};
+    ///
+    /// async fn count_words(job: Job) -> Result<String, Failure> {
+    ///     Ok(job.text()?.split_whitespace().count().to_string())
+    /// }
+    ///
+    /// # async fn example(client: Client) -> ticketrail_client::Result<()> {
+    /// let worker = client.consumer("texts").handle_with_result(count_words).await?;
+    /// # Ok(())
+    /// # }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub async fn handle_with_result<H, F, T>(self, handler: H) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<T, Failure>> + Send + 'static,
+        T: IntoJobResult + 'static,
+    {
+        let handler = move |job| handler(job).map_ok(T::into_job_result);
+        self.work(handler, None).await
+    }
+
+    /// As [`handle_with_result`](Self::handle_with_result), and calls `report` as [`handle_and_report`](Self::handle_and_report) does.
+    ///
+    /// # Errors
+    ///
+    /// As [`start`](Self::start).
+    pub async fn handle_with_result_and_report<H, F, T, R, G>(
+        self,
+        handler: H,
+        report: R,
+    ) -> Result<Worker>
+    where
+        H: Fn(Job) -> F + Send + Sync + 'static,
+        F: Future<Output = Result<T, Failure>> + Send + 'static,
+        T: IntoJobResult + 'static,
+        R: Fn(JobReport) -> G + Send + Sync + 'static,
+        G: Future<Output = ()> + Send + 'static,
+    {
+        let handler = move |job| handler(job).map_ok(T::into_job_result);
         let reporter: Reporter = Box::new(move |ended| Box::pin(report(ended)));
         self.work(handler, Some(reporter)).await
     }

@@ -15,7 +15,7 @@ type Cause = Box<dyn StdError + Send + Sync>;
 ///
 /// Every error converts into one with `?`, and so does text; the message is then retried after the queue's backoff, or dead-lettered after the
 /// queue's `max_deliveries`. The cause goes to the log. Its first 256 bytes also go to the cluster, where operators see them with the message,
-/// so keep secrets out of it.
+/// so keep secrets out of it. A queue with [`keep_results`](crate::QueueOptions::keep_results) gets all of it, as the traceback.
 ///
 /// ```
 /// use std::time::Duration;
@@ -38,6 +38,7 @@ pub struct Failure {
     cause: Cause,
     settlement: Settlement,
     location: Option<&'static Location<'static>>,
+    traceback: Option<Box<str>>,
 }
 
 impl Failure {
@@ -68,6 +69,14 @@ impl Failure {
         Self::at_caller(cause.into(), Settlement::Reject)
     }
 
+    /// Sets the traceback for the message's [status](crate::Client::message_status), in place of the chain of causes. Only a queue
+    /// with [`keep_results`](crate::QueueOptions::keep_results) gets it.
+    #[must_use]
+    pub fn with_traceback(mut self, traceback: impl Into<String>) -> Self {
+        self.traceback = Some(traceback.into().into());
+        self
+    }
+
     /// The cause, if it has this type.
     pub fn downcast_ref<E: StdError + 'static>(&self) -> Option<&E> {
         self.cause.downcast_ref()
@@ -82,6 +91,7 @@ impl Failure {
             cause,
             settlement,
             location: is_known.then_some(caller),
+            traceback: None,
         }
     }
 
@@ -91,6 +101,7 @@ impl Failure {
             cause: reason.into(),
             settlement: Settlement::Nack(None),
             location: None,
+            traceback: None,
         }
     }
 
@@ -100,6 +111,7 @@ impl Failure {
         if let Some(failure) = any.downcast_ref::<Self>() {
             return Self {
                 cause: failure.chain().into(),
+                traceback: failure.traceback.clone(),
                 ..*failure
             };
         }
@@ -124,6 +136,15 @@ impl Failure {
     /// The error and its chain of sources as text, which is logged and sent to the cluster.
     pub(super) fn chain(&self) -> String {
         chain(&*self.cause)
+    }
+
+    /// The traceback that the handler has set, or else the whole `reason` and the place where it arose.
+    pub(super) fn traceback(&self, reason: &str) -> String {
+        match (&self.traceback, self.location) {
+            (Some(traceback), _) => traceback.to_string(),
+            (None, Some(location)) => format!("{reason}\n  at {location}"),
+            (None, None) => reason.to_owned(),
+        }
     }
 }
 

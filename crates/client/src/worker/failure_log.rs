@@ -150,6 +150,7 @@ fn describe(fate: &Fate, settlement: Option<Settlement>) -> String {
         FateKind::Held => "parked, and its ordering key is blocked".to_owned(),
         FateKind::Dropped => "dropped, as the queue has no dead-letter target".to_owned(),
         FateKind::Cut => "gone, as the stream has deleted it".to_owned(),
+        FateKind::Cancelled => "deleted, as it was cancelled".to_owned(),
         FateKind::Unspecified => match settlement {
             Some(Settlement::Reject) => "rejected".to_owned(),
             Some(_) => "nacked".to_owned(),

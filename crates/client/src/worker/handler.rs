@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use ticketrail_api::v1::SettleOutcome;
+use ticketrail_api::v1::settle_with_output_request::Output as Stored;
 use tokio::time::{Instant, timeout};
 
 use super::backoff::FailureBackoff;
 use super::failure_log::{Answer, Failed, FailureLog};
 use super::key_order::Turn;
+use super::output::Success;
 use super::{Failure, Handling, Job, JobReport, Output, output};
 use crate::client::Client;
 use crate::consumer::JobLease;
@@ -39,7 +41,7 @@ struct Ended {
     /// The handler succeeded while it had the lease.
     is_acknowledged: bool,
     failure: Option<Failure>,
-    /// The pending answer to the settlement. An ack has one only if the worker reports its jobs.
+    /// The pending answer to the settlement. An ack has one only if its queue keeps results, or if the worker reports its jobs.
     answer: Option<Answer>,
 }
 
@@ -87,6 +89,10 @@ where
             && !lease.is_current(turn.is_in_doubt()).await
         {
             lease.skip();
+            return false;
+        }
+        if delivery.was_cancelled() {
+            lease.discard().await;
             return false;
         }
         let is_last = |max| self.calls.fetch_add(1, Ordering::Relaxed) + 1 == max;
@@ -148,7 +154,7 @@ where
     async fn call(&self, delivery: Delivery, mut lease: JobLease, log: JobLog) -> Ended {
         let job = Job::new(delivery, lease.shared().clone());
         // The async block also covers a handler that panics before it returns its future.
-        let called = async { (self.function)(job).await.map(O::publications) };
+        let called = async { (self.function)(job).await.map(O::success) };
         let called = AssertUnwindSafe(called).catch_unwind();
         let job_timeout = self.handling.job_timeout;
         let ended = tokio::select! {
@@ -166,10 +172,13 @@ where
             Ok(Err(Failure::without_location(why)))
         });
         match ended {
-            Ok(Ok(None)) => {
-                let is_reported = self.handling.reporter.is_some();
-                let answer = is_reported.then(|| lease.answered().shared());
-                let is_acknowledged = lease.settle(Settlement::Ack, "", false);
+            Ok(Ok(Success::Ack(result))) => {
+                let result = result.filter(|_| lease.keeps_result);
+                // Outputs travel beside the stream and could overtake an ack, so the next message of its key waits for the answer.
+                let is_watched = lease.keeps_result || self.handling.reporter.is_some();
+                let answer = is_watched.then(|| lease.answered().shared());
+                let result = result.map(|result| Stored::Result(*result));
+                let is_acknowledged = lease.settle_with(Settlement::Ack, "", false, result);
                 log.handled(is_acknowledged);
                 Ended {
                     is_acknowledged,
@@ -178,7 +187,7 @@ where
                 }
             }
             // Boxed, so that the task of a plain handler stays small.
-            Ok(Ok(Some(output))) => Box::pin(self.commit(output, lease, log)).await,
+            Ok(Ok(Success::Publish(output))) => Box::pin(self.commit(output, lease, log)).await,
             Ok(Err(failure)) => fail(failure, false, lease, log),
             Err(panic) => {
                 let failure = Failure::without_location(text_of(&*panic).to_owned());
@@ -221,7 +230,9 @@ fn fail(failure: Failure, panicked: bool, mut lease: JobLease, log: JobLog) -> E
         false => failure.chain(),
     };
     let (settlement, answer) = (failure.settlement(), lease.answered().shared());
-    let is_settled = lease.settle(settlement, &reason, panicked);
+    let has_traceback = lease.keeps_result && settlement.is_failure();
+    let traceback = has_traceback.then(|| Stored::Traceback(failure.traceback(&reason)));
+    let is_settled = lease.settle_with(settlement, &reason, panicked, traceback);
     match settlement {
         Settlement::ReleaseAfter(delay) => log.postponed(&failure, delay, is_settled),
         _ => log.failed(&failure, panicked, is_settled, answer.clone()),

@@ -4,10 +4,12 @@ use std::fmt;
 use std::ops::Deref;
 use std::sync::Arc;
 
+use ticketrail_api::v1::ReportProgressResponse;
 use tokio_util::sync::CancellationToken;
 
 use crate::consumer::Shared;
 use crate::data::delivery::Delivery;
+use crate::error::Result;
 
 /// A delivery that a handler works on. It dereferences to [`Delivery`].
 ///
@@ -47,6 +49,45 @@ impl Job {
     /// ```
     pub fn lease_lost(&self) -> CancellationToken {
         self.shared.lease_lost(self.delivery.receipt())
+    }
+
+    /// A token that is cancelled when somebody [cancels the message](crate::Client::cancel_message). Check it with `is_cancelled()`, or
+    /// await `cancelled()`. Stop then, and return any error: the message is deleted instead of retried. `Ok` still counts as done.
+    pub fn cancel_requested(&self) -> CancellationToken {
+        self.shared.cancel_requested(self.delivery.receipt())
+    }
+
+    /// Stores how far the work has come: the finished `fraction` (0 to 1), and a `note` of up to 4 KiB. `None` keeps the previous
+    /// value. The message's [status](crate::Client::message_status) shows both, and its next delivery gets them as
+    /// [`progress`](Delivery::progress). Each call waits for a commit, so report about once a second at most.
+    ///
+    /// ```no_run
+    /// use ticketrail_client::{Failure, Job};
+    ///
+    /// # async fn render(_: u32) {}
+    /// async fn print_book(job: Job) -> Result<(), Failure> {
+    ///     let note = job.progress().and_then(|progress| progress.note.as_deref());
+    ///     for page in note.unwrap_or("0").parse::<u32>()? + 1..=200 {
+    ///         if job.cancel_requested().is_cancelled() {
+    ///             return Err("cancelled".into());
+    ///         }
+    ///         render(page).await;
+    ///         job.report_progress(f64::from(page) / 200.0, page.to_string().as_str()).await?;
+    ///     }
+    ///     Ok(())
+    /// }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`Client::report_progress`](crate::Client::report_progress).
+    pub async fn report_progress<'a>(
+        &self,
+        fraction: impl Into<Option<f64>>,
+        note: impl Into<Option<&'a str>>,
+    ) -> Result<ReportProgressResponse> {
+        let (shared, fraction, note) = (&self.shared, fraction.into(), note.into());
+        shared.report_progress(self.receipt(), fraction, note).await
     }
 }
 

@@ -68,6 +68,7 @@ use report::Reporter;
 /// | works longer than [`job_timeout`](crate::ConsumerBuilder::job_timeout), an hour | is nacked, and the handler is cancelled |
 /// | still runs when the drain timeout expires | is released without using up a delivery, and the handler is cancelled |
 /// | loses its lease | is redelivered; [`Job::lease_lost`] notifies the handler. If it still returns `Ok` or rejects before somebody else got the message, that takes effect |
+/// | works on a message that somebody cancels | is deleted unless the handler returns `Ok`; [`Job::cancel_requested`] notifies the handler. A handler that has not begun is not called |
 /// | still runs [2 s](crate::ConsumerBuilder::revoked_timeout) after `ticketrail lease end` took its message | is redelivered, and the handler is cancelled |
 ///
 /// The text of an error or a panic goes to the cluster as the reason of the failure: see [`Delivery::failures`](crate::Delivery::failures).

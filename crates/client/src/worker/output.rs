@@ -1,6 +1,7 @@
 //! What a handler returns on success, and how a `transform` commits it together with the ack.
 
 use ticketrail_api::Reason;
+use ticketrail_api::v1::JobResult;
 use tonic::Code;
 
 use crate::client::Client;
@@ -11,21 +12,34 @@ use crate::publish::{Publication, Published};
 use crate::transaction::Transaction;
 use crate::transport::retry::Backoff;
 
-/// The result of a handler.
+/// What a handler returns.
 pub(crate) trait Output: Send + 'static {
-    /// The messages to publish in the same transaction as the ack; `None` for a plain ack.
-    fn publications(self) -> Option<Vec<Publication>>;
+    fn success(self) -> Success;
+}
+
+/// How the delivery of a handler that succeeded is acknowledged.
+pub(crate) enum Success {
+    /// By an ack, which carries the result if the queue keeps it.
+    Ack(Option<Box<JobResult>>),
+    /// By a transaction, which also publishes these messages.
+    Publish(Vec<Publication>),
 }
 
 impl Output for () {
-    fn publications(self) -> Option<Vec<Publication>> {
-        None
+    fn success(self) -> Success {
+        Success::Ack(None)
+    }
+}
+
+impl Output for Option<JobResult> {
+    fn success(self) -> Success {
+        Success::Ack(self.map(Box::new))
     }
 }
 
 impl Output for Vec<Publication> {
-    fn publications(self) -> Option<Vec<Publication>> {
-        Some(self)
+    fn success(self) -> Success {
+        Success::Publish(self)
     }
 }
 

@@ -5,6 +5,7 @@ pub(super) mod correction;
 pub(super) mod events;
 pub(super) mod exact;
 mod lease;
+mod status;
 
 use axum::extract::Query;
 use axum::http::StatusCode;
@@ -42,6 +43,7 @@ pub(super) fn routes() -> Router {
         .merge(changes::routes())
         .merge(lease::routes())
         .merge(events::routes())
+        .merge(status::routes())
 }
 
 #[derive(Deserialize)]

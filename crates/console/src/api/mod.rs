@@ -14,6 +14,7 @@ mod needs;
 mod publish;
 mod queues;
 mod route;
+mod schedules;
 mod search;
 mod settings;
 mod streams;
@@ -63,6 +64,7 @@ pub(crate) fn routes(playgrounds: Playgrounds) -> Router {
         .merge(labels::routes())
         .merge(route::routes())
         .merge(publish::routes())
+        .merge(schedules::routes())
         .merge(topology::routes())
         .merge(search::routes())
         .merge(needs::routes())

@@ -32,7 +32,7 @@ struct New {
 }
 
 #[derive(Deserialize)]
-struct Content {
+pub(super) struct Content {
     body: Body,
     #[serde(default)]
     headers: Headers,
@@ -73,7 +73,7 @@ async fn publish(shared: UserState, Json(new): Json<New>) -> Answer {
 }
 
 impl Content {
-    fn message(self) -> Result<Message, Refused> {
+    pub(super) fn message(self) -> Result<Message, Refused> {
         let mut message = self.headers.on(Message::new(self.body.bytes()?))?;
         if !self.content_type.is_empty() {
             message = message.content_type(self.content_type);

@@ -103,6 +103,7 @@ async fn export(shared: UserState, Query(of): Query<NamespaceName>) -> Answer {
         "queues": topology.queues.len(),
         "exchanges": topology.exchanges.len(),
         "bindings": topology.bindings.len(),
+        "schedules": topology.schedules.len(),
         "text": run_blocking(move || Document::new(topology).text()).await?,
     })))
 }

@@ -34,7 +34,7 @@ use snapshot::{Snapshot, Tracker};
 
 pub(crate) use history::History;
 pub(crate) use login_status::LoginStatus;
-pub(crate) use needs::{Kind, Snooze};
+pub(crate) use needs::{Kind, Snooze, schedule_problem};
 pub(crate) use per_user::LiveViews;
 pub(crate) use record::keep_recording;
 
@@ -188,6 +188,7 @@ impl Poller {
             if let Ok(round) = self.listed.try_recv() {
                 self.tracker.note_losing(round.losing);
                 self.tracker.with_quota = round.with_quota;
+                self.tracker.of_schedules = round.of_schedules;
             }
             let look = self.tracker.note(seen);
             lock(&self.history).note(&look);

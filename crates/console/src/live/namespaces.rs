@@ -1,13 +1,13 @@
-//! Polls the namespaces' quotas and the exchanges that have lost messages. This runs alongside the queue polls, but less often.
+//! Polls the namespaces' quotas, the exchanges that have lost messages, and the failing schedules. This runs less often than the queue polls.
 
 use std::time::Duration;
 
-use ticketrail_client::proto::{Exchange, Namespace};
+use ticketrail_client::proto::{Exchange, ListSchedulesRequest, Namespace};
 use ticketrail_client::{Client, Reason, Result};
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 
-use super::needs::Snooze;
+use super::needs::{Need, SCHEDULES_NAMED_MAX, Snooze, of_schedules};
 use super::playground_label::is_played;
 
 /// The pause after a round is a multiple of the round's duration, so that rounds take a small share of the cluster's time.
@@ -18,10 +18,11 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The maximum number of exchanges with losses that are kept.
 const LOSING_MAX: usize = 2_000;
 
-/// The result of one polling round: the namespaces that have a quota, and the exchanges that have lost messages.
+/// The result of one polling round: the namespaces that have a quota, the exchanges that have lost messages, and the alerts for schedules.
 pub(super) struct Round {
     pub(super) with_quota: Vec<Namespace>,
     pub(super) losing: Vec<Exchange>,
+    pub(super) of_schedules: Vec<Need>,
 }
 
 /// Sends the result of each round until the receiver is dropped. `again` ends a pause early.
@@ -46,11 +47,33 @@ pub(super) async fn keep_listing(client: &Client, rounds: &mpsc::Sender<Round>, 
 async fn round(client: &Client) -> Result<Round> {
     let mut namespaces = client.list_namespaces().await?;
     let losing = losing(client, &namespaces).await?;
+    let of_schedules = failing_schedules(client, &namespaces).await?;
     namespaces.retain(|one| one.quota.is_some());
     Ok(Round {
         with_quota: namespaces,
         losing,
+        of_schedules,
     })
+}
+
+async fn failing_schedules(client: &Client, namespaces: &[Namespace]) -> Result<Vec<Need>> {
+    let mut needs = Vec::new();
+    for namespace in namespaces {
+        let request = ListSchedulesRequest {
+            namespace: namespace.name.clone(),
+            page_size: Some(SCHEDULES_NAMED_MAX + 1),
+            failing_only: true,
+            ..ListSchedulesRequest::default()
+        };
+        match client.list_schedules_page(request).await {
+            Ok(page) => needs.extend(of_schedules(&namespace.name, &page.schedules)),
+            // The cluster has older nodes, and so no schedules.
+            Err(error) if error.is(Reason::NotYet) => break,
+            Err(error) if error.is(Reason::NamespaceNotFound) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(needs)
 }
 
 async fn losing(client: &Client, namespaces: &[Namespace]) -> Result<Vec<Exchange>> {

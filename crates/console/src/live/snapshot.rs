@@ -113,6 +113,8 @@ pub(super) struct Tracker {
     losses: Losses,
     /// The namespaces with a quota, as last listed.
     pub(super) with_quota: Vec<Namespace>,
+    /// The alerts for schedules that cannot publish, as last listed.
+    pub(super) of_schedules: Vec<Need>,
 }
 
 impl Tracker {
@@ -135,7 +137,8 @@ impl Tracker {
         ];
         let (queues, groups, changed) = self.rows.note(seen, at, passed_ms);
         let of_rows = queues.iter().chain(&groups).flat_map(|row| &row.needs);
-        let needs = Needs::of(of_others.iter().flatten().chain(of_rows));
+        let of_others = of_others.iter().flatten().chain(&self.of_schedules);
+        let needs = Needs::of(of_others.chain(of_rows));
         let changes = json!({
             "version": self.version,
             "at": at,

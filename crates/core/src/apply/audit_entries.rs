@@ -7,7 +7,7 @@ use crate::command::{Command, CreateLabelled, Declare, Entry};
 use crate::data::exchange::{Binding, Destination};
 use crate::data::job::JobState;
 use crate::data::labels::Labels;
-use crate::data::outcome::Outcome;
+use crate::data::outcome::{Outcome, Removal};
 use crate::data::quota::Quota;
 use crate::data::settings::QueueSettings;
 use crate::data::version::{QUIET_AUDIT, USERS};
@@ -149,7 +149,14 @@ impl Command {
     pub fn took_effect(&self, outcome: &Outcome) -> bool {
         match outcome {
             Outcome::Rejected(_) | Outcome::TransactionRefused { .. } => false,
-            Outcome::Published { accepted, .. } => !accepted.is_empty(),
+            Outcome::Published { accepted, .. } => match self {
+                Command::RunSchedule(_) => accepted.iter().any(|range| !range.duplicate),
+                _ => !accepted.is_empty(),
+            },
+            Outcome::Removed { outcomes } if matches!(self, Command::CancelMessage(_)) => {
+                !outcomes.contains(&Removal::NotFound)
+            }
+            Outcome::Schedule { changed, .. } => *changed,
             Outcome::Pushed { created, .. } => *created,
             Outcome::UserChanged { changed, .. } | Outcome::TlsPolicySet { changed } => *changed,
             Outcome::Queue { created, .. } | Outcome::Declared { created } => {

@@ -21,8 +21,13 @@ impl State {
         let namespace = self.find_namespace(name)?;
         let queues = namespace.queues.len() as u64;
         let exchanges = namespace.exchanges.len() as u64;
-        if queues + exchanges > 0 {
-            return Err(Rejection::NamespaceNotEmpty { queues, exchanges });
+        let schedules = namespace.schedules;
+        if queues + exchanges + schedules > 0 {
+            return Err(Rejection::NamespaceNotEmpty {
+                queues,
+                exchanges,
+                schedules,
+            });
         }
         if let Some(part) = self.delete_part_of_namespace(name) {
             return Ok(part);
@@ -84,6 +89,7 @@ mod tests {
         let busy = Rejection::NamespaceNotEmpty {
             queues: 1,
             exchanges: 0,
+            schedules: 0,
         };
         assert_eq!(script.refused(command("n")), busy);
         script.run(Command::DeleteQueue(crate::command::DeleteQueue {

@@ -46,6 +46,10 @@ impl State {
                     + self.effort_to_publish(&c.publish, headers)
             }
             Command::Push(c) => self.effort_to_publish(&c.publish, headers),
+            Command::SettleWithOutput(c) => self.effort_to_settle(&c.settle, now),
+            Command::AdvanceSchedule(_) | Command::RunSchedule(_) => {
+                (command.publish()).map_or(0, |publish| self.effort_to_publish(publish, headers))
+            }
             Command::Pop(c) => c.queues.len() as u64 + u64::from(c.count),
             Command::TrimList(c) => named(&c.namespace, &c.queue).map_or(0, |queue| {
                 let kept = queue.ages_of(c.start, c.stop);
@@ -123,6 +127,12 @@ impl State {
             | Command::SetTlsPolicy(_)
             | Command::SetQuota(_)
             | Command::Note
+            | Command::ReportProgress(_)
+            | Command::CancelMessage(_)
+            | Command::CreateSchedule(_)
+            | Command::UpdateSchedule(_)
+            | Command::PauseSchedule(_)
+            | Command::DeleteSchedule(_)
             | Command::CreateNamespace(_)
             | Command::CreateQueue(_)
             | Command::CreateGroup(_)
@@ -176,12 +186,14 @@ impl State {
         effort
     }
 
-    /// The effort to add `count` messages to these queues. Evictions, keys and deduplication ids cost one step per message; otherwise each
+    /// The effort to add `count` messages to these queues. Evictions, keys, deduplication ids and status records cost one step per message; otherwise each
     /// consumer's turn costs one.
     fn effort_to_put(&self, queues: &[QueueId], count: u32, one_by_one: bool) -> u64 {
         let (count, quantum) = (u64::from(count), u64::from(limits::ROUND_ROBIN_QUANTUM));
         let queues = queues.iter().filter_map(|id| self.queues.get(id));
-        let each = queues.map(|queue| match one_by_one || queue.settings.has_limit() {
+        let is_costly =
+            |queue: &Queue| queue.settings.has_limit() || queue.settings.keep_results_ms.is_some();
+        let each = queues.map(|queue| match one_by_one || is_costly(queue) {
             true => count,
             false => count
                 .div_ceil(quantum)
@@ -228,7 +240,10 @@ impl State {
         let group = &queue.group;
         let others = (group.sessions.len() + group.attempts.len()) as u64;
         let bindings = self.effort_to_unbind(RouteTarget::Queue(queue.id));
-        group.messages().saturating_add(others + bindings)
+        let statuses = self.context.statuses.of(queue.id).map_or(0, |it| it.count);
+        group
+            .messages()
+            .saturating_add(others + bindings + statuses)
     }
 
     fn effort_to_unbind(&self, target: RouteTarget) -> u64 {

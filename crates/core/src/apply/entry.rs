@@ -169,6 +169,7 @@ impl State {
     fn begin_entry(&mut self) {
         let context = &mut self.context;
         context.deduplication.forget_due(context.lease_now);
+        (context.statuses).forget_due(context.wall_now, &mut context.messages);
         context.expired_left = limits::EXPIRED_PER_ENTRY_MAX;
         context.expired.clear();
         context.wake_left = limits::WOKEN_PER_ENTRY_MAX;

@@ -31,6 +31,7 @@ mod forward_dead_letters;
 mod named_consumers;
 mod node_booted;
 mod note_declaration;
+mod occurrences;
 mod open_producer;
 mod pop;
 mod publish;
@@ -39,6 +40,7 @@ mod push;
 mod receive;
 mod remove_messages;
 mod retire_node;
+mod schedules;
 mod secrets;
 mod seek_group;
 mod sessions_lost;
@@ -49,6 +51,7 @@ mod set_version;
 mod settings;
 mod settle;
 mod start_job;
+mod statuses;
 mod transact;
 mod trim;
 mod update_exchange;
@@ -122,6 +125,15 @@ impl State {
             Command::Expire(command) => self.expire(command),
             Command::AsConsumer(command) => self.as_consumer(at, command),
             Command::AcknowledgePending(command) => self.acknowledge_pending(command),
+            Command::SettleWithOutput(command) => self.settle_with_output(at, command),
+            Command::ReportProgress(command) => self.report_progress(command),
+            Command::CancelMessage(command) => Ok(self.cancel_message(command)),
+            Command::CreateSchedule(command) => self.create_schedule(at.index, command),
+            Command::UpdateSchedule(command) => self.update_schedule(at.index, command),
+            Command::PauseSchedule(command) => self.pause_schedule(at.index, command),
+            Command::DeleteSchedule(command) => self.delete_schedule(command),
+            Command::AdvanceSchedule(command) => self.advance_schedule(at, command, headers),
+            Command::RunSchedule(command) => self.run_schedule(at, command, headers),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),

@@ -10,6 +10,7 @@ use crate::data::labels::Labels;
 use crate::data::limits::POP_QUEUES_MAX;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::places::{End, Located};
+use crate::data::status::Exit;
 use crate::data::trace::Happened;
 use crate::dead_letters::give_up::Move;
 use crate::queue::Queue;
@@ -126,7 +127,7 @@ impl Queue {
         let offset = message.at.offset;
         context.trace_message(self.id, offset, message.id, Happened::Acknowledged);
         self.take_out(offset, 1, context);
-        self.forget(offset, 1, context);
+        self.depart(offset, 1, Exit::Acknowledged(None), context);
         self.spend(1, context.lease_now);
         let counters = &mut self.counters;
         counters.granted = counters.granted.saturating_add(1);

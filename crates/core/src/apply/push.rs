@@ -39,7 +39,7 @@ impl State {
         };
         if !command.publish.runs.is_empty()
             && let Outcome::Published { accepted, refused } =
-                self.publish_checked(at, &command.publish, headers)?
+                self.publish_checked(at, &command.publish, headers, None)?
         {
             let mut reasons = refused.into_iter().map(|item| item.rejection);
             if let Some(rejection) = reasons.find(|why| *why != Rejection::BatchRefused) {

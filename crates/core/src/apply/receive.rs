@@ -164,6 +164,7 @@ mod tests {
             atomic: true,
             keys: vec![],
             deduplication_ids: vec![],
+            publisher: UserId::ANONYMOUS,
             runs: vec![PublishRun {
                 exchange: "".into(),
                 priority: crate::data::limits::PRIORITY_DEFAULT,

@@ -10,6 +10,7 @@ use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, SessionId, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection, SettleException, SettleStatus};
+use crate::data::status::{Exit, Output};
 use crate::data::trace::{Happened, ReasonAt};
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES, SETTLEMENTS_BY_OWNER};
 use crate::delivery::late_settlement::Settlement;
@@ -22,6 +23,16 @@ use crate::state::State;
 impl State {
     /// Applies a `Settle`. `place` is the command's index in its log entry.
     pub(super) fn settle(&mut self, place: u32, command: &Settle) -> Answer {
+        self.settle_with(place, command, None)
+    }
+
+    /// Applies a `Settle` that may have an output, which requires that it names one lease.
+    pub(super) fn settle_with(
+        &mut self,
+        place: u32,
+        command: &Settle,
+        output: Option<Output>,
+    ) -> Answer {
         check(
             (1..=limits::SETTLE_RANGES_MAX).contains(&command.ranges.len()),
             "ranges",
@@ -39,6 +50,7 @@ impl State {
             heard_of: Vec::new(),
             command,
             place,
+            output,
         };
         let mut exceptions = Vec::new();
         for (place, range) in command.ranges.iter().enumerate() {
@@ -98,6 +110,9 @@ impl State {
                 Some((first, lease)) => {
                     let mut stop = end.min(first.plus(u64::from(lease.count)));
                     if !matches!(range.kind, SettleKind::Ack | SettleKind::Extend { .. }) {
+                        // A cancelled message is settled by itself, since it leaves while its neighbours may be retried.
+                        let cancelled = queue.first_cancelled(at, stop, &self.context);
+                        stop = cancelled.map_or(stop, |first| first.max(at.plus(1)));
                         let next = self.recall_for(range.queue, at, stop, None);
                         stop = next.map_or(stop, |next| next.end());
                     }
@@ -204,7 +219,7 @@ impl State {
         let has_ended = match kind {
             SettleKind::Ack => {
                 context.trace_leases(id, from, messages, Happened::Acknowledged);
-                queue.forget(from, messages, context);
+                queue.depart(from, messages, Exit::Acknowledged(by.output), context);
                 let acknowledged = &mut queue.counters.acknowledged;
                 *acknowledged = acknowledged.saturating_add(messages);
                 true
@@ -254,6 +269,7 @@ struct Settler<'a> {
     command: &'a Settle,
     /// The command's index in its entry.
     place: u32,
+    output: Option<Output>,
 }
 
 impl<'a> Settler<'a> {
@@ -264,6 +280,7 @@ impl<'a> Settler<'a> {
             .map(|index| (self.command.reason(index), ReasonAt { place, index }));
         Settlement {
             kind: range.kind,
+            output: self.output,
             reason: reason.filter(|(text, _)| !text.is_empty()),
         }
     }

@@ -14,6 +14,7 @@ use crate::data::row::{
     Alone, AttemptRow, BindingRow, LeaseRow, MetaRow, ParkedRow, QueueRow, Remembered, RouteTarget,
     Row, RowKey, RunSeries, StoredSpan, UntilDoneId, WindowId,
 };
+use crate::data::status::StatusRecord;
 use crate::data::version::STATE_VERSION;
 use crate::exchanges::Exchange;
 use crate::group::line::LinePosition;
@@ -116,6 +117,7 @@ enum Part {
     KeptExpiries(Offset, Vec<StoredSpan>),
     WindowIds(u64, Vec<WindowId>),
     UntilDoneIds(Offset, Vec<UntilDoneId>),
+    Statuses(Offset, Vec<(Offset, StatusRecord)>),
 }
 
 impl Restoring {
@@ -221,6 +223,10 @@ impl Restoring {
             (RowKey::UntilDoneIds(id, at), Row::UntilDoneIds(ids)) => {
                 (id, Part::UntilDoneIds(at, ids))
             }
+            (RowKey::Statuses(id, at), Row::Statuses(row)) => (id, Part::Statuses(at, row)),
+            (RowKey::Schedule(name), Row::Schedule(row)) => {
+                return self.state.schedules.load(name, row);
+            }
             _ => return false,
         };
         // Insert the row at once if its queue is already restored, to avoid buffering many rows. Leases must wait, since they need their session.
@@ -284,6 +290,11 @@ impl Restoring {
         for id in state.exchanges.keys().copied().collect::<Vec<_>>() {
             state.note_if_unbound(id);
         }
+        for name in state.schedules.rows.keys().cloned().collect::<Vec<_>>() {
+            if !state.count_schedules(&name.namespace, 1) {
+                return Err(error("a schedule has no namespace"));
+            }
+        }
         if !state.labels_have_owners() {
             return Err(error("labels belong to nothing"));
         }
@@ -313,6 +324,7 @@ impl Restoring {
         for queue in state.queues.values_mut() {
             if !queue.derive(&mut state.context.messages, &mut state.context.reasons)
                 || !queue.derive_lines(&state.context)
+                || !queue.statuses_agree(&state.context)
             {
                 return Err(error("the messages of a queue contradict each other"));
             }
@@ -544,6 +556,9 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
         Part::UntilDoneIds(at, chunk) => {
             let ids = &mut context.deduplication;
             ids.load_until_done(id, &queue.namespace, at, chunk)
+        }
+        Part::Statuses(at, row) => {
+            (context.statuses).load((id, queue.source), at, row, &mut context.messages)
         }
         Part::Settled(bucket, at, row) => {
             let due = crate::group::settled::forgotten_at(bucket);

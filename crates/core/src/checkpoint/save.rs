@@ -59,7 +59,11 @@ impl State {
         for (number, row) in self.audit.iter() {
             rows.push((RowKey::Audit(*number), Row::Audit(row.clone())));
         }
+        for (name, row) in self.schedules.rows.iter() {
+            rows.push((RowKey::Schedule(name.clone()), Row::Schedule(row.clone())));
+        }
         self.context.deduplication.rows(&mut rows);
+        self.context.statuses.rows(&mut rows);
         rows.extend(self.labels.rows());
         rows.extend(self.context.reasons.rows());
         rows.sort_by(|a, b| a.0.cmp(&b.0));
@@ -140,6 +144,13 @@ impl State {
         });
         let ids = &mut self.context.deduplication;
         ids.drain_changes(rows_left, &mut tell_new);
+        (self.context.statuses).drain_changes(rows_left, &mut tell_new);
+        self.schedules.rows.drain_dirty(rows_left, |name, row| {
+            tell_new(
+                RowKey::Schedule(name.clone()),
+                row.cloned().map(Row::Schedule),
+            );
+        });
         while *rows_left > 0
             && let Some(id) = self.context.dirty.first()
         {

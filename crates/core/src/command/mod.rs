@@ -128,6 +128,8 @@ mod lists;
 mod messages;
 mod named_consumers;
 mod publishing;
+mod schedules;
+pub mod statuses;
 mod topology;
 mod transactions;
 mod users;
@@ -146,6 +148,8 @@ pub use self::lists::*;
 pub use self::messages::*;
 pub use self::named_consumers::*;
 pub use self::publishing::*;
+pub use self::schedules::*;
+pub use self::statuses::*;
 pub use self::topology::*;
 pub use self::transactions::*;
 pub use self::users::*;
@@ -163,7 +167,8 @@ pub struct Entry {
     /// depends on them. A record is ignored if its index has no command, or if the command's outcome shows that nothing was done:
     ///
     /// * `Rejected`, `TransactionRefused`, or `Published` with nothing accepted;
-    /// * `UserChanged` or `TlsPolicySet` with `changed` false;
+    /// * `UserChanged`, `TlsPolicySet` or `Schedule` with `changed` false;
+    /// * a duplicate for `RunSchedule`, or `NotFound` for `CancelMessage`;
     /// * `created` false, for `Push`, `CreateQueue`, `CreateGroup`, `CreateExchange`, `CreateBinding` or `Declare`.
     ///
     /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and the following are ignored, too:
@@ -186,6 +191,7 @@ impl Entry {
         match self.commands.get(at.place as usize) {
             Some(Command::Settle(settle)) => settle.reason(at.index),
             Some(Command::Transact(transact)) => transact.settle.reason(at.index),
+            Some(Command::SettleWithOutput(command)) => command.settle.reason(at.index),
             _ => "",
         }
     }
@@ -296,6 +302,24 @@ pub enum Command {
     AsConsumer(AsConsumer),
     /// Acknowledges messages of such consumers by their offsets.
     AcknowledgePending(AcknowledgePending),
+    /// Ends a lease, and stores a result or a traceback.
+    SettleWithOutput(SettleWithOutput),
+    /// Stores how far the work on a leased message has come.
+    ReportProgress(ReportProgress),
+    /// Removes a waiting message, or marks a leased one.
+    CancelMessage(CancelMessage),
+    /// Makes a schedule.
+    CreateSchedule(CreateSchedule),
+    /// Changes a schedule's settings.
+    UpdateSchedule(UpdateSchedule),
+    /// Pauses or resumes a schedule.
+    PauseSchedule(PauseSchedule),
+    /// Removes a schedule.
+    DeleteSchedule(DeleteSchedule),
+    /// Publishes or skips the next occurrence of a schedule.
+    AdvanceSchedule(AdvanceSchedule),
+    /// Publishes a schedule's message now.
+    RunSchedule(RunSchedule),
     /// A node's process started.
     NodeBooted(NodeBooted),
     /// A node's process is gone, as the leader sees it.
@@ -323,13 +347,18 @@ pub enum Command {
 }
 
 impl Command {
-    /// The publish inside a `Publish`, `Transact` or `Push`. These commands locate their message bodies in the log in the same way.
+    /// The publish inside the command, if it has one. All these commands locate their message bodies in the log in the same way.
     #[must_use]
     pub fn publish(&self) -> Option<&Publish> {
         match self {
             Self::Publish(publish) => Some(publish),
             Self::Transact(transact) => Some(&transact.publish),
             Self::Push(push) => Some(&push.publish),
+            Self::AdvanceSchedule(AdvanceSchedule {
+                step: ScheduleStep::Publish(publish),
+                ..
+            })
+            | Self::RunSchedule(RunSchedule { publish, .. }) => Some(publish),
             _ => None,
         }
     }

@@ -145,6 +145,8 @@ pub struct Publish {
     pub keys: Vec<Option<KeyHash>>,
     /// The deduplication id of each message; empty if no message has one. The length is checked as for `keys`.
     pub deduplication_ids: Vec<Option<DeduplicationHash>>,
+    /// The publishing user, for [status records](super::statuses). The state machine does not look it up.
+    pub publisher: UserId,
 }
 
 impl Publish {

@@ -156,12 +156,12 @@ pub struct DeleteUser {
 /// # Counts
 ///
 /// Creating a queue, stream, group or exclusive queue fails with `QuotaExceeded` if the namespace already has `max_queues` or more.
-/// `max_routes` limits exchanges and bindings in the same way. The quota is checked directly after the cluster's own limit
+/// `max_routes` limits exchanges, bindings and schedules in the same way. The quota is checked directly after the cluster's own limit
 /// (`TooMany` `queues`, `exchanges` or `bindings`), so redeclaring an existing resource is never refused.
 ///
 /// # Bytes
 ///
-/// Only the messages of a `Publish` or a `Transact` are checked. Dead letters, redrives, moves and corrections in a group are not, but they
+/// Only published messages, results and tracebacks are checked. Dead letters, redrives, moves and corrections in a group are not, but they
 /// count towards the usage afterwards, so the usage may exceed the limit.
 ///
 /// * A command's *room* is `max_bytes` minus the usage at its start (at least 0), plus the bytes that it frees in work queues: those of the

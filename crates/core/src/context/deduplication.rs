@@ -57,6 +57,14 @@ impl RememberedIds {
         chunk.get(found).map(|id| id.hash)
     }
 
+    /// The deduplication id of a message, if the queue remembers that id for a window.
+    pub(crate) fn in_window(&self, queue: QueueId, id: MessageId) -> Option<DeduplicationHash> {
+        let ids = self.queues.get(&queue)?;
+        let chunk = ids.windows.get(&ids.window_chunk_from(id)?)?;
+        let found = chunk.iter().find(|it| it.message_id == id)?;
+        Some(found.hash)
+    }
+
     /// The number of ids in the cluster.
     pub(crate) fn count(&self) -> u64 {
         self.counts.all

@@ -6,6 +6,7 @@ pub(crate) mod deduplication;
 mod fates;
 pub(crate) mod reasons;
 pub(crate) mod session;
+pub(crate) mod statuses;
 pub(crate) mod timer;
 
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -68,6 +69,8 @@ pub(crate) struct ApplyContext {
     pub(crate) reasons: Reasons,
     /// The deduplication ids of all queues.
     pub(crate) deduplication: RememberedIds,
+    /// The status records of all queues.
+    pub(crate) statuses: statuses::Statuses,
     /// The events of the entry being applied.
     pub(crate) events: Vec<Event>,
     /// The trace of the entry being applied.

@@ -11,6 +11,7 @@ use crate::data::outcome::{
     AcceptedRange, Outcome, RefusedItem, Rejection, Removal, SettleException, SettleStatus,
 };
 use crate::data::places::Located;
+use crate::data::schedule::OccurrenceOutcome;
 use crate::data::user::UserRow;
 
 /// Folds one word into a digest.
@@ -269,6 +270,21 @@ impl Fold {
                 self.each(messages, Self::located);
                 self.each(next.as_slice(), |digest, next| digest.word(next.offset.0));
             }
+            Outcome::ProgressReported {
+                stored,
+                cancel_requested,
+            } => self.words([28, u64::from(*stored), u64::from(*cancel_requested)]),
+            Outcome::Schedule { revision, changed } => {
+                self.words([29, *revision, u64::from(*changed)])
+            }
+            Outcome::Advanced { count, outcome } => {
+                self.words([30, *count]);
+                self.words(match *outcome {
+                    OccurrenceOutcome::Published(id) => [0, id.0],
+                    OccurrenceOutcome::Manual(id) => [1, id.0],
+                    OccurrenceOutcome::Skipped(reason) => [2, reason as u64],
+                });
+            }
             Outcome::TlsPolicySet { changed } => self.words([21, u64::from(*changed)]),
             Outcome::UserChanged { user, changed } => {
                 self.word(22);
@@ -347,11 +363,18 @@ impl Fold {
                 self.word(5);
                 self.text(namespace);
             }
-            Rejection::NamespaceNotEmpty { queues, exchanges } => {
+            Rejection::NamespaceNotEmpty {
+                queues,
+                exchanges,
+                schedules,
+            } => {
                 self.word(6);
                 self.word(*queues);
                 if *exchanges > 0 {
                     self.word(*exchanges);
+                }
+                if *schedules > 0 {
+                    self.word(*schedules);
                 }
             }
             Rejection::QueueNotFound { namespace, queue } => {
@@ -505,6 +528,16 @@ impl Fold {
                 self.text(queue);
                 self.word(*consumers);
             }
+            Rejection::ScheduleNotFound { schedule } => {
+                self.word(51);
+                self.text(&schedule.name);
+            }
+            Rejection::ScheduleExists { schedule, differs } => {
+                self.word(52);
+                self.text(&schedule.name);
+                self.each(differs, |fold, name| fold.text(name));
+            }
+            Rejection::ScheduleElsewhere => self.word(53),
             Rejection::LastAdmin => self.word(46),
             Rejection::ProducerOfOtherUser { name } => {
                 self.word(47);
@@ -577,6 +610,15 @@ impl Fold {
                 self.word(3);
                 self.wide(session.0);
                 self.owner(*from);
+            }
+            Event::CancelRequested {
+                session,
+                owner,
+                offset,
+            } => {
+                self.words([9, offset.0]);
+                self.wide(session.0);
+                self.owner(*owner);
             }
             Event::Ready { queue } => self.words([4, queue.0]),
             Event::PositionMoved { queue } => self.words([8, queue.0]),

@@ -32,6 +32,15 @@ pub enum Event {
         /// The number of messages whose leases were lost.
         count: u32,
     },
+    /// Somebody has cancelled a message that a consumer holds. The lease continues.
+    CancelRequested {
+        /// The consumer's session.
+        session: SessionId,
+        /// The session's current or last owner.
+        owner: Owner,
+        /// The message's offset in the session's queue.
+        offset: Offset,
+    },
     /// A session ended.
     SessionEnded {
         /// The session.

@@ -48,6 +48,8 @@ pub enum FateKind {
     Held,
     /// The message is removed.
     Dropped,
+    /// The message is removed, because it was cancelled while it was leased.
+    Cancelled,
     /// The stream cut the message while it was leased.
     Cut,
 }

@@ -56,6 +56,8 @@ number!(
 impl UserId {
     /// The user who makes the calls that have no login.
     pub const ANONYMOUS: Self = Self(0);
+    /// No user: the publisher of a schedule's messages, and of those whose publisher is not known.
+    pub const NOBODY: Self = Self(u64::MAX);
 }
 
 number!(

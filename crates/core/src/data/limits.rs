@@ -296,6 +296,36 @@ pub const REASON_OVERHEAD_BYTES: usize = 128;
 pub const REASON_ID_MAX: u32 = (1 << 20) - 1;
 /// A message is failing once this many of its deliveries in one queue have failed.
 pub const FAILING_DELIVERIES_MIN: u32 = 2;
+/// Shortest time for which a queue keeps results, in ms.
+pub const KEEP_RESULTS_MS_MIN: u64 = 1_000;
+/// Largest stored result or traceback, in bytes: 1 MiB, and its content type.
+pub const OUTPUT_BYTES_MAX: u32 = (1 << 20) + 512;
+/// The progress of finished work, in millionths.
+pub const PROGRESS_WHOLE: u32 = 1_000_000;
+/// Longest progress note, in bytes.
+pub const NOTE_BYTES_MAX: usize = 4 << 10;
+/// Maximum total bytes of the progress notes in a cluster; lower in this crate's tests.
+pub const ALL_NOTES_BYTES_MAX: usize = if cfg!(test) { 10 << 10 } else { 256 << 20 };
+/// How many users a status record remembers beside the first publisher of its message.
+pub const OTHER_PUBLISHERS_MAX: usize = 64;
+/// The status records of this many neighbouring offsets are one row.
+pub const STATUS_CHUNK: u64 = 64;
+/// Maximum number of status records that one entry forgets; lower in this crate's tests.
+pub const FORGOTTEN_STATUSES_PER_ENTRY_MAX: usize = if cfg!(test) { 100 } else { 10_000 };
+/// The deadline for forgetting status records is rounded up to a multiple of this many ms of wall time, so a quiet cluster ticks rarely.
+pub const STATUS_TICK_MS: u64 = 1_000;
+/// Maximum number of schedules in a cluster; lower in this crate's tests.
+pub const SCHEDULES_MAX: usize = if cfg!(test) { 20 } else { 1_000_000 };
+/// Shortest interval of a schedule, in ms.
+pub const INTERVAL_MS_MIN: u64 = 1_000;
+/// Largest message of a schedule, in bytes.
+pub const SCHEDULE_MESSAGE_BYTES_MAX: usize = 64 << 10;
+/// Maximum total bytes of the messages of all schedules; lower in this crate's tests.
+pub const ALL_SCHEDULE_BYTES_MAX: usize = if cfg!(test) { 100 << 10 } else { 256 << 20 };
+/// Records in the history of a schedule.
+pub const SCHEDULE_HISTORY_MAX: usize = 10;
+/// How many copies of a schedule's last message are watched for `skip_overlapping`.
+pub const SCHEDULE_COPIES_MAX: usize = 100;
 /// Live bodies are counted in buckets of this many log indexes.
 pub const BODY_BUCKET_INDEXES: u64 = 64;
 /// Maximum number of rows that a checkpoint or a listing processes each time it locks the state.

@@ -8,6 +8,7 @@ use crate::data::fate::SettleFate;
 use crate::data::grant::Grant;
 use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId, SecretId};
 use crate::data::places::{Located, TimedOffset};
+use crate::data::schedule::{OccurrenceOutcome, ScheduleName};
 use crate::data::user::UserRow;
 
 /// Answer to one command.
@@ -92,7 +93,7 @@ pub enum Outcome {
         /// Whether more leases remain to be ended.
         more: bool,
     },
-    /// The result of a `RemoveMessages`.
+    /// The result of a `RemoveMessages` or a `CancelMessage`.
     Removed {
         /// One result for each message in the command, in the same order.
         outcomes: Vec<Removal>,
@@ -182,6 +183,27 @@ pub enum Outcome {
         exceptions: Vec<SettleException>,
         /// What the nacks and rejects did, in request order. The digest does not cover it.
         fates: Vec<SettleFate>,
+    },
+    /// The result of a `ReportProgress`.
+    ProgressReported {
+        /// Whether the lease is current, so that the progress was stored.
+        stored: bool,
+        /// Whether the lease is current, and somebody has cancelled its message.
+        cancel_requested: bool,
+    },
+    /// A schedule is in the state that the command asked for.
+    Schedule {
+        /// Its revision.
+        revision: u64,
+        /// Whether the command created or changed it.
+        changed: bool,
+    },
+    /// A schedule has moved on.
+    Advanced {
+        /// The number of occurrences that it passed.
+        count: u64,
+        /// What became of them.
+        outcome: OccurrenceOutcome,
     },
     /// A transaction took effect, through this command or an earlier one with the same request id.
     Transacted {
@@ -294,12 +316,14 @@ pub enum Rejection {
         /// Its name.
         namespace: String,
     },
-    /// The namespace still has queues or exchanges.
+    /// The namespace still has queues, exchanges or schedules.
     NamespaceNotEmpty {
         /// How many queues.
         queues: u64,
         /// How many exchanges.
         exchanges: u64,
+        /// How many schedules.
+        schedules: u64,
     },
     /// No such queue.
     QueueNotFound {
@@ -488,7 +512,8 @@ pub enum Rejection {
     /// A cap of the cluster is reached.
     TooMany {
         /// The limited resource: `producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`,
-        /// `jobs`, `bytes of labels`, `users`, or `secrets` (of one user).
+        /// `jobs`, `bytes of labels`, `users`, `secrets` (of one user), `schedules`, `bytes of scheduled messages`, or
+        /// `bytes of progress notes`.
         what: &'static str,
         /// The cap.
         limit: u64,
@@ -535,6 +560,20 @@ pub enum Rejection {
         /// The value of the limit.
         limit: u64,
     },
+    /// No such schedule.
+    ScheduleNotFound {
+        /// Its name.
+        schedule: ScheduleName,
+    },
+    /// The schedule exists with other settings.
+    ScheduleExists {
+        /// Its name.
+        schedule: ScheduleName,
+        /// The settings that differ: see [`crate::ScheduleSettings::differences`].
+        differs: Vec<&'static str>,
+    },
+    /// The schedule has changed or moved on since the step was computed, or the step is early.
+    ScheduleElsewhere,
     /// The quota of a namespace has no room for a message.
     QuotaFull {
         /// The namespace's name.

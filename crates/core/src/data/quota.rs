@@ -16,8 +16,8 @@ pub struct Quota {
 pub struct QuotaUse {
     /// Its work queues, streams and consumer groups.
     pub queues: u64,
-    /// The sum of [`crate::QueueView::bytes`] over its queues, saturating at `u64::MAX`.
+    /// The sum of [`crate::QueueView::bytes`] over its queues, plus their results and tracebacks, saturating at `u64::MAX`.
     pub bytes: u64,
-    /// Its exchanges and bindings.
+    /// Its exchanges, bindings and schedules.
     pub routes: u64,
 }

@@ -35,6 +35,8 @@ use crate::data::id::{
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
 use crate::data::quota::Quota;
+use crate::data::schedule::{ScheduleName, ScheduleRow};
+use crate::data::status::StatusRecord;
 use crate::data::tls::TlsRule;
 use crate::data::user::UserRow;
 
@@ -137,6 +139,10 @@ pub enum RowKey {
     User(UserId),
     /// A row of the audit log, by its number: [`Row::Audit`].
     Audit(u64),
+    /// Status records, by the first offset of a chunk of [`crate::data::limits::STATUS_CHUNK`]: [`Row::Statuses`].
+    Statuses(QueueId, Offset),
+    /// A schedule: [`Row::Schedule`].
+    Schedule(ScheduleName),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -205,6 +211,10 @@ pub enum Row {
     User(alloc::sync::Arc<UserRow>),
     /// A row of the audit log. Boxed because it is much larger than the other variants.
     Audit(alloc::boxed::Box<AuditRow>),
+    /// At least one status record, ascending by offset.
+    Statuses(Vec<(Offset, StatusRecord)>),
+    /// A schedule. Boxed because it is much larger than the other variants.
+    Schedule(alloc::boxed::Box<ScheduleRow>),
 }
 
 /// An exchange.

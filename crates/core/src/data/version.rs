@@ -142,3 +142,9 @@ pub const UNCOUNTED_DELIVERIES: u32 = RELEASE_0_4_0;
 
 /// A dead letter's history records the exchanges and routing keys by which it travelled.
 pub const DEAD_LETTER_ROUTES: u32 = RELEASE_0_4_0;
+
+/// A queue can keep how each message ended, and its result. A leased message has a progress, and can be cancelled.
+pub const STATUSES: u32 = RELEASE_0_4_0;
+
+/// Schedules publish messages at recurring times.
+pub const SCHEDULES: u32 = RELEASE_0_4_0;

@@ -16,6 +16,7 @@ use crate::data::id::{JobId, KeyHash, Offset, QueueId, WallTime};
 use crate::data::limits;
 use crate::data::row::{ParkedRow, Run};
 use crate::data::settings::OnReject;
+use crate::data::status::{Exit, StatusRecord};
 use crate::data::trace::{Happened, MovedTo};
 use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
 use crate::group::failed::{FailureStatus, Record};
@@ -137,6 +138,13 @@ impl State {
                 }
                 continue;
             }
+            if queue.is_cancelled(offset, &self.context) {
+                if let Some((queue, context)) = self.change(id) {
+                    (context.fates).record(offset, 1, FateKind::Cancelled, &queue.settings);
+                    queue.remove_cancelled(offset, context);
+                }
+                continue;
+            }
             let disposal = self.disposal(queue, offset, reason);
             let target = queue.settings.dead_letter.as_ref();
             let fate = match disposal {
@@ -177,7 +185,7 @@ impl State {
     pub(crate) fn remove_given_up(&mut self, id: QueueId, offset: Offset, reason: DeathReason) {
         if let Some((queue, context)) = self.change(id) {
             queue.trace(offset, Happened::Dropped(reason), context);
-            queue.forget(offset, 1, context);
+            queue.depart(offset, 1, Exit::Dropped(reason), context);
             let gone = match reason {
                 DeathReason::Expired => &mut queue.counters.expired,
                 _ => &mut queue.counters.dropped,
@@ -224,6 +232,8 @@ impl State {
         by: Move<'_>,
     ) {
         let in_order = self.has(DEAD_LETTERS);
+        let heir = self.heir_among(targets);
+        let mut status = self.status_for_heir(id, offset, heir);
         let Some((queue, context)) = self.change(id) else {
             return;
         };
@@ -245,7 +255,15 @@ impl State {
         // Keep a reference to the reason during the move: this may be the only message that has it.
         let its_reason = failures.and_then(|failures| failures.reason);
         context.reasons.hold(its_reason, 1);
-        queue.forget(offset, 1, context);
+        let exit = heir.map_or(Exit::Deleted, |to| {
+            let death = match by {
+                Move::DeadLetter(_) => death.map(|(reason, _)| reason),
+                Move::Undo => history.deaths.last().map(|last| last.reason),
+                Move::Redrive(_) => None,
+            };
+            Exit::Moved { to, death }
+        });
+        queue.depart(offset, 1, exit, context);
         let out = match by {
             Move::DeadLetter(_) => &mut queue.counters.dead_lettered_out,
             Move::Redrive(_) | Move::Undo => &mut queue.counters.moved,
@@ -265,6 +283,9 @@ impl State {
                 return self.context.halt("a dead-letter target is gone");
             };
             let to = queue.take_in(run, priority, key, &history, failures, context);
+            if queue.is_work_queue() {
+                queue.take_over_status(to.offset, status.take(), context);
+            }
             let what = match (by, death) {
                 (Move::DeadLetter(_), Some((reason, _))) => Happened::DeadLettered(reason, to),
                 _ => Happened::Moved(to),
@@ -277,6 +298,39 @@ impl State {
             *came = came.saturating_add(1);
         }
         self.context.reasons.release(its_reason, 1);
+    }
+
+    /// Where the status of a message continues if it moves to `targets`: at the end of the first work queue, or else in the first target.
+    pub(crate) fn heir_among(&self, targets: &[QueueId]) -> Option<MovedTo> {
+        let mut ends = self.ends_of_work_queues(targets);
+        ends.next().or_else(|| {
+            let (queue, offset) = (*targets.first()?, Offset(0));
+            Some(MovedTo { queue, offset })
+        })
+    }
+
+    /// The record with which `heir` continues the status of a message. Only a work queue can, so otherwise the traceback stays behind.
+    pub(crate) fn status_for_heir(
+        &mut self,
+        id: QueueId,
+        offset: Offset,
+        heir: Option<MovedTo>,
+    ) -> Option<StatusRecord> {
+        let queue = self.queues.get(&id)?;
+        if !queue.has_statuses(&self.context) || !self.queues.get(&heir?.queue)?.is_work_queue() {
+            return None;
+        }
+        queue.hand_over_status(offset, &mut self.context)
+    }
+
+    /// The places that the next message gets in those of the `queues` that are work queues.
+    pub(crate) fn ends_of_work_queues(&self, queues: &[QueueId]) -> impl Iterator<Item = MovedTo> {
+        let queues = queues.iter().filter_map(|id| self.queues.get(id));
+        let work_queues = queues.filter(|queue| queue.is_work_queue());
+        work_queues.map(|queue| MovedTo {
+            queue: queue.id,
+            offset: self.context.messages[queue.source].next_offset,
+        })
     }
 
     /// The queue's first parked message that does not block a key, and where it can go now. `None` if the parked messages must stay.

@@ -4,6 +4,7 @@ use crate::command::{MessageAt, Taken};
 use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::Rejection;
 use crate::data::row::ParkedRow;
+use crate::data::status::Exit;
 use crate::data::trace::Happened;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
@@ -75,10 +76,14 @@ impl State {
     }
 
     /// Removes the message that a publish replaces. If it blocked its key, the key stays blocked until [`State::fill_place`], after the publish.
-    pub(crate) fn delete_taken(&mut self, at: MessageAt) -> Option<(QueueId, KeptPlace)> {
+    pub(crate) fn delete_taken(
+        &mut self,
+        at: MessageAt,
+        exit: Exit,
+    ) -> Option<(QueueId, KeptPlace)> {
         let (queue, context) = self.change(at.queue)?;
         let place = queue.keep_place(at.offset, &mut context.messages);
-        self.delete_message(at);
+        self.remove_as(at, exit);
         self.recheck_parked(at.queue);
         Some((at.queue, place?))
     }
@@ -102,10 +107,14 @@ impl State {
 
     /// Removes a message that exists and is not leased. The caller rechecks the queue's parked messages when it is done.
     pub(crate) fn delete_message(&mut self, at: MessageAt) {
+        self.remove_as(at, Exit::Deleted);
+    }
+
+    fn remove_as(&mut self, at: MessageAt, exit: Exit) {
         if let Some((queue, context)) = self.change(at.queue) {
             context.trace_message(at.queue, at.offset, at.message, Happened::Deleted);
             queue.take_out(at.offset, 1, context);
-            queue.forget(at.offset, 1, context);
+            queue.depart(at.offset, 1, exit, context);
             queue.counters.moved = queue.counters.moved.saturating_add(1);
         }
     }

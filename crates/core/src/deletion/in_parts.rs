@@ -9,6 +9,7 @@ use crate::data::id::{ExchangeId, QueueId, saturating_u32};
 use crate::data::limits::DELETED_PER_COMMAND_MAX;
 use crate::data::outcome::Outcome;
 use crate::data::row::{RouteTarget, RowKey};
+use crate::data::status::Exit;
 use crate::data::version::SHORT_ENTRIES;
 use crate::state::State;
 
@@ -18,6 +19,7 @@ impl State {
     pub(crate) fn delete_part_of_queue(&mut self, id: QueueId) -> Option<Outcome> {
         self.delete_some_groups(id)
             .or_else(|| self.delete_some_holders(id))
+            .or_else(|| self.delete_some_statuses(id))
             .or_else(|| self.delete_some_bindings_to(RouteTarget::Queue(id)))
             .or_else(|| self.cut_large_stream(id))
     }
@@ -26,6 +28,13 @@ impl State {
     pub(crate) fn delete_some_holders(&mut self, id: QueueId) -> Option<Outcome> {
         self.delete_some_leases(id)
             .or_else(|| self.end_some_sessions(id))
+    }
+
+    pub(crate) fn delete_some_statuses(&mut self, id: QueueId) -> Option<Outcome> {
+        let context = &mut self.context;
+        context.statuses.of(id).filter(|all| all.count > PART)?;
+        (context.statuses).forget_first(id, PART, &mut context.messages);
+        Some(deleted(0, 0))
     }
 
     pub(crate) fn delete_part_of_exchange(&mut self, id: ExchangeId) -> Option<Outcome> {
@@ -113,7 +122,7 @@ impl State {
             if queue.group.leases.hand_over_removal(&first) {
                 context.gone.push(RowKey::Lease(id, first));
             }
-            queue.forget(first, u64::from(count), context);
+            queue.depart(first, u64::from(count), Exit::Deleted, context);
             queue.counters.purged = queue.counters.purged.saturating_add(u64::from(count));
             self.tell_holder_lost(id, first, &lease);
             left -= count;

@@ -9,6 +9,7 @@ use crate::data::id::{Fence, Offset, QueueId, SessionId, saturating_u32};
 use crate::data::limits::PRIORITY_DEFAULT;
 use crate::data::outcome::SettleStatus;
 use crate::data::row::LeaseRow;
+use crate::data::status::{Exit, Output};
 use crate::data::trace::{Happened, ReasonAt};
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
@@ -23,13 +24,18 @@ pub(crate) struct Settlement<'a> {
     pub(crate) kind: SettleKind,
     /// The consumer's failure reason, as (text, location in the entry). See [`Cause`].
     pub(crate) reason: Option<(&'a str, ReasonAt)>,
+    /// The result of an ack, or the traceback of a failure.
+    pub(crate) output: Option<Output>,
 }
 
 impl<'a> Settlement<'a> {
     /// Converts the settlement to the cause of a failure of this kind.
     pub(crate) fn cause(self, kind: FailureKind) -> Cause<'a> {
-        let reason = self.reason;
-        Cause { kind, reason }
+        Cause {
+            kind,
+            reason: self.reason,
+            traceback: self.output,
+        }
     }
 }
 
@@ -93,7 +99,7 @@ impl State {
         }
         if settlement.kind == SettleKind::Ack {
             context.trace_leases(id, at, count, Happened::Acknowledged);
-            queue.forget(at, count, context);
+            queue.depart(at, count, Exit::Acknowledged(settlement.output), context);
             let acknowledged = &mut queue.counters.acknowledged;
             *acknowledged = acknowledged.saturating_add(count);
         } else {

@@ -21,12 +21,14 @@ use crate::state::State;
 pub(crate) struct SettlementPreview {
     /// The predicted usage of each size-limited queue that the settlements affect.
     pub(crate) held: BTreeMap<QueueId, Held>,
-    /// The until-done deduplication ids that the settlements will free.
+    /// The deduplication ids that the settlements will free.
     pub(crate) freed_ids: Vec<(QueueId, DeduplicationHash)>,
     /// For each (queue, key), how many of the key's pending messages the settlements will remove.
     pub(crate) out_of_line: BTreeMap<(QueueId, KeyHash), u64>,
     /// The leases ended by settlements other than acks: each settled lease, and the later leases of the same key.
     recalled: BTreeSet<(QueueId, Offset)>,
+    /// The acknowledged messages that have a cancel mark. A later recall must not remove them again.
+    acked_cancelled: BTreeSet<(QueueId, Offset)>,
 }
 
 impl SettlementPreview {
@@ -36,9 +38,14 @@ impl SettlementPreview {
         let queue = state.queues.get(&id).ok_or(SettleStatus::NotFound)?;
         let is_final = matches!(kind, SettleKind::Ack | SettleKind::Reject);
         let claimed = fence_minus_offset(range.first_fence, at);
+        let is_cancelled = queue.is_cancelled(at, &state.context);
         let deliveries = match queue.group.current_lease(at, claimed) {
             Some(_) if self.recalled.contains(&(id, at)) => {
-                return (!is_final).then_some(()).ok_or(SettleStatus::LeaseLost);
+                return match (is_final, is_cancelled) {
+                    (false, _) => Ok(()),
+                    (true, false) => Err(SettleStatus::LeaseLost),
+                    (true, true) => Err(SettleStatus::NotFound),
+                };
             }
             Some((_, lease)) => {
                 if kind != SettleKind::Ack {
@@ -57,7 +64,12 @@ impl SettlementPreview {
         };
         let is_last = (1..=deliveries).contains(&queue.settings.deliveries_max());
         match kind {
-            SettleKind::Ack => self.end(state, queue, at, Disposal::Drop, false),
+            SettleKind::Ack => {
+                self.acked_cancelled
+                    .extend(is_cancelled.then_some((id, at)));
+                self.end(state, queue, at, Disposal::Drop, false);
+            }
+            _ if is_cancelled => self.remove_cancelled(state, queue, at),
             SettleKind::Reject => self.give_up(state, queue, at, DeathReason::Rejected),
             SettleKind::Nack { .. } if is_last => {
                 self.give_up(state, queue, at, DeathReason::MaxDeliveries);
@@ -74,7 +86,20 @@ impl SettlementPreview {
             if !self.recalled.insert((queue.id, behind)) {
                 break;
             }
+            if queue.is_cancelled(behind, &state.context)
+                && !self.acked_cancelled.contains(&(queue.id, behind))
+            {
+                self.remove_cancelled(state, queue, behind);
+            }
         }
+    }
+
+    fn remove_cancelled(&mut self, state: &State, queue: &Queue, at: Offset) {
+        let context = &state.context;
+        let message = queue.message(&context.messages, at);
+        let hash = message.and_then(|it| context.deduplication.in_window(queue.id, it.id));
+        self.freed_ids.extend(hash.map(|hash| (queue.id, hash)));
+        self.end(state, queue, at, Disposal::Drop, false);
     }
 
     fn give_up(&mut self, state: &State, queue: &Queue, at: Offset, reason: DeathReason) {

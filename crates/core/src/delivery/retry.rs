@@ -1,5 +1,6 @@
 //! After a failed delivery the message is tried again (`queue/retry.rs`), or given up (`dead_letters`).
 
+use crate::data::fate::FateKind;
 use crate::data::history::DeathReason;
 use crate::data::id::{Offset, QueueId};
 use crate::data::row::LeaseRow;
@@ -9,7 +10,7 @@ use crate::state::State;
 
 impl State {
     /// Handles the failure of an ended lease range. Messages with deliveries left are retried after `delay_ms` or the queue's backoff, and
-    /// the others are given up. Returns whether any was given up; after a nack that is all or none.
+    /// the others are given up. Returns whether any was given up or cancelled; after a nack that is all or none.
     pub(crate) fn fail(
         &mut self,
         id: QueueId,
@@ -25,6 +26,14 @@ impl State {
                 self.context.halt("a message failed without its queue");
                 return false;
             };
+            let cancelled = queue.first_cancelled(at, end, context);
+            if cancelled == Some(at) {
+                (context.fates).record(at, 1, FateKind::Cancelled, &queue.settings);
+                queue.remove_cancelled(at, context);
+                (at, gave_up) = (at.plus(1), true);
+                continue;
+            }
+            let end = cancelled.unwrap_or(end);
             let (delivery, stop) =
                 queue.failed_delivery(at, end, last.deliveries, cause.kind, context);
             let count = stop.0 - at.0;

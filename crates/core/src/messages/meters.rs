@@ -52,7 +52,8 @@ impl Messages {
     #[inline]
     pub(super) fn weight(&self) -> u128 {
         let stream = self.stream.as_deref();
-        stream.map_or(self.bytes, |stream| stream.kept_bytes())
+        let own = self.bytes + u128::from(self.output_bytes);
+        stream.map_or(own, |stream| stream.kept_bytes())
     }
 }
 

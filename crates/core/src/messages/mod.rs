@@ -79,6 +79,8 @@ pub(crate) struct Messages {
     pub(crate) expiries: Deadlines,
     /// The total bytes of all messages. A `u128`, so that the sum cannot overflow whatever sizes publishes declare.
     pub(crate) bytes: u128,
+    /// The total bytes of the queue's results and tracebacks.
+    pub(crate) output_bytes: u64,
     /// The byte counter of the owning queue's namespace.
     meter: Option<Meter>,
     /// Extra state, if these are the kept messages of a stream.

@@ -15,6 +15,7 @@ use super::runs::EntryPart;
 use crate::collections::deadlines::QueueTimes;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
 use crate::data::row::{Run, StoredSpan};
+use crate::data::status::Output;
 use crate::messages::priority::Priority;
 
 /// A handle to one [`Messages`] in the store, valid from [`MessageStore::open`] until [`MessageStore::close`]. Its value differs between
@@ -110,6 +111,22 @@ impl MessageStore {
     pub(crate) fn release_bodies(&mut self, source: Source, first: Offset, end: Offset) {
         let runs = &self.slots[source.slot()].runs;
         runs.each_in(first, end, |part| self.live.sub(&part));
+    }
+
+    /// Keeps the bytes of a result or traceback in the log, and counts them for the source's namespace.
+    pub(crate) fn hold_output(&mut self, source: Source, output: Output) {
+        let (messages, part) = (&mut self.slots[source.slot()], EntryPart::of_output(output));
+        self.live.add(&part);
+        messages.output_bytes += part.bytes;
+        self.meters.change(messages.meter, 0, part.bytes.into());
+    }
+
+    /// Undoes `hold_output`.
+    pub(crate) fn release_output(&mut self, source: Source, output: Output) {
+        let (messages, part) = (&mut self.slots[source.slot()], EntryPart::of_output(output));
+        self.live.sub(&part);
+        messages.output_bytes -= part.bytes;
+        self.meters.change(messages.meter, part.bytes.into(), 0);
     }
 
     /// Marks the stored messages `first..end` as live after a restore. Returns false if some are not stored.

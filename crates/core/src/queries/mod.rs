@@ -6,6 +6,7 @@ pub(crate) mod holders;
 mod keys;
 pub(crate) mod places;
 pub(crate) mod runs;
+pub(crate) mod status;
 mod streams;
 pub(crate) mod survey;
 mod workers;

@@ -23,13 +23,15 @@ pub struct LiveRun {
     pub bytes: u64,
     /// How many queues have them. The survey reports them once for each queue.
     pub copies: u32,
+    /// Whether this is a result or a traceback, and no message of a queue.
+    pub is_output: bool,
 }
 
 /// The position at which a survey (a scan for live message bodies) resumes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SurveyCursor {
     queue: QueueId,
-    /// Whether `offset` refers to a stream's retained messages rather than its delayed ones.
+    /// Whether `offset` refers to what a queue keeps beside its waiting messages: a stream's retained messages, or a work queue's outputs.
     is_in_kept: bool,
     offset: Offset,
 }
@@ -79,6 +81,23 @@ impl State {
                 let messages = &self.context.messages[kept];
                 let next = |at| messages.unfreed_range(at);
                 at.offset = self.survey_ranges(messages, next, at.offset, &mut left, tell);
+            }
+            if let Some(statuses) = self.context.statuses.of(*id).filter(|_| left > 0) {
+                if !at.is_in_kept {
+                    (at.is_in_kept, at.offset) = (true, Offset(0));
+                }
+                for (offset, record) in statuses.from(at.offset).take(left) {
+                    (at.offset, left) = (offset.plus(1), left - 1);
+                    for output in record.outputs() {
+                        tell(LiveRun {
+                            body: output.body(),
+                            count: 1,
+                            bytes: output.bytes.get().into(),
+                            copies: 1,
+                            is_output: true,
+                        });
+                    }
+                }
             }
             if left == 0 {
                 return Some(at);
@@ -133,6 +152,7 @@ impl State {
             count,
             bytes: share(run.bytes, count, run.count),
             copies,
+            is_output: false,
         }
     }
 

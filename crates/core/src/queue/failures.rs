@@ -4,6 +4,7 @@ use crate::context::ApplyContext;
 use crate::data::failure::{FailureKind, Failures};
 use crate::data::id::Offset;
 use crate::data::limits::FAILING_DELIVERIES_MIN;
+use crate::data::status::Output;
 use crate::data::trace::{Happened, ReasonAt};
 use crate::data::version::{FAILURES, ISOLATION_AFTER_SILENCE};
 use crate::data::view::FailingView;
@@ -16,6 +17,7 @@ pub(crate) struct Cause<'a> {
     pub(crate) kind: FailureKind,
     /// The reason that the consumer gave, as (non-empty text, its location in the entry).
     pub(crate) reason: Option<(&'a str, ReasonAt)>,
+    pub(crate) traceback: Option<Output>,
 }
 
 /// Classifies a failed delivery by what happens to the message next.
@@ -34,7 +36,11 @@ pub(crate) enum Delivery {
 impl Cause<'_> {
     /// A cause without a reason from the consumer.
     pub(crate) fn silent(kind: FailureKind) -> Self {
-        Self { kind, reason: None }
+        Self {
+            kind,
+            reason: None,
+            traceback: None,
+        }
     }
 }
 
@@ -53,6 +59,7 @@ impl Queue {
         if !context.has(FAILURES) {
             return;
         }
+        self.note_traceback(first, first.plus(count), cause.traceback, context);
         let counts_answers = context.has(ISOLATION_AFTER_SILENCE);
         let reasons = &mut context.reasons;
         let reason = cause.reason.and_then(|(text, _)| reasons.id_of(text));

@@ -3,6 +3,7 @@
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
 //! Start here, then read `grant`, which leases messages. `tail`, `cut`, `seek` and `corrections` have what is special about the group of a stream.
 //! `keys` and `followers` keep the order of each key. `places` and `pending` serve lists and named consumers.
+//! `statuses` records what becomes of single messages.
 
 pub(crate) mod capacity;
 mod corrections;
@@ -25,6 +26,7 @@ pub(crate) mod rate;
 pub(crate) mod retry;
 mod rows;
 mod seek;
+mod statuses;
 mod stream;
 mod tail;
 mod unready_bytes;
@@ -254,6 +256,7 @@ impl Queue {
     }
 
     /// Forgets finished messages, which the caller has taken out of their state. A work queue also frees them; a group's stream keeps them.
+    /// Where the queue may be a work queue, call `depart` instead.
     pub(crate) fn forget(&mut self, first: Offset, count: u64, context: &mut ApplyContext) {
         let end = first.plus(count);
         self.leave_lines(first, end, context);
@@ -273,6 +276,7 @@ impl Queue {
         self.group.cancel(context);
         let (ids, gone) = (&mut context.deduplication, &mut context.gone);
         ids.remove_queue(self.id, gone);
+        (context.statuses).remove_queue(self.id, &mut context.messages, gone);
         if let Some(kept) = self.kept {
             context.messages.close_stream(kept, &mut context.gone);
         }

@@ -5,6 +5,7 @@ use alloc::vec::Vec;
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
 use crate::data::limits;
+use crate::data::status::Exit;
 use crate::data::version::WITHDRAWN_IDS;
 use crate::group::ConsumerGroup;
 use crate::queue::Queue;
@@ -76,7 +77,7 @@ impl Queue {
         if ids {
             self.withdraw_ids(first, first.plus(count), context);
         }
-        self.forget(first, count, context);
+        self.depart(first, count, Exit::Deleted, context);
         count
     }
 

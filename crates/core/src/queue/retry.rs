@@ -149,7 +149,13 @@ impl Queue {
         let last = LastLease::of(first, lease).uncounted();
         let count = u64::from(lease.count);
         context.trace_leases(self.id, first, count, Happened::Released);
-        self.put_back(first, count, last, delay_ms, context);
+        let (mut at, end) = (first, first.plus(count));
+        while let Some(cancelled) = self.first_cancelled(at, end, context) {
+            self.put_back(at, cancelled.0 - at.0, last, delay_ms, context);
+            self.remove_cancelled(cancelled, context);
+            at = cancelled.plus(1);
+        }
+        self.put_back(at, end.0 - at.0, last, delay_ms, context);
     }
 
     /// Remembers the last lease of messages that stay in the queue.

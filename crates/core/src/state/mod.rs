@@ -1,4 +1,4 @@
-//! The state of a cluster: its queues, exchanges, namespaces, producers, jobs and users, and the lookups for them.
+//! The state of a cluster: its queues, exchanges, namespaces, producers, jobs, schedules and users, and the lookups for them.
 //!
 //! The methods that change the state are in other folders. `apply/entry.rs` has [`State::apply`].
 
@@ -11,6 +11,7 @@ pub(crate) mod readers;
 pub(crate) mod request_log;
 pub(crate) mod requests;
 mod routing;
+mod schedules;
 mod transactions;
 pub(crate) mod users;
 
@@ -93,6 +94,7 @@ pub struct State {
     /// The jobs that redrive or delete dead letters, or undo a redrive.
     pub(crate) jobs: Tracked<JobId, Box<JobRow>>,
     pub(crate) next_job: JobId,
+    pub(crate) schedules: schedules::Schedules,
     pub(crate) meta_dirty: bool,
     pub(crate) context: ApplyContext,
 }

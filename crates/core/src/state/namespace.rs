@@ -25,6 +25,8 @@ pub(crate) struct Namespace {
     pub(crate) exchanges: BTreeMap<String, ExchangeId>,
     /// How many bindings its exchanges have.
     pub(crate) bindings: u64,
+    /// How many schedules it has.
+    pub(crate) schedules: u64,
     /// Counts the bytes in the namespace's queues; `None` until its first queue is created.
     pub(crate) meter: Option<Meter>,
     pub(crate) producers: BTreeSet<ProducerId>,

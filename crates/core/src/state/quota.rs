@@ -14,7 +14,7 @@ impl State {
         let used = QuotaUse {
             queues: (space.queues.len() + space.groups.len()) as u64,
             bytes: u64::try_from(self.bytes_in(space)).unwrap_or(u64::MAX),
-            routes: space.bindings.saturating_add(space.exchanges.len() as u64),
+            routes: space.bindings + space.exchanges.len() as u64 + space.schedules,
         };
         (space.row.quota != Quota::default()).then_some((space.row.quota, used))
     }
@@ -29,7 +29,7 @@ impl State {
         check_count(namespace, "max_queues", quota.max_queues, used.queues)
     }
 
-    /// Whether the namespace may have one more exchange or binding.
+    /// Whether the namespace may have one more exchange, binding or schedule.
     pub(crate) fn check_route_quota(&self, namespace: &str) -> Result<(), Rejection> {
         let (quota, used) = self.quota(namespace).unwrap_or_default();
         check_count(namespace, "max_routes", quota.max_routes, used.routes)

@@ -126,7 +126,7 @@ impl Script {
     }
 
     /// Deletes a message of `q`, or moves it.
-    fn remove(&mut self, offset: u64, to: Option<&str>) {
+    pub(super) fn remove(&mut self, offset: u64, to: Option<&str>) {
         let MessageAt {
             offset, message, ..
         } = self.at(offset);

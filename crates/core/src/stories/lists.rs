@@ -27,7 +27,7 @@ pub(super) fn push(queue: &str, end: Option<End>, count: u32) -> Command {
     })
 }
 
-fn pop(queues: &[&str], end: End, count: u32, to: Option<(&str, End)>) -> Command {
+pub(super) fn pop(queues: &[&str], end: End, count: u32, to: Option<(&str, End)>) -> Command {
     Command::Pop(Pop {
         namespace: "default".into(),
         queues: queues.iter().map(|name| (*name).into()).collect(),

@@ -2,6 +2,7 @@
 
 mod audit;
 mod auto_delete;
+mod cancellation;
 mod capacity;
 mod careful_delivery;
 mod consumers;
@@ -23,12 +24,15 @@ mod priorities;
 mod programs;
 mod quotas;
 mod rabbitmq_rules;
+mod results;
 mod retention;
 mod routing;
+mod schedules;
 pub(crate) mod script;
 mod session_modes;
 mod sharing;
 mod single_messages;
+mod statuses;
 mod streams;
 mod times;
 mod tls_policy;

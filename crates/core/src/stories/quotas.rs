@@ -12,7 +12,11 @@ use crate::command::*;
 use crate::stories::script::*;
 use crate::*;
 
-fn set(max_queues: Option<u64>, max_bytes: Option<u64>, max_routes: Option<u64>) -> Command {
+pub(super) fn set(
+    max_queues: Option<u64>,
+    max_bytes: Option<u64>,
+    max_routes: Option<u64>,
+) -> Command {
     Command::SetQuota(SetQuota {
         namespace: "default".into(),
         max_queues,

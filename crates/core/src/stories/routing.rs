@@ -78,6 +78,7 @@ pub(super) fn publish_to(runs: Vec<PublishRun>) -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     })
 }
 

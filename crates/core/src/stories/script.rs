@@ -125,6 +125,8 @@ impl Script {
         assert_eq!(restored.rows(), rows);
         check_use(&self.state);
         check_use(&restored);
+        let live = |state: &State| state.live_in(0, u64::MAX, usize::MAX).0.messages;
+        assert_eq!(live(&restored), live(&self.state), "live bodies");
         // The deadlines need not be equal: the live state may report a wall-time deadline too early, once.
         let deadline = |state: &State| state.next_deadline().unwrap_or(LeaseTime(u64::MAX));
         assert!(deadline(&restored) >= deadline(&self.state));
@@ -274,10 +276,16 @@ impl Script {
     }
 }
 
-/// Checks that each namespace's quota usage matches its queues and exchanges.
+/// Checks that each namespace's quota usage matches its queues, their outputs, its exchanges and its schedules.
 fn check_use(state: &State) {
     for (name, namespace) in state.namespaces.iter() {
-        let bytes = state.queues(name, None).map(|queue| queue.bytes);
+        let bytes = state.queues(name, None).flat_map(|queue| {
+            let statuses = state.context.statuses.of(queue.id).into_iter();
+            let records = statuses.flat_map(|all| all.from(Offset(0)));
+            let outputs = records.flat_map(|(_, record)| record.outputs());
+            let sizes = outputs.map(|output| u64::from(output.bytes.get()));
+            sizes.chain([queue.bytes])
+        });
         let counted = u64::try_from(state.bytes_in(namespace)).unwrap_or(u64::MAX);
         assert_eq!(
             counted,
@@ -288,6 +296,8 @@ fn check_use(state: &State) {
             .exchanges(name, None)
             .map(|exchange| exchange.bindings);
         assert_eq!(namespace.bindings, bindings.sum(), "bindings of {name}");
+        let schedules = state.schedules(name, "").count() as u64;
+        assert_eq!(namespace.schedules, schedules, "schedules of {name}");
     }
 }
 
@@ -342,6 +352,7 @@ pub(crate) fn publish_runs(runs: &[(&str, u32)]) -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     })
 }
 
@@ -537,6 +548,9 @@ fn event_in_words(event: &Event) -> String {
             count,
             ..
         } => format!("s{session} loses {}", span(*first_offset, *count)),
+        Event::CancelRequested {
+            session, offset, ..
+        } => format!("s{session} should stop {offset}"),
         Event::SessionEnded { session, why, .. } => format!("s{session} ends {why:?}"),
         Event::SessionMoved { session, from } => {
             format!("s{session} leaves connection {}", from.connection)

@@ -17,7 +17,7 @@ const NACK: SettleKind = SettleKind::Nack { delay_ms: None };
 const RELEASE: SettleKind = SettleKind::Release { delay_ms: 0 };
 
 /// A transaction that publishes, and settles the first leases of these offsets in queue 1. Assumes that they were leased in offset order.
-fn transaction(settlements: &[(u64, SettleKind)], publish: Publish) -> Transact {
+pub(super) fn transaction(settlements: &[(u64, SettleKind)], publish: Publish) -> Transact {
     let one = |(offset, kind): &(u64, SettleKind)| range(*offset, 1, offset + 1, *kind);
     Transact {
         namespace: "default".into(),

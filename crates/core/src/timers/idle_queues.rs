@@ -112,7 +112,8 @@ impl State {
             return removed as usize;
         }
         if self
-            .delete_some_bindings_to(RouteTarget::Queue(id))
+            .delete_some_statuses(id)
+            .or_else(|| self.delete_some_bindings_to(RouteTarget::Queue(id)))
             .is_some()
         {
             return DELETED_PER_COMMAND_MAX;

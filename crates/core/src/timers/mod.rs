@@ -40,6 +40,8 @@ impl State {
         let by_wall_time = [&self.context.scheduled, &self.context.messages.expiries];
         let by_wall_time = by_wall_time.into_iter().filter_map(|times| times.first());
         let by_wall_time = by_wall_time.map(|(due, _)| *due).chain(self.next_cut());
+        let statuses = self.context.statuses.next_deadline(self.context.wall_now);
+        let by_wall_time = by_wall_time.chain(statuses);
         let by_wall_time = by_wall_time.map(|due| {
             let left = due.0.saturating_sub(self.context.wall_now.0);
             now.plus_ms(left)

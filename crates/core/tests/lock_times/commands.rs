@@ -88,6 +88,7 @@ pub(crate) fn publishes(
             runs: (first..count.min(first + 100)).map(&run).collect(),
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
             takes: None,
             request: None,
         })

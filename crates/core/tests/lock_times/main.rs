@@ -14,4 +14,5 @@ mod keys;
 mod leases;
 mod messages;
 mod places;
+mod statuses;
 mod streams;

@@ -6,6 +6,7 @@ mod programs;
 mod rabbitmq;
 mod redis;
 pub(crate) mod routing;
+mod statuses;
 mod streams;
 mod transactions;
 mod users;
@@ -56,6 +57,8 @@ pub(crate) struct Generator {
     has_rabbitmq: bool,
     /// The same for clients of Redis.
     has_redis: bool,
+    /// The same for results, progress, cancellations and schedules.
+    has_statuses: bool,
     grants: Vec<Grant>,
     fresh: u128,
 }
@@ -71,6 +74,7 @@ impl Generator {
             has_users: seed % 10 == 4,
             has_rabbitmq: seed % 7 < 3,
             has_redis: seed % 11 < 4,
+            has_statuses: seed % 13 < 6,
             grants: Vec::new(),
             fresh: 100,
         }
@@ -109,6 +113,9 @@ impl Generator {
         }
         if self.has_redis && state.version() >= version::LISTS_AND_NAMES {
             entry.commands.push(self.redis(state));
+        }
+        if self.has_statuses && state.version() >= version::STATUSES {
+            self.add_statuses(state, &mut entry);
         }
         if self.has_users && state.version() >= version::USERS {
             self.add_users(&mut entry);
@@ -384,6 +391,7 @@ impl Generator {
             request: may_ask.then(|| self.request()).flatten(),
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
         };
         Command::Publish(self.marked(publish))
     }

@@ -6,6 +6,7 @@
 mod generator;
 mod groups;
 mod keys_and_ids;
+mod statuses;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -181,11 +182,12 @@ const WANTED: &str = "
     row UntilDoneIds, row KeySpans, row AsideSpans, row FollowerSpans, row Held, outcome TlsPolicySet, row TlsRule,
     outcome UserChanged, rejected LastAdmin, row User, row Audit, outcome Fetched, rejected QueueInUse,
     outcome Pushed, outcome Popped, outcome ExpirySet,
+    outcome ProgressReported, outcome Schedule, outcome Advanced, event CancelRequested, row Statuses, row Schedule, kept output,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
     ended Closed, ended GraceOver, ended QueueDeleted";
 
-/// All bodies that messages refer to, as the queues report them.
+/// All bodies that messages and status records refer to.
 fn live_bodies(state: &State) -> Vec<BodyRef> {
     let queues = (1..200).map(QueueId);
     let owners = queues.filter(|id| {
@@ -197,6 +199,7 @@ fn live_bodies(state: &State) -> Vec<BodyRef> {
         .flat_map(|id| all_messages(state, id))
         .map(|message| message.body)
         .chain(groups::held_bodies(state))
+        .chain(statuses::output_bodies(state))
         .collect();
     live.sort_unstable();
     live
@@ -446,6 +449,10 @@ fn restore_at_random_points(has_streams: bool, wanted: &str) {
                 assert_eq!(rows, state.rows(), "seed {seed}, round {round}");
                 reached.note_rows(&rows);
                 keys_and_ids::check(&state, &rows, &format!("seed {seed}, round {round}"));
+                statuses::check(&state, &rows, &format!("seed {seed}, round {round}"));
+                if !statuses::output_bodies(&state).is_empty() {
+                    reached.0.insert("kept output".into());
+                }
                 if let Some(twin) = &mut twin {
                     assert_eq!(twin.rows(), rows, "seed {seed}, round {round}");
                     check_survey(twin, seed, has_streams);

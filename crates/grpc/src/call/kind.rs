@@ -7,12 +7,13 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
     let kind = match path.strip_prefix(OURS)? {
         "PublisherService/Publish"
         | "DeadLetterService/ReplaceDeadLetter"
+        | "ScheduleService/RunSchedule"
         | "MessageService/ReplaceMessage" => CallKind::Publish,
-        "TransactionService/Transact" => CallKind::Transact,
+        "TransactionService/Transact" | "StatusService/SettleWithOutput" => CallKind::Transact,
         "PublisherService/PublishStream" => CallKind::PublishStream,
         "ConsumerService/Consume" => CallKind::Consume,
         "ConsumerService/Receive" => CallKind::Receive,
-        "ConsumerService/Settle" => CallKind::Settle,
+        "ConsumerService/Settle" | "StatusService/ReportProgress" => CallKind::Settle,
         "ConsumerService/Peek"
         | "ConsumerService/ListConsumers"
         | "PublisherService/ListProducers"
@@ -33,6 +34,9 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "MessageService/SearchMessages"
         | "MessageService/ListMessageEvents"
         | "MessageService/ListKeys"
+        | "StatusService/GetMessageStatus"
+        | "ScheduleService/GetSchedule"
+        | "ScheduleService/ListSchedules"
         | "StreamService/GetGroup"
         | "StreamService/ListGroups"
         | "StreamService/ReadStream"

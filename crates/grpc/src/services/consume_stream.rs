@@ -154,6 +154,10 @@ impl Stream {
                     revoked,
                 })
             }
+            ConsumerEvent::CancelRequested { delivery_id } => {
+                let delivery_ids = vec![delivery_id];
+                Response::CancelRequested(v1::ConsumeCancelRequested { delivery_ids })
+            }
             ConsumerEvent::Drained { released } => {
                 Response::Drained(v1::ConsumeDrained { released })
             }

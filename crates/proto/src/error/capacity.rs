@@ -45,10 +45,24 @@ pub(super) fn quota_full(namespace: &str, limit: u64, never_fits: bool) -> Probl
     with_quota(problem, namespace, "max_bytes", limit)
 }
 
+impl Problem {
+    /// The quota of a namespace has no room for a result or a traceback.
+    #[must_use]
+    pub fn quota_full_for_output(namespace: &str, limit: u64) -> Self {
+        let message = format!(
+            "the quota of namespace `{namespace}`, {limit} bytes, has no room for this output, so the delivery was not settled; settle it \
+             without the output, shorten `keep_results`, or ask an administrator to raise `max_bytes` with SetQuota or \
+             `ticketrail namespace quota`"
+        );
+        let problem = Self::new(Reason::QueueFull, message);
+        with_quota(problem, namespace, "max_bytes", limit)
+    }
+}
+
 /// A namespace has as many queues or routes as its `quota` allows.
 pub(super) fn quota_exceeded(namespace: &str, quota: &str, limit: u64) -> Problem {
     let what = match quota {
-        "max_routes" => "exchanges and bindings",
+        "max_routes" => "exchanges, bindings and schedules",
         _ => "queues, streams and consumer groups",
     };
     let message = format!(

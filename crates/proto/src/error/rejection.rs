@@ -36,12 +36,7 @@ impl From<&Rejection> for Problem {
                 Problem::field_must(public_field(field), must)
             }
             Rejection::NamespaceNotFound { namespace } => Problem::namespace_not_found(namespace),
-            Rejection::NamespaceNotEmpty { queues, exchanges } => Problem::new(
-                Reason::NamespaceNotEmpty,
-                format!("the namespace is not empty (queues: {queues}, exchanges: {exchanges}); delete them first"),
-            )
-            .with("queues", queues)
-            .with("exchanges", exchanges),
+            Rejection::NamespaceNotEmpty { queues, exchanges, schedules } => namespace_not_empty(*queues, *exchanges, *schedules),
             Rejection::QueueNotFound { namespace, queue } => {
                 Problem::queue_not_found(namespace, queue)
             }
@@ -109,6 +104,13 @@ impl From<&Rejection> for Problem {
                 Reason::EtagMismatch,
                 "the operation has advanced, or was stopped, since it was read; read it again",
             ),
+            Rejection::ScheduleNotFound { schedule } => Problem::schedule_not_found(&schedule.namespace, &schedule.name, None),
+            Rejection::ScheduleExists { schedule, differs } => Problem::schedule_exists(&schedule.name, differs),
+            // No client gets this error: the broker computes the step or the update again.
+            Rejection::ScheduleElsewhere => Problem::new(
+                Reason::EtagMismatch,
+                "the schedule has changed or advanced since it was read; read it again",
+            ),
             Rejection::RevisionMismatch { current } => Problem::new(
                 Reason::EtagMismatch,
                 "it was changed since it was read; read it again and repeat the change",
@@ -142,6 +144,7 @@ impl From<&Rejection> for Problem {
                 what: "requests",
                 limit,
             } => too_many_requests(*limit),
+            Rejection::TooMany { what: "bytes of progress notes", limit } => too_many_notes(*limit),
             Rejection::TooMany { what: "users", limit } => users::too_many_users(*limit),
             Rejection::TooMany { what: "secrets", limit } => users::too_many_secrets(*limit),
             Rejection::TooMany { what, limit } => too_many(what, *limit),
@@ -243,6 +246,20 @@ pub(super) fn public_fields(fields: &[&'static str]) -> Vec<&'static str> {
     fields.iter().map(|field| public_field(field)).collect()
 }
 
+fn namespace_not_empty(queues: u64, exchanges: u64, schedules: u64) -> Problem {
+    let more = match schedules {
+        0 => String::new(),
+        _ => format!(", schedules: {schedules}"),
+    };
+    let message = format!(
+        "the namespace is not empty (queues: {queues}, exchanges: {exchanges}{more}); delete them first"
+    );
+    Problem::new(Reason::NamespaceNotEmpty, message)
+        .with("queues", queues)
+        .with("exchanges", exchanges)
+        .with("schedules", schedules)
+}
+
 fn queue_exists(differs: &[&'static str]) -> Problem {
     if differs.contains(&"kind") {
         let message = "the queue exists with another kind, which never changes: one is a stream and the other a work queue; choose another name, \
@@ -288,6 +305,7 @@ fn too_many(what: &str, limit: u64) -> Problem {
         "producers" | "producer names" => Reason::TooManyProducers,
         "nodes" => Reason::TooManyNodes,
         "jobs" => Reason::TooManyJobs,
+        "schedules" | "bytes of scheduled messages" => Reason::TooManySchedules,
         _ => Reason::TooManySessions,
     };
     Problem::new(
@@ -297,6 +315,19 @@ fn too_many(what: &str, limit: u64) -> Problem {
     .with("limit", limit)
     .quota(what, format!("at most {limit} {what} in a cluster"))
     .retry_after(TOO_MANY_RETRY)
+}
+
+fn too_many_notes(limit: u64) -> Problem {
+    let message = format!(
+        "the cluster has {limit} bytes of progress notes, its limit; try again when messages have ended, or report a shorter note"
+    );
+    Problem::new(Reason::Overloaded, message)
+        .with("limit", limit)
+        .quota(
+            "progress notes",
+            format!("at most {limit} bytes in a cluster"),
+        )
+        .retry_after(REQUESTS_RETRY)
 }
 
 fn too_many_requests(limit: u64) -> Problem {
@@ -382,6 +413,8 @@ mod tests {
             ("nodes", "TOO_MANY_NODES"),
             ("sessions", "TOO_MANY_SESSIONS"),
             ("jobs", "TOO_MANY_JOBS"),
+            ("schedules", "TOO_MANY_SCHEDULES"),
+            ("bytes of scheduled messages", "TOO_MANY_SCHEDULES"),
         ] {
             let status: Status = Problem::from(&Rejection::TooMany { what, limit: 7 }).into();
             assert_eq!(status.code(), Code::ResourceExhausted);

@@ -168,6 +168,10 @@ fn own_words(call: &mut StoredCommand, swap: &mut impl FnMut(u64) -> u64) {
     match &mut call.command {
         Command::Publish(publish) => publish_words(publish, swap),
         Command::Settle(settle) => settle_words(settle, swap),
+        Command::SettleWithOutput(output) => {
+            settle_words(&mut output.settle, swap);
+            output.bytes = swap(output.bytes.into()) as u32;
+        }
         Command::Transact(transact) => {
             request_words(&mut transact.request, swap);
             settle_words(&mut transact.settle, swap);

@@ -7,7 +7,9 @@ mod lists;
 mod messages;
 mod named_consumers;
 mod publish;
+mod schedules;
 mod settle;
+mod statuses;
 mod topology;
 mod transact;
 
@@ -17,7 +19,7 @@ use ticketrail_core::command::{
     AdmitNode, Bootstrap, ConsumerAction, CreateLabelled, Declare, DeleteBinding, DeleteExchange,
     DeleteNamespace, DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, Fetch, NodeBooted,
     OpenProducer, ProducerPast, PublishRun, PurgeQueue, PurgeRest, Receive, RetireNode,
-    SessionsLost, SetPrefetch, SetVersion, UpdateExchange, UpdateQueue,
+    SessionsLost, SetPrefetch, SetVersion, Timing, UpdateExchange, UpdateQueue,
 };
 use ticketrail_core::{
     Act, BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId, UserId,
@@ -35,6 +37,7 @@ use super::parts::{
 use super::tls::{set_tls_policy, set_tls_policy_from};
 use super::users;
 use crate::store;
+use crate::store::advance_schedule::Step;
 use crate::store::command::Kind;
 
 /// The caller that waits for a command's outcome. The state machine never sees it.
@@ -55,7 +58,8 @@ pub struct StoredCommand {
     pub origin: Option<Origin>,
     /// What the state machine sees.
     pub command: Command,
-    /// The encoded messages of [`Command::publish`], as many as the sum of its runs' counts. Empty for other commands.
+    /// The encoded messages of [`Command::publish`], as many as the sum of its runs' counts, or the output of a `SettleWithOutput`.
+    /// Empty for other commands.
     pub messages: Vec<Bytes>,
     /// Who requested the command, for the audit log.
     pub act: Option<Box<Act>>,
@@ -90,6 +94,9 @@ impl StoredCommand {
                     let parts = settle::bytes_max(&c.settle) + publish::bytes_max(&c.publish);
                     FIXED_BYTES + c.namespace.len() + parts + messages.sum::<usize>()
                 }
+                (Command::SettleWithOutput(c), None) => {
+                    settle::bytes_max(&c.settle) + messages.sum::<usize>()
+                }
                 (Command::Receive(c), None) => {
                     c.namespace.len() + c.queue.len() + c.consumer_name.len() + 2 * c.attempt.len()
                 }
@@ -110,7 +117,7 @@ impl StoredCommand {
 }
 
 /// Encodes a command. If it has a [`Command::publish`], `messages` holds its encoded messages, as many as the sum of its runs' counts.
-/// For any other command it is empty.
+/// For a `SettleWithOutput` it holds the output, and for any other command it is empty.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
     let stored = store::Command {
@@ -136,14 +143,21 @@ pub(super) fn stored_command(call: &StoredCommand) -> store::Command {
 pub(super) fn stored_command_from(
     mut stored: store::Command,
 ) -> Result<StoredCommand, DecodeError> {
-    let publish = match &mut stored.kind {
-        Some(Kind::Publish(publish)) => Some(publish),
-        Some(Kind::Transact(transact)) => transact.publish.as_mut(),
-        Some(Kind::Push(push)) => push.publish.as_mut(),
+    let take = |publish: &mut store::Publish| std::mem::take(&mut publish.messages);
+    let messages = match &mut stored.kind {
+        Some(Kind::Publish(publish)) => Some(take(publish)),
+        Some(Kind::Transact(transact)) => transact.publish.as_mut().map(take),
+        Some(Kind::Push(push)) => push.publish.as_mut().map(take),
+        Some(Kind::SettleWithOutput(settle)) => Some(std::mem::take(&mut settle.messages)),
+        Some(Kind::AdvanceSchedule(advance)) => match &mut advance.step {
+            Some(Step::Publish(publish)) => Some(take(publish)),
+            _ => None,
+        },
+        Some(Kind::RunSchedule(run)) => run.publish.as_mut().map(take),
         _ => None,
     };
     Ok(StoredCommand {
-        messages: publish.map_or_else(Vec::new, |publish| std::mem::take(&mut publish.messages)),
+        messages: messages.unwrap_or_default(),
         origin: stored.origin.map(Into::into),
         act: stored.act.take().map(|act| Box::new(users::act_from(*act))),
         command: command_from(stored)?,
@@ -152,7 +166,24 @@ pub(super) fn stored_command_from(
 
 /// The runs of the messages that a command stores.
 pub(super) fn runs_of(command: &Command) -> &[PublishRun] {
-    command.publish().map_or(&[], |publish| &publish.runs)
+    /// An output is found in the log as one message without a route.
+    static OUTPUT: [PublishRun; 1] = [PublishRun {
+        exchange: String::new(),
+        routing_key: String::new(),
+        priority: 0,
+        count: 1,
+        bytes: 0,
+        mandatory: false,
+        timing: Timing {
+            ttl_ms: None,
+            delay_ms: 0,
+            deliver_at: None,
+        },
+    }];
+    match command {
+        Command::SettleWithOutput(_) => &OUTPUT,
+        _ => command.publish().map_or(&[], |publish| &publish.runs),
+    }
 }
 
 pub(super) fn message_count(command: &Command) -> u64 {
@@ -304,6 +335,15 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::Expire(c) => Kind::Expire(lists::expire(c)),
         Command::AsConsumer(c) => Kind::AsConsumer(named_consumers::act(c)),
         Command::AcknowledgePending(c) => Kind::AcknowledgePending(named_consumers::acknowledge(c)),
+        Command::SettleWithOutput(c) => Kind::SettleWithOutput(statuses::output(c, messages)),
+        Command::ReportProgress(c) => Kind::ReportProgress(statuses::report(c)),
+        Command::CancelMessage(c) => Kind::CancelMessage(statuses::cancel(c)),
+        Command::CreateSchedule(c) => Kind::CreateSchedule(schedules::create(c)),
+        Command::UpdateSchedule(c) => Kind::UpdateSchedule(schedules::update(c)),
+        Command::PauseSchedule(c) => Kind::PauseSchedule(schedules::pause(c)),
+        Command::DeleteSchedule(c) => Kind::DeleteSchedule(schedules::delete(c)),
+        Command::AdvanceSchedule(c) => Kind::AdvanceSchedule(schedules::advance(c, messages)),
+        Command::RunSchedule(c) => Kind::RunSchedule(schedules::run(c, messages)),
         Command::NodeBooted(c) => Kind::NodeBooted(store::NodeBooted {
             node_id: c.node.0,
             boot_id: c.boot.0,
@@ -462,6 +502,15 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         Kind::AcknowledgePending(c) => {
             Command::AcknowledgePending(named_consumers::acknowledge_from(c))
         }
+        Kind::SettleWithOutput(c) => Command::SettleWithOutput(statuses::output_from(c)?),
+        Kind::ReportProgress(c) => Command::ReportProgress(statuses::report_from(c)?),
+        Kind::CancelMessage(c) => Command::CancelMessage(statuses::cancel_from(c)?),
+        Kind::CreateSchedule(c) => Command::CreateSchedule(schedules::create_from(c)?),
+        Kind::UpdateSchedule(c) => Command::UpdateSchedule(schedules::update_from(c)?),
+        Kind::PauseSchedule(c) => Command::PauseSchedule(schedules::pause_from(c)?),
+        Kind::DeleteSchedule(c) => Command::DeleteSchedule(schedules::delete_from(c)?),
+        Kind::AdvanceSchedule(c) => Command::AdvanceSchedule(schedules::advance_from(c)?),
+        Kind::RunSchedule(c) => Command::RunSchedule(schedules::run_from(c)?),
         Kind::NodeBooted(c) => Command::NodeBooted(NodeBooted {
             node: NodeId(c.node_id),
             boot: BootId(c.boot_id),

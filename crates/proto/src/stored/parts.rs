@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 
 use ticketrail_core::command::MessageAt;
 use ticketrail_core::{
-    BootId, End, MessageId, NodeId, Offset, Owner, QueueId, SessionMode, TimedOffset, WallTime,
+    BootId, End, MessageId, MovedTo, NodeId, Offset, Owner, Progress, QueueId, SessionMode,
+    TimedOffset, WallTime,
 };
 
 use super::error::DecodeError;
@@ -50,6 +51,34 @@ pub(crate) fn message_at_from(value: store::MessageAt) -> MessageAt {
         queue: QueueId(value.queue_id),
         offset: Offset(value.offset),
         message: MessageId(value.message_id),
+    }
+}
+
+pub(crate) fn queue_offset(value: MovedTo) -> store::QueueOffset {
+    store::QueueOffset {
+        queue_id: value.queue.0,
+        offset: value.offset.0,
+    }
+}
+
+pub(crate) fn queue_offset_from(value: store::QueueOffset) -> MovedTo {
+    MovedTo {
+        queue: QueueId(value.queue_id),
+        offset: Offset(value.offset),
+    }
+}
+
+pub(crate) fn progress(value: &Progress) -> store::Progress {
+    store::Progress {
+        millionths: value.millionths,
+        note: value.note.as_deref().map(str::to_owned),
+    }
+}
+
+pub(crate) fn progress_from(value: store::Progress) -> Progress {
+    Progress {
+        millionths: value.millionths,
+        note: value.note.map(Into::into),
     }
 }
 

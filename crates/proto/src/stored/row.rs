@@ -25,6 +25,8 @@ use super::row_parts::{
     reason, reason_from, stream, stream_from,
 };
 use super::row_requests::{requests, requests_from, transactions, transactions_from};
+use super::row_statuses::{statuses, statuses_from};
+use super::schedule::{schedule, schedule_from};
 use super::tls::{tls_rule, tls_rule_from};
 use super::users::{audit, audit_from, user, user_from};
 use crate::store;
@@ -82,6 +84,8 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::TlsRule(rule) => Kind::TlsRule(tls_rule(rule)),
         Row::User(row) => Kind::User(user(row)),
         Row::Audit(row) => Kind::Audit(audit(row)),
+        Row::Statuses(all) => Kind::Statuses(statuses(all)),
+        Row::Schedule(row) => Kind::Schedule(schedule(row)),
         Row::Node(row) => Kind::Node(store::NodeRow {
             disk_id: Some(id128(row.disk.0)),
             retired: row.retired,
@@ -269,6 +273,8 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::TlsRule(row) => Row::TlsRule(tls_rule_from(row)?),
         Kind::User(row) => Row::User(Arc::new(user_from(row)?)),
         Kind::Audit(row) => Row::Audit(Box::new(audit_from(row)?)),
+        Kind::Statuses(row) => Row::Statuses(statuses_from(row)?),
+        Kind::Schedule(row) => Row::Schedule(Box::new(schedule_from(row)?)),
         Kind::Node(row) => Row::Node(NodeRow {
             disk: DiskId(id128_from(required(row.disk_id, "NodeRow.disk_id")?)),
             retired: row.retired,

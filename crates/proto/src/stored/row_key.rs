@@ -3,7 +3,8 @@
 
 use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{
-    ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, SessionId, UserId,
+    ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, ScheduleName, SessionId,
+    UserId,
 };
 
 use super::DecodeError;
@@ -51,6 +52,8 @@ const HELD: u8 = 45;
 const TLS_RULE: u8 = 46;
 const USER: u8 = 47;
 const AUDIT: u8 = 48;
+const STATUSES: u8 = 49;
+const SCHEDULE: u8 = 50;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -115,6 +118,11 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::TlsRule => vec![TLS_RULE],
         RowKey::User(user) => numbers(USER, &[user.0]),
         RowKey::Audit(number) => numbers(AUDIT, &[*number]),
+        RowKey::Statuses(queue, offset) => numbers(STATUSES, &[queue.0, offset.0]),
+        // No name contains a zero byte.
+        RowKey::Schedule(ScheduleName { namespace, name }) => {
+            joined(SCHEDULE, &[namespace.as_bytes(), &[0], name.as_bytes()])
+        }
     }
 }
 
@@ -132,6 +140,11 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         NAMESPACE => {
             let name = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
             RowKey::Namespace(name.to_owned())
+        }
+        SCHEDULE => {
+            let names = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
+            let (namespace, name) = names.split_once('\0').ok_or(BAD)?;
+            RowKey::Schedule(ScheduleName::new(namespace, name))
         }
         PRODUCER => RowKey::Producer(ProducerId(id(rest)?)),
         PRODUCER_CHUNK => RowKey::ProducerChunk(ProducerId(id(rest)?), number(rest)?),
@@ -201,6 +214,7 @@ fn by_offset(kind: u8) -> Option<fn(QueueId, Offset) -> RowKey> {
         KEPT_KEY_SPANS => RowKey::KeptKeySpans,
         FOLLOWER_SPANS => RowKey::FollowerSpans,
         HELD => RowKey::Held,
+        STATUSES => RowKey::Statuses,
         _ => return None,
     })
 }

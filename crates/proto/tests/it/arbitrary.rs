@@ -5,7 +5,9 @@ mod letters;
 mod redis;
 mod repeats;
 mod rows;
+mod schedules;
 mod settings;
+mod statuses;
 mod streams;
 mod tls;
 mod users;
@@ -25,6 +27,8 @@ use self::settings::{changes, settings};
 
 pub(crate) use redis::push;
 pub(crate) use rows::{row, row_key};
+pub(crate) use schedules::scheduled;
+pub(crate) use statuses::output;
 
 /// Boxed, like other widely used strategies: unboxed, the strategy for all commands would not fit on the stack.
 fn name() -> BoxedStrategy<String> {
@@ -113,7 +117,7 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
         },
     );
     let runs = vec(run, 0..4);
-    let by = (of(producer), of(request()));
+    let by = (of(producer), of(request()), any::<u64>().prop_map(UserId));
     let taken = prop_oneof![
         message_at().prop_map(Taken::Letter),
         message_at().prop_map(Taken::Message)
@@ -124,11 +128,19 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
     )
         .boxed();
     (name(), by, any::<bool>(), runs, of(taken), hashes).prop_flat_map(
-        |(namespace, (producer, request), atomic, runs, takes, (keys, deduplication_ids))| {
+        |(
+            namespace,
+            (producer, request, publisher),
+            atomic,
+            runs,
+            takes,
+            (keys, deduplication_ids),
+        )| {
             let count: u32 = runs.iter().map(|run| run.count).sum();
             let publish = Publish {
                 namespace,
                 producer,
+                publisher,
                 atomic,
                 runs,
                 takes,
@@ -177,6 +189,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         labels::command().boxed(),
         streams::command().boxed(),
         redis::command().boxed(),
+        statuses::command().prop_union(schedules::command()).boxed(),
         consuming().boxed(),
         cluster().boxed(),
         users::command().boxed(),

@@ -15,7 +15,7 @@ use bytes::Bytes;
 use prost::Message;
 use prost_types::FileDescriptorSet;
 use ticketrail_core::version::MERGED_CALLS;
-use ticketrail_core::{Command, Fence, Offset, QueueId};
+use ticketrail_core::{Command, Fence, Offset, QueueId, UserId};
 use ticketrail_proto::receipt::{Receipt, queue_tag};
 use ticketrail_proto::store;
 use ticketrail_proto::stored::{
@@ -109,7 +109,16 @@ fn calls_are_one_command_once_all_nodes_can_read_that() {
             Command::Push(_) | Command::AcknowledgePending(_)
         )
     };
-    let (of_redis, others) = samples::frequent_calls().into_iter().partition(is_of_redis);
+    let is_of_statuses = |call: &StoredCommand| {
+        let publish = call.command.publish();
+        matches!(call.command, Command::SettleWithOutput(_))
+            || publish.is_some_and(|publish| publish.publisher != UserId::ANONYMOUS)
+    };
+    let (of_statuses, others): (_, Vec<_>) = samples::frequent_calls()
+        .into_iter()
+        .partition(is_of_statuses);
+    let (of_redis, others) = others.into_iter().partition(is_of_redis);
+    check_merged("store/command_calls_of_statuses", of_statuses);
     check_merged("store/command_calls", others);
     check_merged("store/command_calls_of_redis", of_redis);
 }

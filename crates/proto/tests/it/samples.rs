@@ -11,6 +11,8 @@ mod redis;
 mod released;
 mod routing;
 mod rows;
+mod schedules;
+mod statuses;
 mod streams;
 mod times;
 mod tls;
@@ -168,6 +170,8 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(users::commands());
     all.extend(rabbitmq::commands());
     all.extend(redis::commands());
+    all.extend(statuses::commands());
+    all.extend(schedules::commands());
     for (name, command) in commands_with_newer_scalars() {
         all.push((name.leak(), command, Vec::new()));
     }
@@ -216,7 +220,10 @@ pub(crate) fn frequent_calls() -> Vec<StoredCommand> {
         if call.command.publish().is_some()
             || matches!(
                 call.command,
-                Command::Settle(_) | Command::Receive(_) | Command::AcknowledgePending(_)
+                Command::Settle(_)
+                    | Command::SettleWithOutput(_)
+                    | Command::Receive(_)
+                    | Command::AcknowledgePending(_)
             )
         {
             calls.push(call.clone());

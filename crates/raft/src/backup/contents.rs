@@ -160,13 +160,15 @@ impl Opened {
     }
 }
 
-/// Lists the state's live messages as (log index, messages in that entry), sorted, and adds their count and size to `contents`.
+/// Lists the state's live bodies as (log index, messages in that entry), sorted, and adds the count and size of its messages to `contents`.
 fn survey(state: &mut State, contents: &mut BackupContents) -> Vec<(u64, Items)> {
     let mut wanted = Vec::new();
     let mut tell = |run: LiveRun| {
-        contents.messages += u64::from(run.count);
-        let share = run.bytes / u64::from(run.copies.max(1));
-        contents.message_bytes = contents.message_bytes.saturating_add(share);
+        if !run.is_output {
+            contents.messages += u64::from(run.count);
+            let share = run.bytes / u64::from(run.copies.max(1));
+            contents.message_bytes = contents.message_bytes.saturating_add(share);
+        }
         let items = Items {
             place: run.body.position.place,
             first_item: run.body.item,

@@ -108,6 +108,7 @@ fn owner(event: &Event) -> Option<NodeId> {
     match event {
         Event::Delivered { owner, .. }
         | Event::LeasesLost { owner, .. }
+        | Event::CancelRequested { owner, .. }
         | Event::SessionEnded { owner, .. } => Some(owner.node),
         Event::SessionMoved { from, .. } => Some(from.node),
         Event::Ready { .. }

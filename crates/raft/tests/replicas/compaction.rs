@@ -10,12 +10,12 @@ use crate::harness::{Cluster, create_queue, eventually};
 use bytes::Bytes;
 use ticketrail_core::command::{
     CreateBinding, CreateExchange, CreateQueue, DeleteQueue, Publish, PublishRun, Receive,
-    SetVersion, Settle, SettleKind, SettleRange, Transact,
+    SetVersion, Settle, SettleKind, SettleRange, SettleWithOutput, Transact, UpdateQueue,
 };
 use ticketrail_core::{
     Binding, BindingRule, BodyRef, Command, DeadLetter, Destination, ExchangeSettings,
-    ExchangeType, Grant, Located, NodeId, Offset, Outcome, Position, QueueSettings, STATE_VERSION,
-    Stamps, TimedOffset,
+    ExchangeType, Grant, Located, NodeId, Offset, Outcome, Position, QueueChanges, QueueSettings,
+    STATE_VERSION, Stamps, TimedOffset,
 };
 use ticketrail_proto::stored::{StoredCommand, decode_bodies, encode_entry, encode_message};
 use ticketrail_raft::{DiskUse, Replica, ReplicaConfig};
@@ -116,6 +116,7 @@ impl Scene {
             runs: vec![run],
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: ticketrail_core::UserId::ANONYMOUS,
         };
         let command = match self.transacts {
             true => Command::Transact(Transact {
@@ -353,6 +354,64 @@ async fn messages_that_stay_do_not_keep_the_files_of_those_that_went() {
     for queue in queues {
         scene.delete(queue).await;
     }
+    scene.freed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn results_stay_through_compaction_and_a_restart() {
+    let mut scene = Scene::start(17).await;
+    let version = STATE_VERSION;
+    let keep = UpdateQueue {
+        namespace: "default".to_owned(),
+        queue: "work".to_owned(),
+        changes: QueueChanges {
+            keep_results_ms: Some(Some(3_600_000)),
+            ..QueueChanges::default()
+        },
+        revision: None,
+    };
+    let commands = [
+        Command::SetVersion(SetVersion { version }),
+        Command::UpdateQueue(keep),
+    ];
+    scene.cluster.propose(NODE, &commands).await;
+    let mut results = Vec::new();
+    for round in 0..100 {
+        scene.publish().await;
+        let grant = scene.receive("work").await.remove(0);
+        let result = Bytes::from(format!("result {round}"));
+        let ack = SettleRange {
+            queue: grant.queue,
+            first_offset: grant.first_offset,
+            count: 1,
+            first_fence: grant.first_fence,
+            kind: SettleKind::Ack,
+            reason: None,
+        };
+        let settle = Settle {
+            session: None,
+            owner: None,
+            ranges: vec![ack],
+            reasons: Vec::new(),
+        };
+        let bytes = result.len() as u32;
+        let stored = StoredCommand {
+            messages: vec![result.clone()],
+            ..Command::SettleWithOutput(SettleWithOutput { settle, bytes }).into()
+        };
+        let payload = encode_entry(Stamps::default(), vec![stored], version);
+        let term = scene.replica().leadership().borrow().term;
+        let committed = scene.replica().propose(term, payload).await.unwrap();
+        results.push((committed.index, result));
+        scene.settle(&grant, 1, BATCH - 1, SettleKind::Ack).await;
+    }
+    scene.compacted().await;
+    scene.restart().await;
+    for (index, result) in results {
+        let bodies = decode_bodies(scene.replica().body(index).unwrap()).unwrap();
+        assert_eq!(bodies.get(0, 0).unwrap().message, &result);
+    }
+    scene.delete("work").await;
     scene.freed().await;
 }
 

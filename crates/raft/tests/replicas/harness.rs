@@ -438,6 +438,7 @@ pub(crate) fn publish(count: u32) -> Command {
         runs: vec![run],
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: ticketrail_core::UserId::ANONYMOUS,
     })
 }
 

@@ -85,6 +85,7 @@ mod tests {
             request: None,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: ticketrail_core::UserId::ANONYMOUS,
         })
     }
 

@@ -19,6 +19,7 @@ mod process;
 mod queues;
 mod quotas;
 mod replica;
+mod schedules;
 mod scrape;
 mod streams;
 mod targets;

@@ -105,6 +105,10 @@ metrics! {
         "Deduplication ids remembered.";
     QUEUE_DEDUPLICATED = Counter "ticketrail_queue_deduplicated_total" ["namespace", "queue"]
         "Duplicates discarded.";
+    QUEUE_KEPT_RESULTS = Gauge "ticketrail_queue_kept_results" ["namespace", "queue"]
+        "Messages that have left, and whose status `keep_results` keeps.";
+    QUEUE_RESULT_BYTES = Gauge "ticketrail_queue_result_bytes" ["namespace", "queue"]
+        "Size of the kept results and tracebacks.";
     QUEUE_RECENT_LOSSES = Gauge "ticketrail_queue_recent_losses" ["namespace", "queue", "how"]
         "Messages `dead_lettered`, `dropped` or `expired` in the last 15 minutes, if any.";
     RECENT_UNROUTABLE = Gauge "ticketrail_recent_unroutable" []
@@ -139,6 +143,20 @@ metrics! {
         "Limit on deduplication ids per `cluster` or `namespace`.";
     ATTACHED_SESSIONS = Gauge "ticketrail_attached_sessions" []
         "Consumer sessions of the whole cluster.";
+
+    // Schedules, and single messages.
+    SCHEDULES = Gauge "ticketrail_schedules" ["state"]
+        "Schedules that are `active`, `paused` or `failing`.";
+    SCHEDULE_FAILING = Gauge "ticketrail_schedule_failing" ["namespace", "schedule", "reason"]
+        "1 for up to 100 schedules whose last attempt to publish failed.";
+    SCHEDULES_OVERDUE = Gauge "ticketrail_schedules_overdue_seconds" []
+        "Age of the oldest occurrence that is neither published nor skipped, or 0.";
+    OCCURRENCE_DELAY = Histogram "ticketrail_occurrence_delay_seconds" []
+        "On the leader: how late occurrences were published. Its count is their number.";
+    OCCURRENCES_SKIPPED = Counter "ticketrail_occurrences_skipped_total" ["reason"]
+        "On the leader: occurrences skipped.";
+    MESSAGES_CANCELLED = Counter "ticketrail_messages_cancelled_total" []
+        "Messages cancelled through this node.";
 
     // Streams and their groups; `queue` is the stream.
     STREAM_MESSAGES = Gauge "ticketrail_stream_messages" ["namespace", "queue"]

@@ -119,6 +119,12 @@ fn broker(figures: &BrokerFigures, text: &mut Text) {
     text.one(&n::WAITING_BYTES, figures.waiting_bytes);
     text.one(&n::SESSIONS, figures.sessions);
     text.one(&n::LONG_POLLS, figures.long_polls);
+    text.histogram(&n::OCCURRENCE_DELAY, &figures.occurrences, NS);
+    text.each(
+        &n::OCCURRENCES_SKIPPED,
+        figures.skipped_occurrences.iter().copied(),
+    );
+    text.one(&n::MESSAGES_CANCELLED, figures.cancelled_messages);
 }
 
 fn bounds(admission: &Admission, text: &mut Text) {

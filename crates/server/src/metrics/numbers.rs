@@ -26,6 +26,8 @@ pub(super) struct Numbers {
     pub(super) waiting_for_key: u64,
     pub(super) held_keys: u64,
     pub(super) deduplication_ids: u64,
+    pub(super) kept_results: u64,
+    pub(super) result_bytes: u64,
     pub(super) paused: u64,
     /// The timestamp of the oldest ready message, in milliseconds since 1970.
     pub(super) oldest_ready: Option<u64>,
@@ -57,6 +59,8 @@ impl Numbers {
             waiting_for_key: view.waiting_for_key,
             held_keys: view.held_keys,
             deduplication_ids: view.deduplication_ids,
+            kept_results: 0,
+            result_bytes: 0,
             paused: u64::from(view.settings.paused),
             oldest_ready: view.oldest_ready.map(|published| published.0),
             oldest_lease_age: 0,
@@ -83,6 +87,8 @@ impl Numbers {
         self.waiting_for_key += other.waiting_for_key;
         self.held_keys += other.held_keys;
         self.deduplication_ids += other.deduplication_ids;
+        self.kept_results += other.kept_results;
+        self.result_bytes += other.result_bytes;
         self.paused += other.paused;
         self.kept.add(&other.kept);
         self.lag.add(&other.lag);

@@ -150,7 +150,10 @@ impl Queues {
             _ => state.oldest_lease(view.id),
         };
         let age = oldest_lease.map(|began| state.lease_now().0.saturating_sub(began.0));
+        let (kept_results, result_bytes) = state.kept_results(view.id);
         let numbers = Numbers {
+            kept_results,
+            result_bytes,
             oldest_lease_age: age.unwrap_or_default(),
             workers,
             ..Numbers::of(view)
@@ -191,6 +194,8 @@ pub(super) const OF_EACH: Readings = readings! { |queue, now_ms|
     QUEUE_HELD_KEYS: queue.held_keys,
     QUEUE_DEDUPLICATION_IDS: queue.deduplication_ids,
     QUEUE_DEDUPLICATED: queue.counters.deduplicated,
+    QUEUE_KEPT_RESULTS: queue.kept_results,
+    QUEUE_RESULT_BYTES: queue.result_bytes,
 };
 
 #[cfg(test)]
@@ -270,6 +275,7 @@ mod tests {
                 request: None,
                 keys: Vec::new(),
                 deduplication_ids: Vec::new(),
+                publisher: ticketrail_core::UserId::ANONYMOUS,
             })]);
         }
         state

@@ -16,6 +16,7 @@ use super::numbers::{MonotonicSum, Readings};
 use super::process::Process;
 use super::queues::{OF_EACH, Queues, Series};
 use super::quotas::Quotas;
+use super::schedules::Schedules;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
@@ -93,6 +94,7 @@ impl MetricSources {
         queues.jobs.write(&mut text);
         queues.deduplication_ids.write(&mut text);
         replica.with_state(Quotas::of).write(&mut text);
+        replica.with_state(Schedules::of).write(now_ms, &mut text);
         text.one(&n::EXCHANGES, exchanges.count);
         text.one(&n::BINDINGS, exchanges.bindings);
         text.begin(&n::EXCHANGE_UNROUTABLE);

@@ -10,6 +10,8 @@ use super::Consent;
 ///
 /// A message that was published to an exchange may wait in several queues. Without --queue it is cancelled in all of them. The
 /// command lists these queues first, and at a terminal it asks for confirmation.
+///
+/// For a message that is ready or in flight, use `ticketrail message cancel`.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Example:\n  ticketrail cancel 17 20-29 --queue jobs")]
 pub(crate) struct Cancel {

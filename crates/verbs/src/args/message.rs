@@ -1,5 +1,6 @@
 //! The arguments of `ticketrail receive`, `settle` and `consume`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -66,6 +67,12 @@ pub(crate) struct Settle {
     /// Why the work failed, with --nack or --reject. The first 256 bytes are shown with the message
     #[arg(long, conflicts_with_all = ["ack", "release", "extend"], value_name = "TEXT")]
     pub(crate) reason: Option<String>,
+    /// The result of the work, with --ack and one receipt: up to 1 MiB. The queue needs --keep-results
+    #[arg(long, conflicts_with_all = ["nack", "reject", "release", "extend"], value_name = "TEXT", allow_hyphen_values = true)]
+    pub(crate) result: Option<String>,
+    /// Read the result from this file, byte for byte. `-` is standard input
+    #[arg(long, conflicts_with_all = ["nack", "reject", "release", "extend", "result"], value_name = "FILE")]
+    pub(crate) result_file: Option<PathBuf>,
 }
 
 /// How leases end.
@@ -126,6 +133,10 @@ pub(crate) struct Consume {
     /// The last line of the command's standard error is stored as the reason of a failure. If there is none, it is the last line
     /// of its standard output, unless that goes to a terminal.
     ///
+    /// In a queue with --keep-results, the command's standard output of up to 1 MiB is stored as the result. After a failure, the end
+    /// of its standard error is stored as the traceback. The command can call `ticketrail message progress`, and its next attempt gets
+    /// the last note. If the message is cancelled, the command is terminated as at --job-timeout.
+    ///
     /// Exit codes 126 and 127 mean that the command cannot be run. Unless the command has worked once before, they stop the
     /// consumer, and the message does not use up a delivery.
     ///
@@ -134,7 +145,8 @@ pub(crate) struct Consume {
     ///
     /// The command gets these variables: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE, TICKETRAIL_GROUP,
     /// TICKETRAIL_OFFSET, TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID,
-    /// TICKETRAIL_CONTENT_TYPE, TICKETRAIL_GROUP_KEY, TICKETRAIL_DEDUPLICATION_ID and TICKETRAIL_HEADER_<KEY>. It also gets
+    /// TICKETRAIL_CONTENT_TYPE, TICKETRAIL_GROUP_KEY, TICKETRAIL_DEDUPLICATION_ID, TICKETRAIL_RECEIPT,
+    /// TICKETRAIL_PROGRESS_NOTE and TICKETRAIL_HEADER_<KEY>. It also gets
     /// TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses the same cluster and namespace.
     ///
     /// With TLS it gets TICKETRAIL_CA (the file's path, or else the text) and any TICKETRAIL_SERVER_NAME. If the CA comes from a context

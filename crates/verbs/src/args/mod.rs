@@ -28,7 +28,9 @@ mod producer;
 mod publish;
 mod queue;
 mod route;
+mod schedule;
 mod single;
+mod status;
 mod stream;
 mod top;
 mod topology;
@@ -75,7 +77,9 @@ pub(crate) use producer::Producer;
 pub(crate) use publish::{NameMustBe, Publish};
 pub(crate) use queue::{Peek, Queue, State};
 pub(crate) use route::{Explain, Route};
+pub(crate) use schedule::{Schedule, ScheduleFlags};
 pub(crate) use single::{Message, Search, WhichMessages};
+pub(crate) use status::{OneMessage, Progress, Status, Waiting};
 pub(crate) use stream::{Group, GroupName, InGroup, Read, Seek, Stream};
 pub(crate) use top::{SortBy, Top};
 pub(crate) use topology::{ApplyFile, ImportFile, Topology};
@@ -112,9 +116,12 @@ pub(crate) enum Verb {
     /// Read a stream without a group. To create one: ticketrail queue create NAME --kind stream
     #[command(subcommand)]
     Stream(Stream),
-    /// Search for messages in all queues, show what happened to one, and delete or move them
+    /// Show the status, the result or the history of a message; search for messages; cancel, delete or move them
     #[command(subcommand)]
     Message(Message),
+    /// Create, show, pause, run and delete schedules, which publish a message at recurring times
+    #[command(subcommand)]
+    Schedule(Schedule),
     /// List, redrive, edit and delete dead letters: messages that were rejected, expired, ran out of retries or overflowed a queue
     #[command(subcommand)]
     Dead(Dead),
@@ -133,7 +140,7 @@ pub(crate) enum Verb {
     /// Explain how a message would be routed
     #[command(subcommand)]
     Route(Route),
-    /// Apply or export a file of queues, exchanges and bindings
+    /// Apply or export a file of queues, exchanges, bindings and schedules
     #[command(subcommand)]
     Topology(Topology),
     /// Create, show, label and delete namespaces, and set their quotas
@@ -391,6 +398,15 @@ mod tests {
     fn refuses_what_makes_no_sense() {
         for line in [
             "ticketrail publish orders body --file F",
+            "ticketrail publish orders --lines --wait",
+            "ticketrail publish --exchange logs a x --wait",
+            "ticketrail message status orders",
+            "ticketrail message status orders 7 --deduplication-id a",
+            "ticketrail message progress AAAA --percent 101",
+            "ticketrail settle orders AAAA --nack --result 7",
+            "ticketrail schedule create a --queue q",
+            "ticketrail schedule create a --every 1m",
+            "ticketrail schedule create a --every 1m --zone UTC --queue q",
             "ticketrail publish orders --lines --stanzas",
             "ticketrail publish orders --lines --correct 100",
             "ticketrail consume --ack",

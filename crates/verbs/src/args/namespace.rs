@@ -54,10 +54,10 @@ pub(crate) struct Quota {
     /// The maximum number of queues, streams and consumer groups
     #[arg(long, value_parser = parse_limit, value_name = "N")]
     pub(crate) max_queues: Option<u64>,
-    /// The maximum total size of the messages in all its queues and streams
+    /// The maximum total size of the messages in all its queues and streams, and of their kept results
     #[arg(long, value_parser = parse_size_limit, value_name = "SIZE")]
     pub(crate) max_bytes: Option<u64>,
-    /// The maximum number of exchanges and bindings
+    /// The maximum number of exchanges, bindings and schedules
     #[arg(long, value_parser = parse_limit, value_name = "N")]
     pub(crate) max_routes: Option<u64>,
 }

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
-use clap::{Args, ValueEnum};
+use clap::{ArgGroup, Args, ValueEnum};
 use prost_types::Timestamp;
 use ticketrail_client::Clock;
 use ticketrail_views::text::times::{TimeInput, parse_time};
 use ticketrail_views::text::units::parse_duration;
 
-use super::MessageKeys;
+use super::{MessageKeys, Waiting};
 
 /// Publish messages: one, or one for each line or stanza of a file.
 ///
@@ -21,9 +21,14 @@ use super::MessageKeys;
 ///
 /// A message is refused if its queue does not exist, or if its exchange routes it to no queue. All messages after it are refused,
 /// too.
+///
+/// With --wait the command waits for one message, and prints its result. The queue needs --keep-results. The exit code is 1 unless the
+/// message is done.
 #[derive(Debug, Clone, Args)]
 #[command(
+    group(ArgGroup::new("waits").arg("wait").conflicts_with_all(["exchange", "lines", "stanzas", "separator", "whole_lines", "idempotent"])),
     after_help = "Examples:\n  ticketrail publish jobs 'resize 17' --delay 5m --ttl 1h\n  \
+                  ticketrail publish reports 'shop 7' --wait > report.pdf\n  \
                   ticketrail publish --exchange logs kern.error 'disk full'"
 )]
 pub(crate) struct Publish {
@@ -102,6 +107,8 @@ pub(crate) struct Publish {
     /// An id that links a reply to its request. The reply repeats the id of the request
     #[arg(long, value_name = "ID", allow_hyphen_values = true)]
     pub(crate) correlation_id: Option<String>,
+    #[command(flatten)]
+    pub(crate) waiting: Waiting,
 }
 
 /// What a script knows of its --idempotent name.

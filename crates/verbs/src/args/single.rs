@@ -3,11 +3,19 @@
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 
-use super::InGroup;
 use super::cancel::{Ids, parse_ids, parse_offsets};
+use super::{InGroup, OneMessage, Progress, Status};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Message {
+    Status(Status),
+    /// Cancel a message, whether it waits or a worker has it
+    ///
+    /// A message that waits is deleted. The worker of a message in flight is told to stop, and the message is not retried. It still counts
+    /// as done if the worker finishes it. The exit code is 1 if the message had already ended otherwise.
+    #[command(after_help = "Example:\n  ticketrail message cancel reports 17")]
+    Cancel(OneMessage),
+    Progress(Progress),
     Search(Search),
     /// Show the history of a message: who received it, how each delivery ended, and where it went
     ///

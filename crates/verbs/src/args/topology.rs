@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Topology {
     Apply(ApplyFile),
-    /// Print the queues, exchanges and bindings of the namespace as a file for `apply`
+    /// Print the queues, exchanges, bindings and schedules of the namespace as a file for `apply`
     #[command(after_help = "Example:\n  ticketrail topology export > shop.toml")]
     Export,
     Import(ImportFile),
@@ -32,7 +32,7 @@ pub(crate) struct ImportFile {
 const EXAMPLE: &str = r#"Example:
   ticketrail topology apply shop.toml --dry-run
 
-The file declares queues (with the settings of `queue create`), exchanges and bindings:
+The file declares queues (with the settings of `queue create`), exchanges, bindings and schedules:
 
   [queues.errors]
   message_ttl = "1d"
@@ -44,9 +44,15 @@ The file declares queues (with the settings of `queue create`), exchanges and bi
   [[bindings]]
   exchange = "logs"
   queue = "errors"
-  key = "*.error""#;
+  key = "*.error"
 
-/// Create and change the queues, exchanges and bindings of the namespace to match a file
+  [schedules.heartbeat]
+  cron = "*/5 * * * *"
+  exchange = "logs"
+  key = "cron.info"
+  body = "alive""#;
+
+/// Create and change the queues, exchanges, bindings and schedules of the namespace to match a file
 ///
 /// The command shows the changes and then makes them: + is created, ~ is changed, and - is deleted. Anything that the file does
 /// not name is kept, unless --delete-others is given.
@@ -58,7 +64,7 @@ pub(crate) struct ApplyFile {
     /// Show the changes and the messages that they would delete, without making them
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Delete the queues, exchanges and bindings that the file does not name. Refused if such a queue contains messages
+    /// Delete the queues, exchanges, bindings and schedules that the file does not name. Refused if such a queue contains messages
     #[arg(long)]
     pub(crate) delete_others: bool,
     /// Do not ask for confirmation before deleting. Without a terminal, --delete-others requires it

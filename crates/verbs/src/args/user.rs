@@ -14,8 +14,9 @@ Permissions:
   publish    publish messages
   consume    receive and settle messages; on an exchange, bind a queue to it
   peek       read messages and dead letters without consuming them
-  configure  create, change and delete queues, exchanges and bindings
-  operate    purge, delete messages, pause, end leases, redrive, set labels, manage consumer groups
+  configure  create, change and delete queues, exchanges, bindings and schedules
+  operate    purge, delete or cancel messages, pause, end leases, redrive, set labels, manage consumer
+             groups, run schedules
   redrive    part of operate: redrive dead letters, and stop or undo that
   pause      part of operate: pause, resume, end leases
   admin      everything in the cluster, including users, namespaces, nodes and backups; no pattern

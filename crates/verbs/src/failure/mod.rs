@@ -32,7 +32,7 @@ Exit codes:
 With --output json, an error is one JSON object on the last line of standard error.";
 
 /// Names of API calls and fields that the command line lacks. Advice that mentions one is removed from error messages.
-const FOR_PROGRAMS: [&str; 33] = [
+const FOR_PROGRAMS: [&str; 37] = [
     "CreateNamespace",
     "CreateQueue",
     "UpdateQueue",
@@ -64,6 +64,10 @@ const FOR_PROGRAMS: [&str; 33] = [
     "AddSecret",
     "EndSecret",
     "SetQuota",
+    "CreateSchedule",
+    "UpdateSchedule",
+    "ListSchedules",
+    "DeleteSchedule",
     "`mandatory`",
     "attempt id",
 ];
@@ -352,6 +356,9 @@ fn advice(error: &Error, effect: Effect) -> Option<&'static str> {
         "JOB_NOT_FOUND" | "JOB_ENDED" => {
             Some("see the jobs, and what they did: ticketrail dead jobs")
         }
+        "TOO_MANY_SCHEDULES" => Some(
+            "delete schedules that are no longer needed: `ticketrail schedule list`, `ticketrail schedule delete NAME`",
+        ),
         "TOO_MANY_JOBS" => Some(
             "wait until one has finished, or cancel one: `ticketrail dead jobs`, `ticketrail dead cancel JOB`",
         ),

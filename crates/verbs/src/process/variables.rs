@@ -5,7 +5,7 @@ const MESSAGE_ID: &str = "TICKETRAIL_MESSAGE_ID";
 pub(crate) const HEADER: &str = "TICKETRAIL_HEADER_";
 
 /// These variables are set for every message, if need be to empty, so that none is inherited from an enclosing `consume`.
-pub(crate) const OF_A_MESSAGE: [&str; 12] = [
+pub(crate) const OF_A_MESSAGE: [&str; 14] = [
     MESSAGE_ID,
     "TICKETRAIL_QUEUE",
     "TICKETRAIL_GROUP",
@@ -18,6 +18,8 @@ pub(crate) const OF_A_MESSAGE: [&str; 12] = [
     "TICKETRAIL_CONTENT_TYPE",
     "TICKETRAIL_GROUP_KEY",
     "TICKETRAIL_DEDUPLICATION_ID",
+    "TICKETRAIL_RECEIPT",
+    "TICKETRAIL_PROGRESS_NOTE",
 ];
 
 /// Whether this process was started, directly or indirectly, by `consume --exec`.

@@ -64,6 +64,7 @@ fn describe(source: &Source, fate: &Fate, until: Option<&str>) -> Option<String>
             list_held_keys(source)
         ),
         (FateKind::Dropped, _) => format!("dropped, as {source} has no dead-letter queue"),
+        (FateKind::Cancelled, _) => "deleted, as it was cancelled".to_owned(),
         (FateKind::Cut, _) => "gone, because retention has deleted it".to_owned(),
     })
 }

@@ -4,6 +4,7 @@ pub(crate) mod drift;
 pub(crate) mod fate;
 pub(crate) mod labels;
 pub(crate) mod loss;
+pub(crate) mod outcome;
 pub(crate) mod parked;
 pub(crate) mod position;
 pub(crate) mod source;

@@ -7,8 +7,11 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use bytes::Bytes;
+use ticketrail_views::text::units::show_size;
 
 use text::Text;
+
+use crate::failure::Failure;
 
 /// The hard limit of a message body; a longer record cannot be one message on any server.
 const RECORD_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -204,6 +207,19 @@ pub(crate) fn open_input(path: &Path) -> io::Result<Box<dyn BufRead + Send>> {
         true => Box::new(BufReader::new(io::stdin())),
         false => Box::new(BufReader::new(File::open(path)?)),
     })
+}
+
+/// Reads the input that [`open_input`] opens, byte for byte. One of more than `bytes_max` is refused.
+pub(crate) fn read_whole(path: &Path, bytes_max: usize) -> Result<Bytes, Failure> {
+    let (mut bytes, limit) = (Vec::new(), bytes_max as u64);
+    let read = open_input(path).and_then(|input| input.take(limit + 1).read_to_end(&mut bytes));
+    if read.map_err(|error| Failure::local(input_name(path), error))? > bytes_max {
+        let (name, limit) = (input_name(path), show_size(limit));
+        return Err(Failure::Refused(format!(
+            "{name} exceeds the limit of {limit}; nothing was done"
+        )));
+    }
+    Ok(bytes.into())
 }
 
 /// The name of the input that [`open_input`] opens, for people.

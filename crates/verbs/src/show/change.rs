@@ -25,6 +25,7 @@ pub(crate) fn line(change: &TopologyChange) -> String {
         Some(Subject::Queue(queue)) => format!("queue {}", name(queue)),
         Some(Subject::Exchange(exchange)) => format!("exchange {}", name(exchange)),
         Some(Subject::Binding(binding)) => format!("binding {}", binding::text(binding)),
+        Some(Subject::Schedule(schedule)) => format!("schedule {}", name(schedule)),
         None => "something that this program does not know".to_owned(),
     };
     let mut told: Vec<String> = change.settings.iter().map(setting).collect();
@@ -58,15 +59,23 @@ pub(crate) fn summary(changes: &[TopologyChange]) -> String {
 
 /// Counts the changes of one kind, as in `2 queues, 1 binding`. Empty if there are none.
 pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
-    let words = ["queue", "group", "exchange", "binding", "namespace"];
-    let mut counts = [0_u64; 5];
+    let words = [
+        "queue",
+        "group",
+        "exchange",
+        "binding",
+        "schedule",
+        "namespace",
+    ];
+    let mut counts = [0_u64; 6];
     for change in changes.iter().filter(|change| change.kind() == kind) {
         match change.subject {
             Some(Subject::Queue(_)) if change.group.is_empty() => counts[0] += 1,
             Some(Subject::Queue(_)) => counts[1] += 1,
             Some(Subject::Exchange(_)) => counts[2] += 1,
             Some(Subject::Binding(_)) => counts[3] += 1,
-            Some(Subject::NamespaceItself(_)) => counts[4] += 1,
+            Some(Subject::Schedule(_)) => counts[4] += 1,
+            Some(Subject::NamespaceItself(_)) => counts[5] += 1,
             None => {}
         }
     }

@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{self, CorrectedFrom, PeekedMessage, Properties};
 use ticketrail_client::{Clock, DeathRecord, Delivery, HeaderValue, Message, Receipt};
 use ticketrail_views::json::message::extra_json;
+use ticketrail_views::json::status::progress_json;
 use ticketrail_views::text::units;
 
 use super::name::is_terminal_control;
-use super::{Show, about, failures, group, key, name, only_if, time_json};
+use super::{Show, about, failures, group, key, name, only_if, status, time_json};
 
 pub(crate) use ticketrail_views::json::message::{
     corrected_from_json, deaths_json, extend, failures_json, header_text, message_json,
@@ -62,6 +63,8 @@ pub(crate) fn delivery_json(delivery: &Delivery) -> Value {
         "deaths": deaths_json(delivery.deaths()),
         "corrected_from": delivery.corrected_from().map(corrected_from_json),
         "failures": delivery.failures().map(failures_json),
+        "keeps_result": delivery.keeps_result(),
+        "progress": delivery.progress().map(progress_json),
     });
     extend(&mut object, fields);
     Value::Object(object)
@@ -112,6 +115,8 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
     }
     let failed = delivery.failures().map(failures::text);
     lines.extend(failed.map(|failed| format!("  {failed}")));
+    let progress = delivery.progress().map(status::progress);
+    lines.extend(progress.map(|progress| format!("  progress: {progress}")));
     let corrected = delivery.corrected_from().map(corrected_from);
     lines.extend(corrected.map(|corrected| format!("  {corrected}")));
     lines.push(format!("  receipt: {}", receipt(delivery.receipt())));
@@ -277,6 +282,18 @@ fn all_headers(peeked: &PeekedMessage) -> String {
     let message = Message::from(peeked.message.clone().unwrap_or_default());
     let headers = header_texts(&message).map(|(key, value)| format!("{key}={value}"));
     headers.collect::<Vec<_>>().join(" ")
+}
+
+/// A text of several lines, with the characters escaped that a terminal would interpret.
+pub(crate) fn block(text: &str) -> String {
+    let mut shown = String::new();
+    for character in text.replace("\r\n", "\n").trim_end().chars() {
+        match is_terminal_control(character) && !matches!(character, '\n' | '\t') {
+            true => shown.extend(character.escape_unicode()),
+            false => shown.push(character),
+        }
+    }
+    shown
 }
 
 /// Shortens a text to one line of at most `most` characters.

@@ -24,6 +24,8 @@ pub(crate) mod output;
 pub(crate) mod producer;
 pub(crate) mod queue;
 pub(crate) mod route;
+pub(crate) mod schedule;
+pub(crate) mod status;
 mod stream;
 pub(crate) mod tls;
 pub(crate) mod user;

@@ -178,6 +178,14 @@ fn stats_pairs(queue: &Queue, stats: &QueueStats, receivers: u32) -> Vec<(&'stat
     let mut pairs = Vec::from(current_counts(stats, receivers));
     pairs.push(("bytes", show_bytes(stats.bytes)));
     pairs.push(("oldest ready", about(stats.oldest_ready_age.as_ref())));
+    let settings = queue.settings.as_ref();
+    if stats.kept_results > 0 || settings.is_some_and(|it| it.keep_results.is_some()) {
+        let (count, bytes) = (
+            show_count(stats.kept_results),
+            show_bytes(stats.result_bytes),
+        );
+        pairs.push(("kept results", format!("{count} ({bytes})")));
+    }
     pairs.extend(key::stats_pairs(stats));
     pairs.extend(failing_pairs(queue, stats));
     pairs.push(("", String::new()));

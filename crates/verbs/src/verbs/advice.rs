@@ -9,13 +9,14 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// Pairs of (source path prefix, verbs whose options the files under that prefix may mention).
-const SPEAK_FOR: [(&str, &[&str]); 36] = [
+const SPEAK_FOR: [(&str, &[&str]); 37] = [
     ("verbs/dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
     (
         "show/option",
         &[
-            "consume", "dead", "exchange", "publish", "queue", "receive", "transact",
+            "consume", "dead", "exchange", "message", "publish", "queue", "receive", "schedule",
+            "transact",
         ],
     ),
     ("verbs/audit", &["audit"]),
@@ -47,6 +48,7 @@ const SPEAK_FOR: [(&str, &[&str]); 36] = [
     ("environment.rs", &["serve"]),
     // `verbs/route` suggests a `binding` command, so it also mentions that command's options.
     ("verbs/route", &["route", "binding"]),
+    ("verbs/schedule", &["schedule"]),
     ("verbs/transact", &["transact"]),
     ("verbs/topology", &["topology"]),
     ("topology/", &["topology"]),

@@ -4,6 +4,7 @@ use serde_json::json;
 use ticketrail_client::{Error, ExchangeSettings, Labelled, Labels};
 use ticketrail_views::text::units::count_of;
 
+use super::queue::dependents::look_at_schedules;
 use crate::args::Exchange;
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -135,7 +136,11 @@ async fn delete(context: &Context, name: &str, with_bindings: bool) -> Result {
         count => format!(", and {} with it", count_of(count, "binding")),
     };
     let object = json!({ "exchange": name, "deleted": true, "deleted_bindings": count });
-    context.done(&format!("exchange `{name}` deleted{with}"), &object)
+    context.done(&format!("exchange `{name}` deleted{with}"), &object)?;
+    if !context.show.is_json() {
+        look_at_schedules(context, |settings| settings.exchange == name).await;
+    }
+    Ok(())
 }
 
 /// Advice for an exchange that something still depends on.

@@ -29,6 +29,7 @@ mod publish;
 mod queue;
 mod receive;
 mod route;
+mod schedule;
 mod stream;
 mod suggest;
 mod top;
@@ -39,8 +40,8 @@ mod user;
 use futures::future::LocalBoxFuture;
 
 use crate::args::{
-    Arguments, Binding, Dead, Exchange, Group, Lease, Message, Namespace, Producer, Queue, User,
-    Verb,
+    Arguments, Binding, Dead, Exchange, Group, Lease, Message, Namespace, Producer, Queue,
+    Schedule, User, Verb,
 };
 use crate::contexts;
 use crate::failure::{Effect, Failure, Result};
@@ -108,6 +109,7 @@ fn with_exchange(verb: &Verb) -> &'static str {
         Verb::Binding(Binding::Create { .. }) => "binding create FROM NAME --to-exchange",
         Verb::Binding(Binding::Delete(_)) => "binding delete FROM NAME --to-exchange",
         Verb::Binding(Binding::Label { .. }) => "binding label FROM NAME --to-exchange",
+        Verb::Schedule(Schedule::Create { .. }) => "schedule create ... --exchange NAME",
         Verb::Queue(Queue::Delete { .. }) => "exchange delete NAME",
         Verb::Queue(Queue::Label { .. }) => "exchange label NAME",
         // The bindings show which queues have the messages.
@@ -134,14 +136,14 @@ fn wants_stream(verb: &Verb) -> bool {
     }
 }
 
-/// Whether the verb removes something, so that creating a missing object would not help.
+/// Whether the verb removes something or asks for a message, so that creating a missing object would not help.
 fn removes(verb: &Verb) -> bool {
     matches!(
         verb,
         Verb::Queue(Queue::Delete { .. } | Queue::Purge { .. })
             | Verb::Group(Group::Delete { .. })
             | Verb::Cancel(_)
-            | Verb::Message(Message::Delete { .. })
+            | Verb::Message(Message::Delete { .. } | Message::Cancel(_) | Message::Status(_))
             | Verb::Dead(Dead::Delete { .. })
             | Verb::Exchange(Exchange::Delete { .. })
             | Verb::Binding(Binding::Delete(_))
@@ -167,6 +169,7 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Dead(verb) => !matches!(verb, Dead::Redrive(_) | Dead::Delete { .. }),
         Verb::Lease(verb) => !matches!(verb, Lease::End { .. }),
         Verb::Exchange(verb) => !matches!(verb, Exchange::Delete { .. }),
+        Verb::Schedule(verb) => !matches!(verb, Schedule::Run { .. } | Schedule::Delete { .. }),
         Verb::Binding(verb) => !matches!(verb, Binding::Delete(_)),
         Verb::Producer(verb) => !matches!(verb, Producer::Delete { .. }),
         Verb::Namespace(verb) => !matches!(verb, Namespace::Delete { .. }),
@@ -201,6 +204,7 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Verb::Group(verb) => group::run(&in_namespace().await?, verb).await,
         Verb::Stream(verb) => stream::run(&in_namespace().await?, verb).await,
         Verb::Message(verb) => message::run(&in_namespace().await?, verb).await,
+        Verb::Schedule(verb) => schedule::run(&in_namespace().await?, verb).await,
         Verb::Dead(verb) => dead::run(&in_namespace().await?, verb).await,
         Verb::Lease(verb) => lease::run(&in_namespace().await?, verb).await,
         Verb::Exchange(verb) => exchange::run(&in_namespace().await?, verb).await,

@@ -5,7 +5,10 @@ use std::io;
 use std::time::Duration;
 
 use serde_json::json;
-use ticketrail_client::{Delivery, FateKind, Receipt, SettleOutcome, Settled, Settlement, Wanted};
+use ticketrail_client::{
+    Bytes, Delivery, FateKind, IntoJobResult, JobResult, RESULT_BYTES_MAX, Receipt, SettleOutcome,
+    Settled, Settlement, Wanted,
+};
 use ticketrail_views::text::units::{count_of, show_count};
 
 use super::queue;
@@ -14,6 +17,7 @@ use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::queues::fate::{Whereabouts, list_held_keys};
 use crate::queues::source::Source;
+use crate::records::read_whole;
 use crate::show::output::{Output, too_slow};
 use crate::show::{self, message};
 
@@ -124,6 +128,13 @@ pub(super) fn acknowledged_text(acknowledged: u64, given_back: u64) -> String {
 pub(super) async fn settle(context: &Context, args: Settle) -> Result {
     let receipts = args.receipts.iter().map(|text| receipt(text));
     let receipts: Vec<Receipt> = receipts.collect::<Result<_>>()?;
+    let result = match &args.result_file {
+        Some(path) => Some(read_whole(path, RESULT_BYTES_MAX)?),
+        None => args.result.clone().map(Bytes::from),
+    };
+    if let Some(body) = result {
+        return ack_with_result(context, &args, &receipts, body).await;
+    }
     let settlement = settlement(&args.how, args.delay);
     let reason = args.reason.as_deref().unwrap_or_default();
     let items = receipts
@@ -142,12 +153,46 @@ pub(super) async fn settle(context: &Context, args: Settle) -> Result {
         answers => answers?,
     };
     let outcomes: Vec<_> = answers.iter().map(|answer| answer.outcome).collect();
-    for (text, outcome) in args.receipts.iter().zip(&outcomes) {
+    report_outcomes(context, &args, &outcomes)?;
+    report_given_up(context, &args, &answers).await;
+    all_settled(&outcomes)
+}
+
+async fn ack_with_result(
+    context: &Context,
+    args: &Settle,
+    receipts: &[Receipt],
+    body: Bytes,
+) -> Result {
+    let [receipt] = receipts else {
+        let text = "a result belongs to one message: give one receipt";
+        return Err(Failure::Usage(text.to_owned()));
+    };
+    let acknowledged = context.client.ack_with_result(receipt, result_of(body));
+    let outcome = acknowledged.await.map_err(|error| {
+        let hint =
+            "the message is not acknowledged: settle it again, if need be without the result";
+        let hint = (!error.is_outcome_unknown()).then_some(hint);
+        Failure::from(error).hints(hint)
+    })?;
+    report_outcomes(context, args, &[outcome])?;
+    all_settled(&[outcome])
+}
+
+/// A result from the shell. It is marked as text if it is UTF-8.
+pub(super) fn result_of(body: Bytes) -> Option<JobResult> {
+    match std::str::from_utf8(&body) {
+        Ok(text) => text.into_job_result(),
+        Err(_) => body.into_job_result(),
+    }
+}
+
+fn report_outcomes(context: &Context, args: &Settle, outcomes: &[SettleOutcome]) -> Result {
+    for (text, outcome) in args.receipts.iter().zip(outcomes) {
         let object = json!({ "receipt": text, "outcome": outcome_word(*outcome) });
         context.done(outcome_sentence(*outcome), &object)?;
     }
-    report_given_up(context, &args, &answers).await;
-    all_settled(&outcomes)
+    Ok(())
 }
 
 /// Reports where given-up messages went, with one line per destination.
@@ -161,6 +206,12 @@ async fn report_given_up(context: &Context, args: &Settle, answers: &[Settled]) 
                 "one with an ordering key is parked, and blocks its key: {}",
                 list_held_keys(&source)
             )),
+            FateKind::Cancelled => {
+                context
+                    .show
+                    .note("a message that was cancelled is now deleted");
+                None
+            }
             _ => whereabouts.of(&source, fate).await,
         };
         if let Some(place) = place {

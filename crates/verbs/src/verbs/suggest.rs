@@ -45,6 +45,7 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: VerbHin
         "EXCHANGE_NOT_FOUND" => exchange(context, error, may_create).await,
         "NAMESPACE_NOT_FOUND" => namespace(context, error, may_create).await,
         "PRODUCER_NOT_FOUND" => producer(context, error).await,
+        "SCHEDULE_NOT_FOUND" => schedule(context, error).await,
         "GROUP_NOT_FOUND" => group(error, may_create),
         "GROUP_REQUIRED" => group_required(error, verb.with_group),
         "NOT_A_STREAM" => Some(CREATE_STREAM.to_owned()),
@@ -209,6 +210,17 @@ async fn producer(context: &Context, error: &Error) -> Option<String> {
     let producers = page.unwrap_or_default().producers;
     let names = producers.iter().map(|producer| producer.name.as_str());
     hint("producer", wanted, nearest_name(wanted, names), false)
+}
+
+async fn schedule(context: &Context, error: &Error) -> Option<String> {
+    // There may be a million schedules, so only the first page is compared.
+    let page = context.client.list_schedules_page(Default::default()).await;
+    let schedules = page.unwrap_or_default().schedules;
+    let names = schedules.iter().map(|schedule| schedule.name.as_str());
+    let wanted = error.metadata("schedule").unwrap_or_default();
+    let nearest = nearest_name(wanted, names).filter(|name| !is_told(for_people(error), name));
+    let list = || "see the schedules: ticketrail schedule list".to_owned();
+    Some(hint("schedule", wanted, nearest, false).unwrap_or_else(list))
 }
 
 async fn user(context: &Context, error: &Error, may_create: bool) -> Option<String> {

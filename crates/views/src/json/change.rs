@@ -19,6 +19,7 @@ pub fn json(change: &TopologyChange) -> Value {
         Some(Subject::Queue(queue)) => ("queue", queue.as_str().into()),
         Some(Subject::Exchange(exchange)) => ("exchange", exchange.as_str().into()),
         Some(Subject::Binding(binding)) => ("binding", binding::json(binding)),
+        Some(Subject::Schedule(schedule)) => ("schedule", schedule.as_str().into()),
         None => ("unknown", Value::Null),
     };
     json!({

@@ -96,10 +96,7 @@ pub fn corrected_from_json(letter: &CorrectedFrom) -> Value {
 pub fn message_json(message: &Message) -> Map<String, Value> {
     let properties = message.properties().map(properties_json);
     let mut object = properties.unwrap_or_default();
-    let (body, encoding) = match std::str::from_utf8(message.body()) {
-        Ok(text) => (text.to_owned(), "utf8"),
-        Err(_) => (STANDARD.encode(message.body()), "base64"),
-    };
+    let (body, encoding) = encoded(message.body());
     let headers = message
         .headers()
         .map(|(key, value)| (key.to_owned(), header_json(&value)));
@@ -107,6 +104,14 @@ pub fn message_json(message: &Message) -> Map<String, Value> {
     object.insert("body".to_owned(), body.into());
     object.insert("body_encoding".to_owned(), encoding.into());
     object
+}
+
+/// A body as text if it is UTF-8, else as base64, and the name of that encoding.
+pub(super) fn encoded(body: &[u8]) -> (String, &'static str) {
+    match std::str::from_utf8(body) {
+        Ok(text) => (text.to_owned(), "utf8"),
+        Err(_) => (STANDARD.encode(body), "base64"),
+    }
 }
 
 /// The properties that are set.

@@ -14,7 +14,9 @@ pub mod message;
 pub mod node;
 pub mod queue;
 pub mod route;
+pub mod schedule;
 pub mod settings;
+pub mod status;
 pub mod user;
 
 use serde_json::Value;

@@ -94,5 +94,7 @@ pub fn stats_json(stats: &QueueStats) -> Value {
         "held_keys": stats.held_keys,
         "deduplication_ids": stats.deduplication_ids,
         "deduplicated": stats.deduplicated,
+        "kept_results": stats.kept_results,
+        "result_bytes": stats.result_bytes,
     })
 }

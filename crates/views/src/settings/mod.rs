@@ -1,4 +1,4 @@
-//! The settings of queues, exchanges and bindings, as people and scripts write them.
+//! The settings of queues, exchanges, bindings and schedules, as people and scripts write them.
 //!
 //! [`SETTINGS`] has a row for each setting of a queue. Flags, update masks, topology files, JSON and the console's form follow from it.
 
@@ -7,6 +7,7 @@ mod field;
 mod options;
 mod parts;
 mod routing;
+mod schedule;
 mod setting;
 mod table;
 
@@ -16,5 +17,6 @@ pub use field::{Access, Field, Word, parse_speed};
 pub use options::{QueueChanges, QueueOptions, of_a_group};
 pub(crate) use parts::{RETRY_OPTIONS, Wait, parse_wait};
 pub use routing::{ExchangeType, HeadersMatch, X_MATCH};
+pub use schedule::OnMissed;
 pub use setting::{Form, Owner, Setting, written_name};
 pub use table::SETTINGS;

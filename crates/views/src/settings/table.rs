@@ -146,6 +146,14 @@ pub static SETTINGS: &[Setting] = &[
         ..BLANK
     },
     Setting {
+        name: "keep_results", flag: "--keep-results", owners: &[Queue], field: DurationOrNone(access!(keep_results)),
+        help: "Remember for this long how each message ended, and its result: 1s to 366d, or none. See `message status` [default for a \
+               new queue: none]",
+        shown: Some(("results", "kept for {}")),
+        form: form(16, "Keeps results for", "not at all", "a day has 86,400"),
+        ..BLANK
+    },
+    Setting {
         name: "retry_backoff", flag: "--retry-backoff", owners: &[Queue, Group], field: Backoff,
         form: form(17, "Retry backoff", "", ""),
         ..BLANK

@@ -81,7 +81,16 @@ impl TimeInput {
 
 /// Formats a local time with its offset, so that it can be parsed again: `2026-01-31T18:30:00+01:00`.
 pub fn show_local(time: &Timestamp) -> Option<String> {
-    let (shown, offset) = local(time.seconds, &system_zone())?;
+    with_offset(time, &system_zone())
+}
+
+/// As [`show_local`], in the zone with this IANA name. A name that this machine does not know gives UTC.
+pub fn show_in_zone(time: &Timestamp, zone: &str) -> Option<String> {
+    with_offset(time, &TimeZone::get(zone).unwrap_or(TimeZone::UTC))
+}
+
+fn with_offset(time: &Timestamp, zone: &TimeZone) -> Option<String> {
+    let (shown, offset) = local(time.seconds, zone)?;
     let sign = if offset.is_negative() { '-' } else { '+' };
     let minutes = offset.seconds().abs() / 60;
     let (hours, minutes) = (minutes / 60, minutes % 60);

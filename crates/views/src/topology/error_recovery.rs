@@ -32,7 +32,7 @@ impl Mistakes {
     }
 }
 
-/// Parses the file, leaving out the queue settings, and the whole exchanges and bindings, that have mistakes.
+/// Parses the file, leaving out the queue settings, and the whole exchanges, bindings and schedules, that have mistakes.
 pub(super) fn read<T>(text: &str, lines: &Lines<'_>, mistakes: &mut Mistakes) -> T
 where
     T: for<'de> Deserialize<'de> + Default,
@@ -56,7 +56,7 @@ where
         };
         add(&error);
         let place = error.span().unwrap_or_default();
-        // Drop only the wrong setting of a queue. An exchange or binding is dropped whole, since it has required fields.
+        // Drop only the wrong setting of a queue. Anything else is dropped whole, since it has required fields.
         let queues = root.get_ref().get("queues");
         let is_setting = queues.is_some_and(|queues| has(queues, &place));
         let depth = 1 + usize::from(is_setting);

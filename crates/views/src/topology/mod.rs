@@ -6,6 +6,7 @@ mod mistake;
 pub mod plan;
 mod queue;
 mod read;
+mod schedule;
 #[cfg(test)]
 mod tests;
 mod write;

@@ -167,7 +167,7 @@ impl<'de> Visitor<'de> for Words {
 }
 
 /// Deserializes a TOML string or number by passing its text to `parse`, the parser of the corresponding command-line option.
-fn typed<'de, D: Deserializer<'de>, T>(
+pub(super) fn typed<'de, D: Deserializer<'de>, T>(
     from: D,
     parse: impl FnOnce(&str) -> Result<T, String>,
 ) -> Result<T, D::Error> {

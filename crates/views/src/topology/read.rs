@@ -11,6 +11,7 @@ use super::error_recovery::{self, Mistakes};
 use super::header::HeaderCondition;
 use super::mistake::Lines;
 use super::queue::RawQueue;
+use super::schedule::RawSchedule;
 use crate::settings::{ExchangeType, HeadersMatch, X_MATCH, written_name};
 
 const LABELS_MUST: &str = "labels must be strings in quotes, and so must keys with dots: { team = \"billing\", \"app.tier\" = \"1\" }";
@@ -18,10 +19,10 @@ const LABELS_MUST: &str = "labels must be strings in quotes, and so must keys wi
 /// A parsed topology file, with the line number of each declaration.
 #[derive(Debug, Default)]
 pub struct Declared {
-    /// The queues, exchanges and bindings.
+    /// The queues, exchanges, bindings and schedules.
     pub topology: proto::Topology,
-    /// The line numbers of the queues, the exchanges and the bindings, each list in the same order as in `topology`.
-    lines: [Vec<usize>; 3],
+    /// The line numbers of the queues, the exchanges, the bindings and the schedules, each list in the same order as in `topology`.
+    lines: [Vec<usize>; 4],
     /// For each queue, the line numbers of its groups.
     group_lines: Vec<Vec<usize>>,
     /// The line of the namespace's own labels.
@@ -35,6 +36,7 @@ struct RawFile {
     queues: BTreeMap<String, Spanned<RawQueue>>,
     exchanges: BTreeMap<String, Spanned<RawExchange>>,
     bindings: Vec<Spanned<RawBinding>>,
+    schedules: BTreeMap<String, Spanned<RawSchedule>>,
     /// The namespace's labels.
     labels: Option<Spanned<RawLabels>>,
 }
@@ -140,10 +142,22 @@ impl Declared {
                 Err(mistake) => mistakes.add(line, mistake),
             }
         }
+        for (name, written) in written.schedules {
+            let line = lines.number(written.span().start);
+            match written.into_inner().settings() {
+                Ok(settings) => {
+                    let settings = Some(settings);
+                    let schedule = proto::DeclaredSchedule { name, settings };
+                    declared.topology.schedules.push(schedule);
+                    declared.lines[3].push(line);
+                }
+                Err(mistake) => mistakes.add(line, mistake.to_owned()),
+            }
+        }
         mistakes.in_words().map_or(Ok(declared), Err)
     }
 
-    /// Whether the file declares no queue, exchange or binding.
+    /// Whether the file declares no queue, exchange, binding or schedule.
     pub fn is_empty(&self) -> bool {
         self.lines.iter().all(Vec::is_empty)
     }
@@ -193,7 +207,7 @@ impl Declared {
         if let (Some(queue), Some(group)) = (place("queues["), place("groups[")) {
             return self.group_lines.get(queue)?.get(group).copied();
         }
-        let parts = ["queues[", "exchanges[", "bindings["];
+        let parts = ["queues[", "exchanges[", "bindings[", "schedules["];
         let mut parts = parts.into_iter().zip(&self.lines);
         parts.find_map(|(part, lines)| lines.get(place(part)?).copied())
     }
@@ -210,7 +224,10 @@ fn setting(field: &str) -> Option<&str> {
         false => name,
     };
     let name = name.strip_prefix("settings.").unwrap_or(name);
+    let name = name.strip_prefix("message.").unwrap_or(name);
+    let name = name.strip_prefix("properties.").unwrap_or(name);
     Some(match name {
+        "routing_key" if field.contains("schedules[") => "queue` or `key",
         "routing_key" => "key",
         "start" | "start.offset" | "start.time" => "from",
         same => written_name(same),

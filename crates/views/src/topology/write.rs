@@ -6,7 +6,7 @@ use ticketrail_client::proto::{Binding, DeclaredGroup, ExchangeSettings, Headers
 use ticketrail_client::{DeadLetterTarget, Labels, QueueSettings, RetryBackoff};
 use toml::{Table, Value};
 
-use super::header;
+use super::{header, schedule};
 use crate::json;
 use crate::json::exchange::{alternate, type_word};
 use crate::settings::{
@@ -25,6 +25,8 @@ pub struct Document {
     groups: BTreeMap<String, BTreeMap<String, Settings>>,
     exchanges: BTreeMap<String, Settings>,
     bindings: Vec<Settings>,
+    /// The schedules, each with the headers of its message.
+    schedules: BTreeMap<String, (Settings, Vec<(String, Value)>)>,
     /// The labels of the namespace, if it has any.
     namespace: Settings,
 }
@@ -52,6 +54,12 @@ impl Document {
             let settings = labelled(binding_settings(&binding), binding.labels);
             document.bindings.push(settings);
         }
+        for declared in topology.schedules {
+            let settings = declared.settings.unwrap_or_default();
+            let headers = schedule::written_headers(&settings);
+            let written = (set(schedule::written(&settings)), headers);
+            document.schedules.insert(declared.name, written);
+        }
         document.bindings.sort_by_cached_key(lines);
         document
     }
@@ -61,6 +69,7 @@ impl Document {
         self.queues.is_empty()
             && self.exchanges.is_empty()
             && self.bindings.is_empty()
+            && self.schedules.is_empty()
             && self.namespace.is_empty()
     }
 
@@ -81,6 +90,15 @@ impl Document {
         parts.extend(exchanges.map(|(name, settings)| table("exchanges", name, settings)));
         let bindings = self.bindings.iter();
         parts.extend(bindings.map(|binding| format!("[[bindings]]\n{}", lines(binding))));
+        for (name, (settings, headers)) in &self.schedules {
+            parts.push(table("schedules", name, settings));
+            // An inline table would sort the headers, and so change the message.
+            let line = |(name, value): &(String, Value)| format!("{} = {value}\n", key(name));
+            let headers: String = headers.iter().map(line).collect();
+            if !headers.is_empty() {
+                parts.push(format!("[schedules.{}.headers]\n{headers}", key(name)));
+            }
+        }
         parts.join("\n")
     }
 
@@ -96,6 +114,12 @@ impl Document {
         }
         all["exchanges"] = self.exchanges.iter().map(named).collect();
         all["bindings"] = self.bindings.iter().map(object).collect();
+        for (name, (settings, headers)) in &self.schedules {
+            all["schedules"][name] = object(settings);
+            for (key, value) in headers {
+                all["schedules"][name]["headers"][key] = serde_json::json!(value);
+            }
+        }
         all
     }
 }

@@ -27,6 +27,14 @@ pub(super) fn linearizable(index: &Index, findings: &mut Findings) {
         else {
             continue;
         };
+        // The counters of its schedules are checked instead.
+        if index
+            .queues
+            .get(&**queue)
+            .is_some_and(|queue| queue.rules.scheduled)
+        {
+            continue;
+        }
         for (counter, rank) in [
             (Counter::Published, *published),
             (Counter::Acknowledged, *acknowledged),

@@ -28,6 +28,7 @@ pub(super) fn lost(index: &Index, findings: &mut Findings) {
                     .stored_by()
                     .is_some_and(|time| queue.was_drained_after(time))
                 && !here.is_some_and(|here| here.may_be_acknowledged_by(drained.operation.end))
+                && !message.may_be_cancelled_by(drained.operation.end)
         };
         let lost: Vec<_> = stream
             .unwrap_or(queue)

@@ -3,9 +3,11 @@
 mod atomicity;
 mod cluster;
 mod counts;
+mod jobs;
 mod leases;
 mod messages;
 mod order;
+mod schedules;
 mod streams;
 mod topology;
 
@@ -36,7 +38,7 @@ pub struct Violation {
 /// Everything that is checked.
 #[rustfmt::skip]
 pub const INVARIANTS: &[Invariant] = &[
-    invariant("lost", messages::lost, "A confirmed message is delivered until it is acknowledged."),
+    invariant("lost", messages::lost, "A confirmed message is delivered until it is acknowledged or cancelled."),
     invariant("phantom", messages::phantom, "A delivered message was published to that queue, with those bytes, and was not refused."),
     invariant("duplicated", messages::duplicated, "A retried publish is stored once, and no id or offset is used twice."),
     invariant("unique-job", messages::unique_jobs, "Exactly one message is stored for each deduplication id."),
@@ -49,6 +51,11 @@ pub const INVARIANTS: &[Invariant] = &[
     invariant("stale-count", counts::linearizable, "A queue's counters include all that was confirmed, nothing else, and never go back."),
     invariant("stream", streams::positions, "A stream has no gaps, retention is never early, and a seek is exact."),
     invariant("stale-topology", topology::takes_effect, "A confirmed change of a binding or a permission applies on every node."),
+    invariant("status", jobs::statuses, "A message is done after its ack, cancelled only after a cancel, and stays so on every node."),
+    invariant("result", jobs::results, "A result is that of the ack that counted, and never changes."),
+    invariant("after-cancel", jobs::cancel_is_final, "A confirmed cancel is followed by no new delivery."),
+    invariant("occurrence", schedules::occurrences, "A schedule publishes only at its times: each once, in order, and not early."),
+    invariant("schedule-count", schedules::tallies, "Each occurrence before a schedule's next time has arrived, or is counted as skipped for a reason."),
     invariant("split-brain", cluster::agrees, "A term has one leader, and all nodes compute the same outcomes."),
     invariant("crash", cluster::stays_up, "A member with an intact disk does not exit."),
     invariant("no-recovery", cluster::recovers, "After the faults end, every member serves and every queue can be drained."),
@@ -86,7 +93,20 @@ pub(crate) fn untested(index: &Index) -> Vec<&'static str> {
             .flat_map(|(_, _, message)| &message.publishes);
         publishes.any(|(_, item)| has(item))
     };
+    let has_lookups = index
+        .messages()
+        .any(|(_, _, message)| !message.lookups.is_empty());
     let features = [
+        ("status", has_lookups),
+        ("result", has_lookups),
+        (
+            "after-cancel",
+            index
+                .messages()
+                .any(|(_, _, message)| !message.cancels.is_empty()),
+        ),
+        ("occurrence", !index.schedules.is_empty()),
+        ("schedule-count", !index.schedules.is_empty()),
         ("unique-job", in_message(|item| item.job.is_some())),
         ("key-order", in_message(|item| item.key.is_some())),
         ("stale-topology", in_message(|item| item.needs.is_some())),

@@ -7,6 +7,7 @@ use crate::story::{history, lines, read, variants};
 const LOST: &[&str] = &[
     "publish 1 {|info}; drained",
     "publish 1 {|late}; drained",
+    "publish 1; cancel 1 {fail|info}; drained",
     "publish 1 info; {receive 1|}; drained",
     "publish 1; receive 1; ack 1 {fail|info}; drained",
     "publish 1; receive 1; ack 1 {refused|}; drained",
@@ -120,6 +121,7 @@ const TORN: &[&str] = &[
 ];
 
 const STALE_COUNT: &[&str] = &[
+    "declare scheduled={false|true}; count",
     "publish 1 {|late}; count published=0",
     "publish 1 {fail|info}; count published=1",
     "count published=1 {|late}; publish 1",
@@ -157,6 +159,59 @@ const STALE_TOPOLOGY: &[&str] = &[
     "enable; disable {fail|info}; publish 1 needs=b refused",
 ];
 
+const STATUS: &[&str] = &[
+    "publish 1 {|late}; inspect 1 state=missing",
+    "publish 1; receive 1; ack 1 {fail|info}; inspect 1 state=done",
+    "publish 1; cancel 1 {fail|info}; inspect 1 state=cancelled",
+    "publish 1; receive 1; ack 1 {|late}; inspect 1 state=running",
+    "publish 1; receive 1; ack 1; cancel 1 state={running|done}",
+    // It goes back, on another node.
+    "publish 1; receive 1; ack 1 info; inspect 1 state=done {|late}; inspect 1 state=waiting node=2",
+    "publish 1; cancel 1 state=cancelled {|late}; inspect 1 state=waiting",
+    // It has two ends, in whichever order.
+    "publish 1; receive 1; cancel 1; ack 1 late {|info}; inspect 1 state=cancelled",
+    "publish 1; receive 1; cancel 1; ack 1 info; inspect 1 state=done late; inspect 1 state={cancelled|done}",
+];
+
+const RESULT: &[&str] = &[
+    "publish 1; receive 1; ack 1 result=7; inspect 1 state=done result={8|7}",
+    "publish 1; receive 1; ack 1 result=7; {inspect|cancel} 1 state=done",
+    "publish 1; receive 1; ack 1 result=7 info; inspect 1 state=done result={0|7}",
+    "publish 1; receive 1; receive 1 count=2; ack 1 result=7 info; ack 1 lease=2 result=8;
+     inspect 1 state=done result={7|8}",
+    "publish 1; receive 1; receive 1 count=2; ack 1 result=7 info; ack 1 lease=2 result=8 info;
+     inspect 1 state=done result=8; inspect 1 state=done result={7|8}",
+];
+
+const AFTER_CANCEL: &[&str] = &[
+    "publish 1; cancel 1 state=cancelled {|info}; receive 1",
+    "publish 1; cancel 1 state=cancelled; receive 1 {|early}",
+    // The answer names the last attempt.
+    "publish 1; receive 1; cancel 1 late attempt={1|2}; receive 1 count=2",
+];
+
+const OCCURRENCE: &[&str] = &[
+    "schedule; arrive 1; arrive 1 id={2|1}",
+    "schedule; arrive 1 published_at={99|100}",
+    "schedule; arrive 2 due={150|100}",
+    "schedule; arrive 1 due={0|100}",
+    "{|schedule}; arrive 1",
+    "schedule; arrive 1 id={3|1}; arrive 2",
+];
+
+const SCHEDULE_COUNT: &[&str] = &[
+    // An occurrence is neither published nor skipped.
+    "schedule; arrive 1; tally published=1 skipped={0|1} next=300",
+    // It is counted as published, and never arrives.
+    "schedule; tally published=2; arrive 1 {|2}; drained",
+    "schedule; arrive 1; tally published=2 {|late}; drained",
+    // It is counted as skipped, and arrives.
+    "schedule; tally published=1 skipped=1; arrive 1 {2|3}",
+    "schedule may_skip={false|true}; tally skipped=1",
+    "schedule; tally skipped=2 {|late}; tally skipped=1",
+    "schedule; arrive 1 {|late}; tally",
+];
+
 const SPLIT_BRAIN: &[&str] = &[
     "status leader=1; status leader=2 term={1|2}",
     "status leader=1; status leader={2|0}",
@@ -182,6 +237,11 @@ const CASES: &[(&str, &[&str])] = &[
     ("stale-count", STALE_COUNT),
     ("stream", STREAM),
     ("stale-topology", STALE_TOPOLOGY),
+    ("status", STATUS),
+    ("result", RESULT),
+    ("after-cancel", AFTER_CANCEL),
+    ("occurrence", OCCURRENCE),
+    ("schedule-count", SCHEDULE_COUNT),
     ("split-brain", SPLIT_BRAIN),
     ("crash", CRASH),
     ("no-recovery", NO_RECOVERY),

@@ -3,6 +3,7 @@
 //! * The first step lasts from 10 to 15, the second from 20 to 25, and so on.
 //! * A number is a message of the queue `q`, and also its id and offset. `r:2` is published to `r`.
 //! * `transact 1 r:2` acknowledges its first message and publishes the others.
+//! * The schedule `s` is due at 100, 200 and so on. `arrive 2` is the message of its second occurrence.
 //! * `name=value` sets each field of that name. A delivery's lease is its count, unless it is set.
 //! * `info` and `fail` are outcomes. An `early` step starts before all others, and a `late` one ends after them.
 //! * `{wrong|right}` marks where a history and its near miss differ.
@@ -72,7 +73,7 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
     let seen =
         each(&|_, n| json!({"value": n, "id": n, "offset": n, "count": 1, "lease": 1, "until": 0}));
     let settled = each(
-        &|queue, n| json!({"queue": queue, "value": n, "lease": 1, "kind": kind, "refused": false}),
+        &|queue, n| json!({"queue": queue, "value": n, "lease": 1, "kind": kind, "result": null, "refused": false}),
     );
     let fields = match verb {
         "ack" | "nack" | "release" | "reject" => return json!({"settle": settled}),
@@ -80,12 +81,22 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
         "recover" => return json!(verb),
         "plan" => json!({"command": "", "cluster": "", "nemeses": []}),
         "declare" => {
-            json!({"queue": "q", "rules": {"retains": null, "stream": null, "from": null, "max_deliveries": null, "expects": []}})
+            json!({"queue": "q", "rules": {"retains": null, "stream": null, "from": null, "max_deliveries": null, "scheduled": false, "expects": []}})
         }
         "publish" => json!({"items": items}),
         "receive" => json!({"queue": "q", "deliveries": seen}),
         "read" => json!({"queue": "q", "from": 1, "first": 0, "end": 100, "messages": seen}),
         "count" => json!({"queue": "q", "published": 1, "acknowledged": 0}),
+        "inspect" | "cancel" => {
+            json!({"queue": "q", "value": messages[0].1, "state": "running", "attempt": 1, "has_output": verb == "inspect", "result": null})
+        }
+        "schedule" => {
+            json!({"schedule": "s", "queue": "q", "first": 100, "every_ms": 100, "may_skip": true})
+        }
+        "tally" => json!([{"schedule": "s", "published": 0, "skipped": 0, "next": null}]),
+        "arrive" => json!(each(
+            &|_, n| json!({"schedule": "s", "due": 100 * n, "published_at": 100 * n, "id": n})
+        )),
         "redrive" => json!({"queue": "q"}),
         "enable" => json!({"name": "b"}),
         "disable" => json!({"name": "b", "grace": 0}),

@@ -60,6 +60,38 @@ fn a_queue_must_show_what_its_workload_is_for() {
 }
 
 #[test]
+fn jobs_must_end_and_schedules_must_recur() {
+    let done = |n| {
+        format!("; publish {n}; receive {n}; ack {n} result=7; inspect {n} state=done result=7")
+    };
+    let some: String = (1..20).map(done).collect();
+    let story = format!("{some} {{|{}}}; drained", done(20));
+    assert_lacks("results", "too few results", &story);
+    let story = format!(
+        "{some} {}; publish 21; cancel 21 state={{running|cancelled}}; drained",
+        done(20)
+    );
+    assert_lacks("results", "whose end nobody read", &story);
+    let story = "; publish 1; cancel 1 state={running|cancelled}; drained";
+    assert_lacks("cancel", "no cancelled message", story);
+    assert_lacks(
+        "occurrences",
+        "too few",
+        "; schedule; tally skipped={2|3}; drained",
+    );
+    assert_lacks(
+        "occurrences",
+        "none at all",
+        "; {|schedule; tally skipped=3}; drained",
+    );
+    assert_lacks(
+        "skip",
+        "no skipped",
+        "; schedule; tally skipped={0|1}; drained",
+    );
+}
+
+#[test]
 fn totals_count_messages_and_not_their_retries() {
     let story =
         "status; fault; publish 1 2 info; publish 1 2; publish 1 2; fault; status term=2 leader=0;

@@ -35,6 +35,7 @@ impl Pair {
         }
         self.compare_jobs()?;
         self.compare_users()?;
+        self.compare_schedules()?;
         self.compare_sessions()
     }
 
@@ -100,6 +101,13 @@ impl Pair {
         equal_in(|| of("next offset"), &queue.end(), &view.next_offset)?;
         let bytes = u64::try_from(queue.bytes()).unwrap_or(u64::MAX);
         equal_in(|| of("bytes"), &bytes, &view.bytes)?;
+        let departed = queue.records.values().filter(|it| it.departure.is_some());
+        let kept = (departed.count() as u64, queue.output_bytes());
+        equal_in(
+            || of("kept results"),
+            &kept,
+            &self.core.kept_results(queue.id),
+        )?;
         let oldest = queue.messages.iter().find(|m| m.is_ready());
         let oldest = oldest.map(|m| m.published_at);
         equal_in(|| of("oldest ready"), &oldest, &view.oldest_ready)?;
@@ -159,6 +167,7 @@ impl Pair {
         self.compare_rights()?;
         self.compare_audit()?;
         self.compare_deduplication_ids()?;
+        self.compare_statuses()?;
         for queue in self.model.queues.values() {
             let all: Vec<Peeked> = {
                 let messages = queue.messages.iter();
@@ -266,9 +275,8 @@ impl Pair {
     /// A body that a message refers to is live, exactly, to within a bucket.
     fn compare_bodies(&self) -> Result<(), Difference> {
         use ticketrail_core::limits::BODY_BUCKET_INDEXES as WIDTH;
-        let messages = stored(&self.model).into_iter();
-        let live: std::collections::BTreeSet<u64> = messages
-            .map(|(body, _)| body.position.index / WIDTH)
+        let live: std::collections::BTreeSet<u64> = bodies(&self.model)
+            .map(|body| body.position.index / WIDTH)
             .collect();
         let last = self.core.applied_index() / WIDTH;
         for bucket in last.saturating_sub(40)..=last + 1 {
@@ -284,8 +292,7 @@ impl Pair {
 
     /// A survey tells exactly the bodies that messages refer to.
     fn compare_survey(&self) -> Result<(), Difference> {
-        let messages = stored(&self.model).into_iter();
-        let mut model: Vec<_> = messages.map(|(body, _)| body).collect();
+        let mut model: Vec<_> = bodies(&self.model).collect();
         model.sort_unstable();
         let mut core = Vec::new();
         let mut tell = |run: ticketrail_core::LiveRun| {
@@ -316,6 +323,13 @@ impl Pair {
         }
         Ok(())
     }
+}
+
+/// The bodies of all messages, results and tracebacks.
+fn bodies(model: &Model) -> impl Iterator<Item = BodyRef> {
+    let outputs = model.queues.values().flat_map(Queue::outputs);
+    let messages = stored(model).into_iter().map(|(body, _)| body);
+    messages.chain(outputs.map(|output| output.body()))
 }
 
 /// The bodies that are referred to, each with its message. Groups share those of their stream, also one that is cut and still leased.

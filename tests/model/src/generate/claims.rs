@@ -63,6 +63,7 @@ impl Generator {
             request,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
         })
     }
 

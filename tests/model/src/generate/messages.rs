@@ -108,5 +108,6 @@ fn replacement(dice: &mut Dice, queue: &Queue) -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: ticketrail_core::UserId::ANONYMOUS,
     })
 }

@@ -49,6 +49,7 @@ impl Generator {
                 request: None,
                 keys: Vec::new(),
                 deduplication_ids: Vec::new(),
+                publisher: ticketrail_core::UserId::ANONYMOUS,
             },
             namespace,
         };

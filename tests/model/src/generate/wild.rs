@@ -16,7 +16,7 @@ use ticketrail_core::{
 use super::super::dice::Dice;
 use super::{
     tls, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis, wild_routing,
-    wild_streams, wild_users,
+    wild_statuses, wild_streams, wild_users,
 };
 
 /// An entry in which every field is drawn for itself.
@@ -35,6 +35,9 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
     }
     if version >= ticketrail_core::version::LISTS_AND_NAMES {
         wild_redis::add_to(dice, &mut commands);
+    }
+    if version >= ticketrail_core::version::STATUSES {
+        wild_statuses::add_to(dice, &mut commands);
     }
     if version >= ticketrail_core::version::LABELS {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));
@@ -143,6 +146,7 @@ pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
         auto_delete: dice.one_in(8),
         max_priority: dice.maybe(10, wild_rabbitmq::max_priority),
         rabbitmq_rules: dice.one_in(4),
+        keep_results_ms: dice.maybe(4, wild_statuses::seconds_or_any),
         ..QueueSettings::default()
     }
 }
@@ -178,6 +182,7 @@ fn changes(dice: &mut Dice) -> QueueChanges {
         auto_delete: dice.maybe(8, coin),
         max_priority: dice.maybe(8, |dice| dice.maybe(2, wild_rabbitmq::max_priority)),
         rabbitmq_rules: dice.maybe(8, coin),
+        keep_results_ms: dice.maybe(6, |dice| dice.maybe(2, wild_statuses::seconds_or_any)),
         ..QueueChanges::default()
     }
 }
@@ -228,6 +233,7 @@ pub(super) fn publish(dice: &mut Dice) -> Publish {
         }),
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     };
     wild_keys::add_lists(dice, &mut publish);
     publish

@@ -100,6 +100,7 @@ fn publish(exchange: &str, counts: Vec<u32>) -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: ticketrail_core::UserId::ANONYMOUS,
     })
 }
 

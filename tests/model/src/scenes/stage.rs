@@ -201,6 +201,7 @@ pub(crate) fn publish(queue: &str, count: u32, producer: Option<ProducerSequence
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     })
 }
 

@@ -51,6 +51,7 @@ fn delayed(queue: &str, count: u32, timing: Timing) -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: ticketrail_core::UserId::ANONYMOUS,
     })
 }
 

@@ -194,7 +194,7 @@ pub(super) async fn pump(mut consumer: Attachment, news: mpsc::Sender<News>) {
         let (next, last) = match next {
             AttachmentEvent::Deliveries(deliveries) => (News::Deliveries(deliveries), false),
             AttachmentEvent::Ended(_) => (News::Ended, true),
-            AttachmentEvent::LeasesLost { .. } => continue,
+            AttachmentEvent::LeasesLost { .. } | AttachmentEvent::CancelRequested(_) => continue,
         };
         if news.send(next).await.is_err() || last {
             return;

@@ -13,6 +13,8 @@ use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient as
 use ticketrail_proto::v1::message_service_client::MessageServiceClient as Messages;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient as Publishers;
 use ticketrail_proto::v1::queue_admin_service_client::QueueAdminServiceClient as Queues;
+use ticketrail_proto::v1::schedule_service_client::ScheduleServiceClient as Schedules;
+use ticketrail_proto::v1::status_service_client::StatusServiceClient as Statuses;
 use ticketrail_proto::v1::stream_service_client::StreamServiceClient as Streams;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient as Names;
 use ticketrail_proto::v1::transaction_service_client::TransactionServiceClient as Transactions;
@@ -20,7 +22,7 @@ use ticketrail_proto::v1::user_service_client::UserServiceClient as Users;
 use ticketrail_proto::v1::*;
 
 use super::shop::{
-    NAMESPACE, Scene, binding_to, dead_letters_to, earliest, fanout, target, token, with,
+    NAMESPACE, Scene, binding_to, dead_letters_to, earliest, fanout, nightly, target, token, with,
 };
 use super::{Answer, Failure, Line};
 use crate::support::{item, seconds};
@@ -60,6 +62,8 @@ pub(super) fn all() -> Vec<Line> {
         consuming(),
         operating(),
         dead_letters(),
+        statuses(),
+        schedules(),
         streams(),
         topology(),
         routing(),
@@ -140,6 +144,37 @@ fn dead_letters() -> Vec<Line> {
         call!(Letters.pause_job, |s| PauseJobRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
         call!(Letters.resume_job, |s| ResumeJobRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
         call!(Letters.cancel_job, |s| CancelJobRequest { job_id: s.job_id }).needs(&[Redrive]).or_hides("archive"),
+    ]
+}
+
+/// The message is another user's.
+#[rustfmt::skip]
+fn statuses() -> Vec<Line> {
+    vec![
+        call!(Statuses.get_message_status, |s| GetMessageStatusRequest { queue: "orders", key: get_message_status_request::Key::MessageId(s.message.message_id) })
+            .needs(&[Peek]),
+        call!(Statuses.cancel_message, |s| CancelMessageRequest { queue: "orders", key: cancel_message_request::Key::MessageId(s.message.message_id) })
+            .needs(&[Operate]),
+        call!(Statuses.report_progress, |s| ReportProgressRequest { receipt: s.receipt.clone(), progress: with!(Progress { fraction: 0.5 }) })
+            .needs(&[Consume]).with_receipt(),
+        call!(Statuses.settle_with_output, |s| SettleWithOutputRequest {
+            item: SettleItem { kind: SettleKind::Nack.into(), ..ack(&s) },
+            output: settle_with_output_request::Output::Traceback("line 7".into())
+        }).needs(&[Consume]).with_receipt(),
+    ]
+}
+
+#[rustfmt::skip]
+fn schedules() -> Vec<Line> {
+    vec![
+        call!(Schedules.create_schedule, CreateScheduleRequest { name: "new", settings: nightly() }).needs(&[Publish, Configure]),
+        call!(Schedules.get_schedule, GetScheduleRequest { name: "nightly" }).needs(&[Watch]),
+        call!(Schedules.list_schedules, ListSchedulesRequest {}).needs(&[Watch]).or_hides("nightly"),
+        call!(Schedules.update_schedule, UpdateScheduleRequest { name: "nightly", settings: nightly() }).needs(&[Publish, Configure]),
+        call!(Schedules.pause_schedule, PauseScheduleRequest { name: "nightly" }).needs(&[Pause]),
+        call!(Schedules.resume_schedule, ResumeScheduleRequest { name: "nightly" }).needs(&[Pause]),
+        call!(Schedules.run_schedule, RunScheduleRequest { name: "nightly" }).needs(&[Operate]),
+        call!(Schedules.delete_schedule, DeleteScheduleRequest { name: "nightly" }).needs(&[Configure]),
     ]
 }
 

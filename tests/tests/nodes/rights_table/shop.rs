@@ -9,6 +9,7 @@ use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::consumer_service_client::ConsumerServiceClient;
 use ticketrail_proto::v1::dead_letter_service_client::DeadLetterServiceClient;
 use ticketrail_proto::v1::publisher_service_client::PublisherServiceClient;
+use ticketrail_proto::v1::schedule_service_client::ScheduleServiceClient;
 use ticketrail_proto::v1::stream_service_client::StreamServiceClient;
 use ticketrail_proto::v1::topology_service_client::TopologyServiceClient;
 use ticketrail_proto::v1::user_service_client::UserServiceClient;
@@ -19,7 +20,7 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Channel;
 use tonic::{Request, Status};
 
-use crate::support::{Cluster, PATIENCE, item};
+use crate::support::{Cluster, PATIENCE, item, seconds};
 
 /// Not `default`, so that a check which forgets the request's namespace fails.
 pub(super) const NAMESPACE: &str = "bank";
@@ -225,6 +226,9 @@ impl Shop {
         let builder = &self.scene.connection;
         let mut topology = TopologyServiceClient::new(builder.clone());
         let mut users = UserServiceClient::new(builder.clone());
+        let mut schedules = ScheduleServiceClient::new(builder.clone());
+        let delete = with!(DeleteScheduleRequest { name: "new" });
+        is_gone(schedules.delete_schedule(delete).await);
         for name in ["orders", "dead", "archive", "events", "new"] {
             let delete = with!(DeleteQueueRequest { name: name });
             is_gone(topology.delete_queue(delete).await);
@@ -286,7 +290,11 @@ impl Shop {
                 name: "shop",
                 settings: fanout()
             })],
-            bindings: [binding_to("orders")]
+            bindings: [binding_to("orders")],
+            schedules: [with!(DeclaredSchedule {
+                name: "nightly",
+                settings: nightly()
+            })]
         });
         let apply = with!(ApplyTopologyRequest { topology: all });
         topology.apply_topology(apply).await.unwrap();
@@ -303,6 +311,13 @@ impl Shop {
 pub(super) fn token() -> NewSecret {
     with!(NewSecret {
         kind: new_secret::Kind::Token(true)
+    })
+}
+
+pub(super) fn nightly() -> ScheduleSettings {
+    with!(ScheduleSettings {
+        every: seconds(86_400),
+        routing_key: "archive"
     })
 }
 

@@ -4,6 +4,7 @@ use hyper::body::Incoming;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use ticketrail_proto::v1::new_secret::Kind;
+use ticketrail_proto::v1::status_service_client::StatusServiceClient;
 use ticketrail_proto::v1::user_service_client::UserServiceClient;
 use tonic::body::Body;
 use tower::ServiceExt;
@@ -35,6 +36,7 @@ impl User {
         admin: QueueAdminServiceClient,
         dead_letters: DeadLetterServiceClient,
         messages: MessageServiceClient,
+        statuses: StatusServiceClient,
         streams: StreamServiceClient,
         transactions: TransactionServiceClient,
         cluster: ClusterServiceClient,

@@ -49,6 +49,7 @@ pub(super) fn left(told: &Series) -> Option<&'static str> {
         ("ticketrail_publishes_blocked", ""),
         ("ticketrail_plain_connections", "\"nodes\""),
         ("ticketrail_dead_letter_jobs", "\"waiting\""),
+        ("ticketrail_schedule_failing", ""),
         ("ticketrail_bound_used", "\"consumers\""),
     ];
     let counted = counted.map(|(name, label)| (name, sum(told, name, label) > 0.0));

@@ -128,6 +128,16 @@ pub(super) async fn of_queues(watch: &mut Watch) {
     for id in cluster.ids() {
         reaches(watch, id, lost, 1.0).await;
     }
+    // The exchange has no binding.
+    verbs(
+        &cluster,
+        &["schedule create lost --every 1s --exchange nobody"],
+    )
+    .await;
+    let failing = r#"ticketrail_schedules{state="failing"}"#;
+    for id in cluster.ids() {
+        reaches(watch, id, failing, 1.0).await;
+    }
     let fires = [
         "TicketrailDeadLetters",
         "TicketrailGivenUp",
@@ -138,6 +148,7 @@ pub(super) async fn of_queues(watch: &mut Watch) {
         "TicketrailExpired",
         "TicketrailQueueFull",
         "TicketrailJobWaits",
+        "TicketrailScheduleFails",
         "TicketrailOldMessages",
         "TicketrailWorkersLost",
         "TicketrailMessagesFail",
@@ -178,6 +189,7 @@ pub(super) async fn of_queues(watch: &mut Watch) {
             "queue purge held",
             "queue resume idle",
             "queue delete eleventh",
+            "schedule delete lost",
         ],
     )
     .await;

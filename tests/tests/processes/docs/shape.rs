@@ -123,9 +123,13 @@ fn is_identity(word: &str) -> bool {
 }
 
 /// Such as `2026-01-31T18:30:00Z`.
+/// Such as `2028-12-25T19:50:00Z` or `2028-12-25T20:50:00+01:00`.
 fn is_moment(word: &str) -> bool {
     let of_moment = |c: char| c.is_ascii_digit() || "-:.T".contains(c);
-    let moment = word.strip_suffix('Z').filter(|rest| rest.contains('T'));
+    let moment = word
+        .strip_suffix('Z')
+        .or(word.split_once('+').map(|it| it.0));
+    let moment = moment.filter(|rest| rest.contains('T'));
     moment.is_some_and(|rest| rest.chars().all(of_moment))
 }
 

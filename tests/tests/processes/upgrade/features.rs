@@ -35,6 +35,8 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.tls_policy().await;
     asking.users().await;
     asking.quotas().await;
+    asking.statuses().await;
+    asking.schedules().await;
 }
 
 struct Asking {
@@ -46,11 +48,16 @@ struct Asking {
 
 /// A request with these fields, and the others left out.
 macro_rules! with {
-    ($kind:ident { $($field:ident: $value:expr),* }) => { $kind { $($field: $value.into(),)* ..$kind::default() } };
+    ($kind:ident { $($field:ident: $value:expr),* }) => {{
+        #[allow(clippy::needless_update, reason = "some requests have no other fields")]
+        let request = $kind { $($field: $value.into(),)* ..$kind::default() };
+        request
+    }};
 }
 
 // After the macro, which they use.
 mod keys;
+mod statuses;
 mod streams;
 mod users;
 

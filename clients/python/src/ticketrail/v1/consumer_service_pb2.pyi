@@ -161,6 +161,8 @@ class _FateKindEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumT
     """The message is gone, because retention or a purge deleted it from its stream while it was
     leased.
     """
+    FATE_KIND_CANCELLED: _FateKind.ValueType  # 8
+    """The message is deleted, because it was cancelled while it was leased."""
 
 class FateKind(_FateKind, metaclass=_FateKindEnumTypeWrapper):
     """The possible outcomes for a message after a NACK or a REJECT."""
@@ -183,6 +185,8 @@ FATE_KIND_CUT: FateKind.ValueType  # 7
 """The message is gone, because retention or a purge deleted it from its stream while it was
 leased.
 """
+FATE_KIND_CANCELLED: FateKind.ValueType  # 8
+"""The message is deleted, because it was cancelled while it was leased."""
 global___FateKind = FateKind
 
 class _LeaseLostReason:
@@ -290,6 +294,9 @@ class Delivery(google.protobuf.message.Message):
     FAILURES_FIELD_NUMBER: builtins.int
     DELIVERED_BEFORE_FIELD_NUMBER: builtins.int
     ARRIVED_BY_FIELD_NUMBER: builtins.int
+    KEEPS_RESULT_FIELD_NUMBER: builtins.int
+    PROGRESS_FIELD_NUMBER: builtins.int
+    CANCEL_REQUESTED_FIELD_NUMBER: builtins.int
     delivery_id: builtins.int
     """On a subscription, the number of this delivery, counted from 1. A delivery that is sent again
     gets a new id. 0 in responses of Receive.
@@ -314,6 +321,10 @@ class Delivery(google.protobuf.message.Message):
     """
     delivered_before: builtins.bool
     """This queue has leased the message before, even if that lease was released. Since release 0.4.0."""
+    keeps_result: builtins.bool
+    """An acknowledgement may carry a result: see StatusService.SettleWithOutput. Since release 0.4.0."""
+    cancel_requested: builtins.bool
+    """Somebody has cancelled the message while this lease ran: see StatusService.CancelMessage. Since release 0.4.0."""
     @property
     def lease_remaining(self) -> google.protobuf.duration_pb2.Duration:
         """The time until the lease expires unless it is renewed, in replicated time. Extend the lease before then. Network and node lag
@@ -348,6 +359,10 @@ class Delivery(google.protobuf.message.Message):
     def arrived_by(self) -> ticketrail.v1.message_pb2.Route:
         """The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0."""
 
+    @property
+    def progress(self) -> global___Progress:
+        """The last progress that a worker reported for the message. Absent if none did. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -368,11 +383,41 @@ class Delivery(google.protobuf.message.Message):
         failures: ticketrail.v1.message_pb2.Failures | None = ...,
         delivered_before: builtins.bool = ...,
         arrived_by: ticketrail.v1.message_pb2.Route | None = ...,
+        keeps_result: builtins.bool = ...,
+        progress: global___Progress | None = ...,
+        cancel_requested: builtins.bool = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "position", b"position", "published_at", b"published_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivered_before", b"delivered_before", "delivery_count", b"delivery_count", "delivery_id", b"delivery_id", "exchange", b"exchange", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "receipt", b"receipt", "redelivered_to_session", b"redelivered_to_session", "routing_key", b"routing_key"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "failures", b"failures", "lease_remaining", b"lease_remaining", "message", b"message", "position", b"position", "progress", b"progress", "published_at", b"published_at"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "cancel_requested", b"cancel_requested", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivered_before", b"delivered_before", "delivery_count", b"delivery_count", "delivery_id", b"delivery_id", "exchange", b"exchange", "failures", b"failures", "keeps_result", b"keeps_result", "lease_remaining", b"lease_remaining", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "progress", b"progress", "published_at", b"published_at", "receipt", b"receipt", "redelivered_to_session", b"redelivered_to_session", "routing_key", b"routing_key"]) -> None: ...
 
 global___Delivery = Delivery
+
+@typing.final
+class Progress(google.protobuf.message.Message):
+    """How far the work on a message has come."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    FRACTION_FIELD_NUMBER: builtins.int
+    NOTE_FIELD_NUMBER: builtins.int
+    fraction: builtins.float
+    """The finished share of the work: 0..1, kept in millionths."""
+    note: builtins.str
+    """Up to 4 KiB of text: for people, or for the next attempt to resume from."""
+    def __init__(
+        self,
+        *,
+        fraction: builtins.float | None = ...,
+        note: builtins.str | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_fraction", b"_fraction", "_note", b"_note", "fraction", b"fraction", "note", b"note"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_fraction", b"_fraction", "_note", b"_note", "fraction", b"fraction", "note", b"note"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_fraction", b"_fraction"]) -> typing.Literal["fraction"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_note", b"_note"]) -> typing.Literal["note"] | None: ...
+
+global___Progress = Progress
 
 @typing.final
 class Fate(google.protobuf.message.Message):
@@ -702,6 +747,7 @@ class ConsumeResponse(google.protobuf.message.Message):
     DRAINED_FIELD_NUMBER: builtins.int
     CANCELLED_FIELD_NUMBER: builtins.int
     GO_AWAY_FIELD_NUMBER: builtins.int
+    CANCEL_REQUESTED_FIELD_NUMBER: builtins.int
     @property
     def opened(self) -> global___ConsumeOpened:
         """The answer to `open`."""
@@ -733,6 +779,10 @@ class ConsumeResponse(google.protobuf.message.Message):
         This subscription answers settlements for a few more seconds.
         """
 
+    @property
+    def cancel_requested(self) -> global___ConsumeCancelRequested:
+        """Messages of this subscription were cancelled. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -743,10 +793,11 @@ class ConsumeResponse(google.protobuf.message.Message):
         drained: global___ConsumeDrained | None = ...,
         cancelled: global___ConsumeCancelled | None = ...,
         go_away: ticketrail.v1.message_pb2.GoAway | None = ...,
+        cancel_requested: global___ConsumeCancelRequested | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["cancelled", b"cancelled", "deliveries", b"deliveries", "drained", b"drained", "frame", b"frame", "go_away", b"go_away", "lease_lost", b"lease_lost", "opened", b"opened", "settled", b"settled"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["cancelled", b"cancelled", "deliveries", b"deliveries", "drained", b"drained", "frame", b"frame", "go_away", b"go_away", "lease_lost", b"lease_lost", "opened", b"opened", "settled", b"settled"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["frame", b"frame"]) -> typing.Literal["opened", "deliveries", "settled", "lease_lost", "drained", "cancelled", "go_away"] | None: ...
+    def HasField(self, field_name: typing.Literal["cancel_requested", b"cancel_requested", "cancelled", b"cancelled", "deliveries", b"deliveries", "drained", b"drained", "frame", b"frame", "go_away", b"go_away", "lease_lost", b"lease_lost", "opened", b"opened", "settled", b"settled"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["cancel_requested", b"cancel_requested", "cancelled", b"cancelled", "deliveries", b"deliveries", "drained", b"drained", "frame", b"frame", "go_away", b"go_away", "lease_lost", b"lease_lost", "opened", b"opened", "settled", b"settled"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["frame", b"frame"]) -> typing.Literal["opened", "deliveries", "settled", "lease_lost", "drained", "cancelled", "go_away", "cancel_requested"] | None: ...
 
 global___ConsumeResponse = ConsumeResponse
 
@@ -964,6 +1015,28 @@ class ConsumeLeaseLost(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["delivery_ids", b"delivery_ids", "reason", b"reason", "revoked", b"revoked"]) -> None: ...
 
 global___ConsumeLeaseLost = ConsumeLeaseLost
+
+@typing.final
+class ConsumeCancelRequested(google.protobuf.message.Message):
+    """Somebody has cancelled messages that this subscription has. Their leases continue. Stop working on them, and settle them with
+    NACK: they are not retried. An ACK still counts, if the work is done anyway.
+    """
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    DELIVERY_IDS_FIELD_NUMBER: builtins.int
+    @property
+    def delivery_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """Their `delivery_id`s, in ascending order."""
+
+    def __init__(
+        self,
+        *,
+        delivery_ids: collections.abc.Iterable[builtins.int] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["delivery_ids", b"delivery_ids"]) -> None: ...
+
+global___ConsumeCancelRequested = ConsumeCancelRequested
 
 @typing.final
 class ConsumeDrained(google.protobuf.message.Message):

@@ -158,6 +158,8 @@ class QueueStats(google.protobuf.message.Message):
     HELD_KEYS_FIELD_NUMBER: builtins.int
     DEDUPLICATION_IDS_FIELD_NUMBER: builtins.int
     DEDUPLICATED_FIELD_NUMBER: builtins.int
+    KEPT_RESULTS_FIELD_NUMBER: builtins.int
+    RESULT_BYTES_FIELD_NUMBER: builtins.int
     ready: builtins.int
     """Waiting to be delivered."""
     delayed: builtins.int
@@ -226,6 +228,10 @@ class QueueStats(google.protobuf.message.Message):
     """The deduplication ids that are remembered now."""
     deduplicated: builtins.int
     """The messages that were not stored because of their `deduplication_id`, since the queue was created."""
+    kept_results: builtins.int
+    """The messages that have left, and whose end the queue remembers: see `keep_results`. Since release 0.4.0."""
+    result_bytes: builtins.int
+    """The bytes of the results and tracebacks that it keeps. Since release 0.4.0."""
     @property
     def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
         """The log position at which the counts are exact."""
@@ -267,9 +273,11 @@ class QueueStats(google.protobuf.message.Message):
         held_keys: builtins.int = ...,
         deduplication_ids: builtins.int = ...,
         deduplicated: builtins.int = ...,
+        kept_results: builtins.int = ...,
+        result_bytes: builtins.int = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["oldest_ready_age", b"oldest_ready_age", "position", b"position"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["acknowledged", b"acknowledged", "bytes", b"bytes", "consumers", b"consumers", "cut", b"cut", "dead_lettered_in", b"dead_lettered_in", "dead_lettered_out", b"dead_lettered_out", "deduplicated", b"deduplicated", "deduplication_ids", b"deduplication_ids", "delayed", b"delayed", "dropped", b"dropped", "expired", b"expired", "failing", b"failing", "granted", b"granted", "held_keys", b"held_keys", "in_flight", b"in_flight", "kept", b"kept", "keys", b"keys", "moved", b"moved", "oldest_ready_age", b"oldest_ready_age", "parked", b"parked", "paused", b"paused", "position", b"position", "published", b"published", "purged", b"purged", "ready", b"ready", "redelivered", b"redelivered", "redriven_in", b"redriven_in", "replayed", b"replayed", "skipped", b"skipped", "waiting_for_key", b"waiting_for_key"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["acknowledged", b"acknowledged", "bytes", b"bytes", "consumers", b"consumers", "cut", b"cut", "dead_lettered_in", b"dead_lettered_in", "dead_lettered_out", b"dead_lettered_out", "deduplicated", b"deduplicated", "deduplication_ids", b"deduplication_ids", "delayed", b"delayed", "dropped", b"dropped", "expired", b"expired", "failing", b"failing", "granted", b"granted", "held_keys", b"held_keys", "in_flight", b"in_flight", "kept", b"kept", "kept_results", b"kept_results", "keys", b"keys", "moved", b"moved", "oldest_ready_age", b"oldest_ready_age", "parked", b"parked", "paused", b"paused", "position", b"position", "published", b"published", "purged", b"purged", "ready", b"ready", "redelivered", b"redelivered", "redriven_in", b"redriven_in", "replayed", b"replayed", "result_bytes", b"result_bytes", "skipped", b"skipped", "waiting_for_key", b"waiting_for_key"]) -> None: ...
 
 global___QueueStats = QueueStats
 

@@ -15,6 +15,7 @@ import google.protobuf.timestamp_pb2
 import sys
 import ticketrail.v1.message_pb2
 import ticketrail.v1.queue_admin_service_pb2
+import ticketrail.v1.schedule_service_pb2
 import typing
 
 if sys.version_info >= (3, 10):
@@ -337,9 +338,11 @@ class Quota(google.protobuf.message.Message):
     max_queues: builtins.int
     """Its queues, streams and consumer groups."""
     max_bytes: builtins.int
-    """The bytes of the messages in all its queues and streams. A message counts in each queue that has a copy."""
+    """The bytes of the messages in all its queues and streams. A message counts in each queue that has a copy. Kept
+    results and tracebacks count, too.
+    """
     max_routes: builtins.int
-    """Its exchanges and bindings."""
+    """Its exchanges, bindings and schedules."""
     def __init__(
         self,
         *,
@@ -363,9 +366,9 @@ class QuotaUse(google.protobuf.message.Message):
     queues: builtins.int
     """Its queues, streams and consumer groups."""
     bytes: builtins.int
-    """The bytes of its messages."""
+    """The bytes of its messages, results and tracebacks."""
     routes: builtins.int
-    """Its exchanges and bindings."""
+    """Its exchanges, bindings and schedules."""
     def __init__(
         self,
         *,
@@ -474,6 +477,7 @@ class QueueSettings(google.protobuf.message.Message):
     AUTO_DELETE_FIELD_NUMBER: builtins.int
     MAX_PRIORITY_FIELD_NUMBER: builtins.int
     RABBITMQ_RULES_FIELD_NUMBER: builtins.int
+    KEEP_RESULTS_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -585,6 +589,12 @@ class QueueSettings(google.protobuf.message.Message):
     def max_age(self) -> google.protobuf.duration_pb2.Duration:
         """The time for which a stream keeps each message: 1 s..100 years; by default no limit. Since release 0.3.0."""
 
+    @property
+    def keep_results(self) -> google.protobuf.duration_pb2.Duration:
+        """The time for which the queue remembers how each message ended, and its result: 1 s..1 year; by default not at all. See
+        StatusService. A change applies to messages that end afterwards. Only for work queues. Since release 0.4.0.
+        """
+
     def __init__(
         self,
         *,
@@ -609,9 +619,10 @@ class QueueSettings(google.protobuf.message.Message):
         auto_delete: builtins.bool = ...,
         max_priority: builtins.int | None = ...,
         rabbitmq_rules: builtins.bool = ...,
+        keep_results: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload
@@ -2403,7 +2414,9 @@ global___AlternateStep = AlternateStep
 
 @typing.final
 class Topology(google.protobuf.message.Message):
-    """The declaration of the queues, exchanges and bindings of a namespace: up to 10,000 in total, and up to 3 MiB including labels."""
+    """The declaration of the queues, exchanges, bindings and schedules of a namespace: up to 10,000 in total, and up to 3 MiB including
+    labels.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -2427,6 +2440,7 @@ class Topology(google.protobuf.message.Message):
     EXCHANGES_FIELD_NUMBER: builtins.int
     BINDINGS_FIELD_NUMBER: builtins.int
     LABELS_FIELD_NUMBER: builtins.int
+    SCHEDULES_FIELD_NUMBER: builtins.int
     @property
     def queues(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___DeclaredQueue]:
         """The queues. Responses omit each setting that has its default value."""
@@ -2443,6 +2457,10 @@ class Topology(google.protobuf.message.Message):
     def labels(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Labels to set on the namespace itself. Other labels are kept, even with `delete_others`."""
 
+    @property
+    def schedules(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___DeclaredSchedule]:
+        """The schedules. Since release 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -2450,10 +2468,36 @@ class Topology(google.protobuf.message.Message):
         exchanges: collections.abc.Iterable[global___DeclaredExchange] | None = ...,
         bindings: collections.abc.Iterable[global___Binding] | None = ...,
         labels: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
+        schedules: collections.abc.Iterable[global___DeclaredSchedule] | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["bindings", b"bindings", "exchanges", b"exchanges", "labels", b"labels", "queues", b"queues"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["bindings", b"bindings", "exchanges", b"exchanges", "labels", b"labels", "queues", b"queues", "schedules", b"schedules"]) -> None: ...
 
 global___Topology = Topology
+
+@typing.final
+class DeclaredSchedule(google.protobuf.message.Message):
+    """A schedule as it is declared. Whether it is paused is not a setting, so a declaration does not change that."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    SETTINGS_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """Its name."""
+    @property
+    def settings(self) -> ticketrail.v1.schedule_service_pb2.ScheduleSettings:
+        """Required."""
+
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        settings: ticketrail.v1.schedule_service_pb2.ScheduleSettings | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["settings", b"settings"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "settings", b"settings"]) -> None: ...
+
+global___DeclaredSchedule = DeclaredSchedule
 
 @typing.final
 class DeclaredQueue(google.protobuf.message.Message):
@@ -2603,7 +2647,7 @@ class ApplyTopologyRequest(google.protobuf.message.Message):
     validate_only: builtins.bool
     """Return the changes without making them."""
     delete_others: builtins.bool
-    """Delete the queues, exchanges and bindings that are not declared. Declared objects must not route messages or send dead
+    """Delete the queues, exchanges, bindings and schedules that are not declared. Declared objects must not send messages or dead
     letters to them. The call is refused if such a queue contains messages: purge it first. With `validate_only`, each such queue
     is reported instead, with its `messages`. Exclusive queues are kept, and so is what leads to them.
     """
@@ -2655,6 +2699,7 @@ class TopologyChange(google.protobuf.message.Message):
     EXCHANGE_FIELD_NUMBER: builtins.int
     BINDING_FIELD_NUMBER: builtins.int
     NAMESPACE_ITSELF_FIELD_NUMBER: builtins.int
+    SCHEDULE_FIELD_NUMBER: builtins.int
     SETTINGS_FIELD_NUMBER: builtins.int
     MESSAGES_FIELD_NUMBER: builtins.int
     GROUP_FIELD_NUMBER: builtins.int
@@ -2666,6 +2711,8 @@ class TopologyChange(google.protobuf.message.Message):
     """The exchange of this name."""
     namespace_itself: builtins.bool
     """The namespace itself. Only its labels can change."""
+    schedule: builtins.str
+    """The schedule of this name. Since release 0.4.0."""
     messages: builtins.int
     """For a queue that would be deleted, the number of its messages. It can only be deleted if that is 0."""
     group: builtins.str
@@ -2686,13 +2733,14 @@ class TopologyChange(google.protobuf.message.Message):
         exchange: builtins.str = ...,
         binding: global___Binding | None = ...,
         namespace_itself: builtins.bool = ...,
+        schedule: builtins.str = ...,
         settings: collections.abc.Iterable[global___SettingChange] | None = ...,
         messages: builtins.int = ...,
         group: builtins.str = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["binding", b"binding", "exchange", b"exchange", "namespace_itself", b"namespace_itself", "queue", b"queue", "subject", b"subject"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["binding", b"binding", "exchange", b"exchange", "group", b"group", "kind", b"kind", "messages", b"messages", "namespace_itself", b"namespace_itself", "queue", b"queue", "settings", b"settings", "subject", b"subject"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["subject", b"subject"]) -> typing.Literal["queue", "exchange", "binding", "namespace_itself"] | None: ...
+    def HasField(self, field_name: typing.Literal["binding", b"binding", "exchange", b"exchange", "namespace_itself", b"namespace_itself", "queue", b"queue", "schedule", b"schedule", "subject", b"subject"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["binding", b"binding", "exchange", b"exchange", "group", b"group", "kind", b"kind", "messages", b"messages", "namespace_itself", b"namespace_itself", "queue", b"queue", "schedule", b"schedule", "settings", b"settings", "subject", b"subject"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["subject", b"subject"]) -> typing.Literal["queue", "exchange", "binding", "namespace_itself", "schedule"] | None: ...
 
 global___TopologyChange = TopologyChange
 

@@ -181,7 +181,7 @@ class TopologyServiceServicer(object):
 
         Errors:
 
-        * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+        * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
         * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
@@ -396,7 +396,7 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ExportTopology(self, request, context):
-        """Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        """Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
         accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 
         Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls

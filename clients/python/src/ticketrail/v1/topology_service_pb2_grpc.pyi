@@ -62,7 +62,7 @@ class TopologyServiceStub:
 
     Errors:
 
-    * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+    * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
     * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
     """
 
@@ -275,7 +275,7 @@ class TopologyServiceStub:
         ticketrail.v1.topology_service_pb2.ExportTopologyRequest,
         ticketrail.v1.topology_service_pb2.ExportTopologyResponse,
     ]
-    """Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+    """Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
     accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 
     Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
@@ -326,7 +326,7 @@ class TopologyServiceAsyncStub:
 
     Errors:
 
-    * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+    * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
     * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
     """
 
@@ -539,7 +539,7 @@ class TopologyServiceAsyncStub:
         ticketrail.v1.topology_service_pb2.ExportTopologyRequest,
         ticketrail.v1.topology_service_pb2.ExportTopologyResponse,
     ]
-    """Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+    """Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
     accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 
     Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
@@ -598,7 +598,7 @@ class TopologyServiceServicer(metaclass=abc.ABCMeta):
 
         Errors:
 
-        * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues or exchanges. Delete them first.
+        * FAILED_PRECONDITION NAMESPACE_NOT_EMPTY: it has queues, exchanges or schedules. Delete them first.
         * INVALID_ARGUMENT INVALID_FIELD: `default` cannot be deleted.
         """
 
@@ -847,7 +847,7 @@ class TopologyServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.topology_service_pb2.ExportTopologyRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.topology_service_pb2.ExportTopologyResponse, collections.abc.Awaitable[ticketrail.v1.topology_service_pb2.ExportTopologyResponse]]:
-        """Returns all queues, exchanges and bindings of a namespace, in the form that ApplyTopology
+        """Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
         accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
 
         Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls

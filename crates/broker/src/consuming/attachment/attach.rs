@@ -104,6 +104,7 @@ impl Deliverer {
         // Resend in the order of granting, because settling a lease renews only the leases that were granted after it.
         held.sort_by_key(|grant| grant.first_fence);
         let told = held.iter().map(last_fence).max().unwrap_or(Fence(0));
+        let has_statuses = !held.is_empty();
         let grants = held.into_iter().map(|grant| (grant, seen, true)).collect();
         drop(guard);
         Ok(Attachment {
@@ -125,6 +126,7 @@ impl Deliverer {
             later: VecDeque::new(),
             auto_ack: request.auto_ack,
             prefetches_keys: request.key_prefetch > 1,
+            has_statuses,
             acknowledging: None,
             wait: None,
             ended: false,

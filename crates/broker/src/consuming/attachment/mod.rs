@@ -49,6 +49,8 @@ pub enum AttachmentEvent {
         /// Whether an operator ended the leases.
         revoked: bool,
     },
+    /// Somebody has cancelled the message at this offset. Its lease continues.
+    CancelRequested(Offset),
     /// The consumer has ended.
     Ended(AttachmentEnd),
 }
@@ -86,6 +88,8 @@ pub struct Attachment {
     auto_ack: bool,
     /// Whether the consumer may hold several messages of one key. If so, it must not get one without the key's earlier messages.
     prefetches_keys: bool,
+    /// Whether the waiting grants may have statuses. Only then does a batch lock the state to look them up.
+    has_statuses: bool,
     /// The pending auto-ack of the next batch to deliver.
     acknowledging: Option<BoxFuture<'static, Result<Vec<Delivery>, Problem>>>,
     /// The disk read or throttle pause that the next batch of a backlog is waiting for.
@@ -142,6 +146,24 @@ impl Attachment {
                     self.acknowledging = Some(Box::pin(acknowledging));
                 }
                 Err(problem) => return AttachmentEvent::Ended(AttachmentEnd::Failed(problem)),
+            }
+        }
+    }
+
+    /// Waits for the next cancelled message of a consumer that gets no more deliveries. All other events stay for [`Self::next`].
+    /// Cancel safe.
+    pub(crate) async fn next_cancellation(&mut self) -> AttachmentEvent {
+        loop {
+            let is_cancel = |event: &_| matches!(event, SessionEvent::CancelRequested(_));
+            let place = self.later.iter().position(is_cancel);
+            if let Some(SessionEvent::CancelRequested(offset)) =
+                place.and_then(|place| self.later.remove(place))
+            {
+                return AttachmentEvent::CancelRequested(offset);
+            }
+            match self.events.recv().await {
+                Some(event) => self.sort_in(event),
+                None => std::future::pending().await,
             }
         }
     }
@@ -256,7 +278,8 @@ impl Attachment {
                 grant,
                 lease_now,
                 at,
-            } => self.granted(grant, Seen { lease_now, at }),
+                has_statuses,
+            } => self.granted(grant, Seen { lease_now, at }, has_statuses),
             // A snapshot is handled at once, because it may have ended the waiting grants.
             SessionEvent::Resynced(resynced) => {
                 if let Some(end) = self.resync(resynced) {
@@ -264,11 +287,16 @@ impl Attachment {
                     self.later.push_back(end);
                 }
             }
-            other => self.later.push_back(other),
+            other => {
+                // The cancelled message may be among the waiting grants, which are delivered first.
+                self.has_statuses |= matches!(other, SessionEvent::CancelRequested(_));
+                self.later.push_back(other);
+            }
         }
     }
 
-    fn granted(&mut self, grant: Grant, seen: Seen) {
+    fn granted(&mut self, grant: Grant, seen: Seen, has_statuses: bool) {
+        self.has_statuses |= has_statuses;
         self.told = self.told.max(last_fence(&grant));
         self.grants.push_back((grant, seen, false));
     }
@@ -325,6 +353,9 @@ impl Attachment {
             self.wait = seen.pause(&deliverer, &grant, &batch).map(backlog::pause);
         }
         deliverer.add_failures(&mut batch);
+        if self.has_statuses && !self.auto_ack {
+            self.has_statuses = deliverer.add_statuses(self.handle.queue, &mut batch);
+        }
         Ok(batch)
     }
 
@@ -334,14 +365,18 @@ impl Attachment {
                 grant,
                 lease_now,
                 at,
+                has_statuses,
             }) => {
-                self.granted(grant, Seen { lease_now, at });
+                self.granted(grant, Seen { lease_now, at }, has_statuses);
                 return None;
             }
             Some(SessionEvent::Resynced(resynced)) => {
                 let end = self.resync(resynced);
                 self.later.extend(end);
                 return None;
+            }
+            Some(SessionEvent::CancelRequested(offset)) => {
+                return Some(AttachmentEvent::CancelRequested(offset));
             }
             Some(SessionEvent::CutOff) => AttachmentEnd::CutOff,
             Some(SessionEvent::LeasesLost {

@@ -26,6 +26,8 @@ impl Attachment {
             lease_now: resynced.lease_now,
             at: resynced.at,
         };
+        self.has_statuses = true;
+        self.repeat_cancellations(&held);
         let (waiting, told) = (Waiting::of(&self.grants), self.told);
         self.told = held.iter().map(last_fence).fold(told, Fence::max);
         self.replace_grants(held, seen, |fence| match waiting.get(fence) {
@@ -34,6 +36,22 @@ impl Attachment {
             None => None,
         });
         None
+    }
+
+    /// Reports each cancelled message among `held`, since a snapshot has no events.
+    fn repeat_cancellations(&mut self, held: &[Grant]) {
+        let (queue, later) = (self.handle.queue, &mut self.later);
+        self.handle.deliverer.log.replica.with_state(|state| {
+            if !state.has_statuses(queue) {
+                return;
+            }
+            for grant in held {
+                let offsets = (0..grant.count).map(|k| grant.first_offset.plus(k.into()));
+                let cancelled =
+                    offsets.filter(|at| state.delivery_status(queue, *at).cancel_requested);
+                later.extend(cancelled.map(SessionEvent::CancelRequested));
+            }
+        });
     }
 
     /// Rereads the waiting grants: those that waited long behind a slow client may have been renewed, which only the state knows.

@@ -198,6 +198,14 @@ impl Held {
         ids
     }
 
+    /// The id of the newest unsettled delivery of the message at this offset.
+    pub(crate) fn id_of(&self, offset: Offset) -> Option<u64> {
+        self.unsettled.values().rev().find_map(|run| {
+            let nth = offset.0.checked_sub(run.first_offset.0)?;
+            (nth < run.count).then_some(run.first_id + nth)
+        })
+    }
+
     fn look(&self, first: u64, last: u64) -> Vec<DeliveryRun> {
         let before = self
             .unsettled

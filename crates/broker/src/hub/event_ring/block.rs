@@ -2,7 +2,9 @@
 
 use std::net::SocketAddr;
 
-use ticketrail_core::{DeathReason, FailureKind, MessageId, Offset, QueueId, Traced, WallTime};
+use ticketrail_core::{
+    DeathReason, FailureKind, MessageId, MovedTo, Offset, QueueId, Traced, WallTime,
+};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// The number of events in a full block. Scanning a block takes a few microseconds.
@@ -87,6 +89,18 @@ impl Block {
         let note = self.notes.get(usize::from(id.0))?;
         let text = self.texts.get(note.from as usize..note.to as usize)?;
         Some((text, note.client))
+    }
+
+    /// The consumer's name in the block's last delivery of a message.
+    pub(super) fn last_recipient(&self, at: MovedTo) -> Option<&str> {
+        let mut events = self.events.iter().rev().filter(|event| {
+            let end = event.first_offset.plus(event.count.into());
+            event.queue == at.queue && (event.first_offset..end).contains(&at.offset)
+        });
+        events.find_map(|event| match event.what {
+            EventKind::Delivered(_, note) => self.note(note).map(|(name, _)| name),
+            _ => None,
+        })
     }
 
     /// The block's memory use in bytes.

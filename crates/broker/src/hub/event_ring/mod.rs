@@ -11,7 +11,9 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use ticketrail_core::failure::shortened;
-use ticketrail_core::{Command, Entry, Happened, Outcome, Recipient, State, Traced, WallTime};
+use ticketrail_core::{
+    Command, Entry, Happened, MovedTo, Outcome, Recipient, SessionId, State, Traced, WallTime,
+};
 use ticketrail_raft::AppliedEntry;
 
 use self::block::{BLOCK_EVENTS, OpenBlock};
@@ -83,6 +85,24 @@ impl EventRing {
     /// Records that a snapshot replaced the state. Older events are kept, but those of the skipped entries are missing.
     pub(super) fn replaced(&self, state: &State) {
         lock(&self.0).known_since = Some(state.wall_now());
+    }
+
+    /// The name of the consumer that holds a message: that of its session, or else of the `Receive` that got it last. Empty if unknown.
+    pub(crate) fn holder_name(&self, at: MovedTo, session: Option<SessionId>) -> String {
+        let ring = lock(&self.0);
+        if let Some(session) = session {
+            return ring.names.of(session).to_owned();
+        }
+        if let Some(name) = ring.open.block.last_recipient(at) {
+            return name.to_owned();
+        }
+        let sealed = ring.sealed.clone();
+        drop(ring);
+        let name = sealed
+            .iter()
+            .rev()
+            .find_map(|block| block.last_recipient(at));
+        name.unwrap_or_default().to_owned()
     }
 
     /// Returns a snapshot of all events that can be read without the lock. Only the open block is copied.

@@ -7,7 +7,7 @@ use ticketrail_core::{
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::ChangeKind;
 
-use crate::topology::changes::Subject;
+use crate::topology::changes::Changed;
 use crate::topology::declared::DeclaredTopology;
 use crate::topology::dry_run;
 use crate::topology::known::{Known, KnownQueue};
@@ -91,10 +91,11 @@ fn told(changes: &[PlannedChange]) -> Vec<String> {
             ChangeKind::Delete => '-',
         };
         match &planned.change.subject {
-            Subject::Namespace => format!("{sign}namespace"),
-            Subject::Queue(name) => format!("{sign}queue {name}"),
-            Subject::Exchange(name) => format!("{sign}exchange {name}"),
-            Subject::Binding(binding) => match &binding.to {
+            Changed::Namespace => format!("{sign}namespace"),
+            Changed::Queue(name) => format!("{sign}queue {name}"),
+            Changed::Exchange(name) => format!("{sign}exchange {name}"),
+            Changed::Schedule(name) => format!("{sign}schedule {name}"),
+            Changed::Binding(binding) => match &binding.to {
                 Destination::Queue(to) | Destination::Exchange(to) => {
                     format!("{sign}binding {} {to}", binding.exchange)
                 }

@@ -35,6 +35,24 @@ impl Ledger {
         }
     }
 
+    /// Records that somebody has cancelled these messages, and releases those that the user has not taken. The cluster deletes them then.
+    ///
+    /// One with an ordering key is only marked. Its release also ends the later leases of its key, so a worker does that in the key's turn.
+    pub(in crate::consumer) fn cancel_requested(&mut self, delivery_ids: &[u64]) {
+        let keys = delivery_ids.iter().filter_map(|id| self.keys.get(id));
+        let cancelled: HashSet<Key> = keys.copied().collect();
+        self.leases.cancel_keys(&cancelled);
+        for (key, mut delivery, arrived) in std::mem::take(&mut self.buffer) {
+            if cancelled.contains(&key) {
+                delivery.set_cancelled();
+            }
+            match delivery.was_cancelled() && delivery.group_key().is_none() {
+                true => self.release(key, delivery.receipt().clone(), Asker::None),
+                false => self.buffer.push_back((key, delivery, arrived)),
+            }
+        }
+    }
+
     /// Releases the message of an interrupted handler, and cancels its `lease_lost` token to stop any work that outlives the handler.
     pub(in crate::consumer) fn interrupt(&mut self, key: Key, receipt: Receipt) {
         if self.leases.is_held(&receipt) {
@@ -50,6 +68,7 @@ impl Ledger {
         let sent = self.sent.iter().flatten().map(|(_, entry)| entry);
         let asked = sent
             .chain(&self.pending)
+            .chain(self.outputs.iter().map(|(entry, _)| entry))
             .chain(self.calls.values().flatten());
         let ending = asked.filter(|entry| !matches!(entry.settlement, Settlement::Extend(_)));
         let ending: HashSet<Key> = ending.map(|entry| entry.key).collect();

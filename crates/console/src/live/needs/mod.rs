@@ -1,6 +1,6 @@
-//! The alerts of the "Needs attention" list: problems of nodes, queues, groups and exchanges, each in one sentence, the worst first.
+//! The alerts of the "Needs attention" list: problems of nodes, queues, groups, exchanges and schedules, the worst first.
 //!
-//! `queue`, `stream`, `group`, `exchange`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
+//! `queue`, `stream`, `group`, `exchange`, `schedule`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
 //! `snooze` reads and writes the label with which an operator snoozes an alert.
 
 mod drops;
@@ -10,6 +10,7 @@ mod growth;
 mod nodes;
 mod queue;
 mod quota;
+mod schedule;
 mod sentence;
 mod snooze;
 mod stream;
@@ -29,6 +30,8 @@ pub(super) use group::GroupMemory;
 pub(super) use nodes::of_nodes;
 pub(super) use queue::QueueMemory;
 pub(super) use quota::of_quotas;
+pub(crate) use schedule::schedule_problem;
+pub(super) use schedule::{SCHEDULES_NAMED_MAX, of_schedules};
 pub(crate) use snooze::Snooze;
 pub(super) use stream::StreamMemory;
 pub(super) use tls::of_tls;
@@ -71,6 +74,8 @@ pub(crate) enum Kind {
     Quota,
     /// A queue refuses new messages.
     Full,
+    /// A schedule cannot publish.
+    Schedule,
     /// Retention has removed messages that a group had not finished.
     Cut,
     /// Retention will soon remove messages that a group has not finished.
@@ -129,6 +134,10 @@ enum Subject {
     Exchange {
         namespace: String,
         exchange: String,
+    },
+    Schedule {
+        namespace: String,
+        schedule: String,
     },
 }
 

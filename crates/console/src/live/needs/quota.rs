@@ -27,7 +27,11 @@ pub(in crate::live) fn of_quotas(namespaces: &[Namespace], queues: &[QueueRow]) 
         let troubles = [
             of_bytes(used.bytes, quota.max_bytes, mean_bytes.unwrap_or_default()),
             of_count(used.queues, quota.max_queues, "queues, streams and groups"),
-            of_count(used.routes, quota.max_routes, "exchanges and bindings"),
+            of_count(
+                used.routes,
+                quota.max_routes,
+                "exchanges, bindings and schedules",
+            ),
         ];
         for (weight, words) in troubles.into_iter().flatten() {
             let sentence = Sentence::default()

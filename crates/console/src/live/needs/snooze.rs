@@ -50,7 +50,7 @@ impl Snooze {
     pub(crate) fn key(kind: Kind, group: Option<&str>) -> Option<String> {
         let word = serde_json::to_value(kind).ok()?;
         match (kind, word.as_str()?, group) {
-            (Kind::Cluster | Kind::Quota, ..) => None,
+            (Kind::Cluster | Kind::Quota | Kind::Schedule, ..) => None,
             (_, word, None) => Some(format!("{KEY_PREFIX}{word}")),
             (_, word, Some(group)) => Some(format!("{KEY_PREFIX}{word}.{group}")),
         }

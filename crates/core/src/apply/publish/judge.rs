@@ -8,7 +8,7 @@ use super::router::Queues;
 use super::{PendingEffects, check};
 use crate::apply::publish::capacity::{IncomingLoad, MustFit};
 use crate::command::{ProducerSequence, Publish, PublishRun};
-use crate::data::id::{DeduplicationHash, KeyHash, MessageId};
+use crate::data::id::{DeduplicationHash, KeyHash, MessageId, QueueId};
 use crate::data::limits::ROUTE_HOPS_MAX;
 use crate::data::outcome::{RefusedItem, Rejection};
 use crate::data::row::share;
@@ -44,14 +44,22 @@ pub(super) enum Verdict {
 pub(crate) struct Judged {
     /// The verdicts, in the order of the messages.
     pub(super) verdicts: Vec<Verdict>,
-    /// For each accepted message that some queues skip as a duplicate: (the index of its run, the queues that skip it).
-    pub(super) left_out: Vec<(usize, Queues)>,
+    /// For each accepted message that some queues skip as a duplicate: (the index of its run, its index, the queues that skip it).
+    pub(super) left_out: Vec<(usize, u32, Queues)>,
 }
 
 impl Judged {
     pub(crate) fn has_refusal(&self) -> bool {
         let mut verdicts = self.verdicts.iter();
         verdicts.any(|verdict| matches!(verdict, Verdict::Refused(_)))
+    }
+
+    /// The queues that store the first message.
+    pub(super) fn first_queues(&self) -> &[QueueId] {
+        match self.verdicts.first() {
+            Some(Verdict::New { queues, .. }) => queues.ids(),
+            _ => &[],
+        }
     }
 
     /// The refused messages, each with its own reason.
@@ -90,7 +98,7 @@ pub(super) struct Judge<'a> {
     /// Whether any message of the current run has a key or a deduplication id.
     pub(super) is_marked: bool,
     /// The queues that skip an accepted message as a duplicate. Becomes the field of the same name in [`Judged`].
-    pub(super) left_out: Vec<(usize, Queues)>,
+    pub(super) left_out: Vec<(usize, u32, Queues)>,
     pub(super) verdicts: Vec<Verdict>,
 }
 

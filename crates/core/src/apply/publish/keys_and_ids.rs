@@ -58,10 +58,10 @@ impl Judge<'_> {
         if let Some((storing, knowing, id)) = divided {
             if storing == Queues::None {
                 self.verdicts.push(Verdict::Deduplicated { item, id });
-                self.left_out.push((place, knowing));
+                self.left_out.push((place, item, knowing));
                 return Ok(());
             }
-            (queues, left_out) = (storing, Some((place, knowing)));
+            (queues, left_out) = (storing, Some((place, item, knowing)));
         }
         if hash.is_some() {
             self.pending_keys.check_id(state, queues.ids())?;

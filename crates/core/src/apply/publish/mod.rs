@@ -25,6 +25,7 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::{DeduplicationHash, KeyHash, Position, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, RefusedItem, Rejection};
+use crate::data::trace::MovedTo;
 use crate::data::version::{DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES, RABBITMQ_RULES};
 use crate::state::State;
 use crate::state::namespace::Namespace;
@@ -46,15 +47,16 @@ impl State {
         headers: &dyn MessageHeaders,
     ) -> Answer {
         check_publish(command, self.version())?;
-        self.publish_checked(at, command, headers)
+        self.publish_checked(at, command, headers, None)
     }
 
-    /// Applies a publish whose fields have been checked.
+    /// Applies a publish whose fields have been checked. `places` gets the places of its first message in work queues.
     pub(super) fn publish_checked(
         &mut self,
         at: Position,
         command: &Publish,
         headers: &dyn MessageHeaders,
+        places: Option<&mut Vec<MovedTo>>,
     ) -> Answer {
         let namespace = self.find_namespace(&command.namespace)?;
         let now = self.context.wall_now;
@@ -83,9 +85,15 @@ impl State {
         if command.atomic && judged.has_refusal() {
             return Ok(refuse_all(judged, saturating_u32(count_messages(command))));
         }
-        let place = takes.and_then(|taken| self.delete_taken(taken.at()));
-        let (accepted, refused) = self.store(at, command, judged);
-        self.fill_place(place);
+        let (accepted, refused) = match takes {
+            Some(taken) => self.store_in_place_of(taken.at(), at, command, judged),
+            None => {
+                if let Some(places) = places {
+                    places.extend(self.ends_of_work_queues(judged.first_queues()));
+                }
+                self.store(at, command, judged)
+            }
+        };
         if let Some(request) = request {
             self.requests.remember(request, &accepted, now);
         }

@@ -4,13 +4,14 @@ use alloc::vec::Vec;
 
 use super::judge::{Judged, Verdict};
 use super::router::Queues;
-use crate::command::{Publish, PublishRun};
+use crate::command::{MessageAt, Publish, PublishRun};
 use crate::context::ApplyContext;
 use crate::data::id::{
-    BodyRef, DeduplicationHash, KeyHash, MessageId, Position, QueueId, saturating_u32,
+    BodyRef, DeduplicationHash, KeyHash, MessageId, Position, QueueId, UserId, saturating_u32,
 };
 use crate::data::outcome::{AcceptedRange, RefusedItem};
 use crate::data::row::{Run, UntilDoneId, WindowId, share};
+use crate::data::status::Exit;
 use crate::data::version::{LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
@@ -25,6 +26,7 @@ struct Piece<'a> {
     keys: &'a [Option<KeyHash>],
     /// One deduplication id per message, or empty.
     ids: &'a [Option<DeduplicationHash>],
+    publisher: UserId,
 }
 
 impl State {
@@ -77,8 +79,8 @@ impl State {
             };
             add_accepted(&mut accepted, range);
         }
-        for (run, queues) in &judged.left_out {
-            self.count_deduplicated(queues, command.runs.get(*run));
+        for (run, item, queues) in &judged.left_out {
+            self.count_deduplicated(queues, command, *run, *item);
         }
         if let (Some(claim), false) = (&command.producer, accepted.is_empty()) {
             let window = window(self.working_producers());
@@ -88,6 +90,32 @@ impl State {
             self.use_producer(claim.id);
         }
         (accepted, refused)
+    }
+
+    /// Stores a publish in the place of the message `old`, whose status continues with the first new message.
+    pub(super) fn store_in_place_of(
+        &mut self,
+        old: MessageAt,
+        at: Position,
+        command: &Publish,
+        judged: Judged,
+    ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
+        let (heir, new_id) = (self.heir_among(judged.first_queues()), self.next_message_id);
+        let status = self.status_for_heir(old.queue, old.offset, heir);
+        let exit = heir.map_or(Exit::Deleted, |to| Exit::Moved { to, death: None });
+        let place = self.delete_taken(old, exit);
+        let stored = self.store(at, command, judged);
+        self.fill_place(place);
+        if let Some((to, mut status)) = heir.zip(status)
+            && let Some(queue) = self.queues.get(&to.queue)
+        {
+            status.message_id = new_id;
+            let status = status.with_details(|details| {
+                (details.progress, details.is_out_of_order) = (None, false);
+            });
+            queue.put_status(to.offset, status, &mut self.context);
+        }
+        stored
     }
 
     pub(super) fn take_ids(&mut self, count: u32) -> MessageId {
@@ -140,6 +168,7 @@ impl State {
             row,
             keys: keys.unwrap_or_default(),
             ids: ids.unwrap_or_default(),
+            publisher: command.publisher,
         }
     }
 
@@ -151,10 +180,15 @@ impl State {
     }
 
     /// Counts a message as deduplicated in `queues`, which skip it because they already know its deduplication id.
-    fn count_deduplicated(&mut self, queues: &Queues, run: Option<&PublishRun>) {
+    fn count_deduplicated(&mut self, queues: &Queues, command: &Publish, run: usize, item: u32) {
+        let run = command.runs.get(run);
+        let hash = command.deduplication_ids.get(item as usize);
         for id in queues.ids() {
             if let Some((queue, context)) = self.change(*id) {
                 queue.counters.deduplicated = queue.counters.deduplicated.saturating_add(1);
+                if let Some(Some(hash)) = hash {
+                    queue.add_publisher(*hash, command.publisher, context);
+                }
                 if run.is_some_and(|run| run.exchange.is_empty()) {
                     queue.note_use(context);
                 }
@@ -196,6 +230,9 @@ impl State {
             arrival.expires_at = queue.expires_at(run.timing.ttl_ms, from);
         }
         queue.remember_ids(piece, context);
+        if queue.settings.keep_results_ms.is_some() {
+            queue.open_statuses(&row, piece.ids, piece.publisher, context);
+        }
         queue.append(row, &arrival, context);
         if run.exchange.is_empty() {
             queue.note_use(context);

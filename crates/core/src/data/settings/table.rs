@@ -124,4 +124,10 @@ queue_settings! {
     RabbitmqRules(rabbitmq_rules: bool = false),
     public_name: "rabbitmq_rules", roles: [WorkQueue], since: version::RABBITMQ_RULES,
     form: Flag;
+
+    /// How long the queue remembers how each message left, and its result, in ms of wall time; `None` = not at all. A change applies to
+    /// messages that leave afterwards. The rules are in [`crate::command::statuses`].
+    KeepResults(keep_results_ms: Option<u64> = None),
+    public_name: "keep_results", roles: [WorkQueue], since: version::STATUSES,
+    form: Duration(within(limits::KEEP_RESULTS_MS_MIN, limits::DELAY_MS_MAX, "be 1 s to 1 year"));
 }

@@ -14,6 +14,7 @@ use crate::collections::on_demand::OnDemand;
 use crate::collections::tracked::Tracked;
 use crate::data::id::{MessageId, Offset, saturating_u32};
 use crate::data::row::{Run, RunSeries};
+use crate::data::status::Output;
 
 pub(crate) use chunk::RunChunk;
 pub(crate) use reader::RunReader;
@@ -33,6 +34,16 @@ pub(crate) struct EntryPart {
 }
 
 impl EntryPart {
+    /// The bytes of a result or traceback, which count as one message.
+    pub(crate) fn of_output(output: Output) -> Self {
+        Self {
+            index: output.index,
+            messages: 1,
+            bytes: output.bytes.get().into(),
+            shared: None,
+        }
+    }
+
     /// All messages of a run.
     pub(crate) fn of(run: &Run) -> Self {
         Self {

@@ -145,6 +145,7 @@ impl Generator {
             request: None,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
         }
     }
 }

@@ -44,6 +44,7 @@ pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
             .map(|key| key.map_or(0, |key| key.0.get()))
             .collect(),
         deduplication_ids: deduplication_ids(&publish.deduplication_ids),
+        publisher: publish.publisher.0,
     }
 }
 
@@ -117,6 +118,7 @@ pub(super) fn publish_from(publish: store::Publish) -> Result<Publish, DecodeErr
             .map(|key| NonZeroU64::new(key).map(KeyHash))
             .collect(),
         deduplication_ids: deduplication_ids_from(&publish.deduplication_ids)?,
+        publisher: UserId(publish.publisher),
     })
 }
 

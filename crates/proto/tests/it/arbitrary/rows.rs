@@ -7,8 +7,8 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::{
-    client, exchange_settings, labels, letters, mode, name, owner, repeats, rule, settings,
-    streams, tls, users,
+    client, exchange_settings, labels, letters, mode, name, owner, repeats, rule, schedules,
+    settings, statuses, streams, tls, users,
 };
 
 /// Any key of a row.
@@ -55,6 +55,9 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         (at(), number()).prop_map(|((queue, at), level)| RowKey::AsideSpans(queue, level, at)),
         at().prop_map(|(queue, offset)| RowKey::FollowerSpans(queue, offset)),
         at().prop_map(|(queue, offset)| RowKey::Held(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::Statuses(queue, offset)),
+        ("[a-b ü]{0,3}", name())
+            .prop_map(|(namespace, name)| RowKey::Schedule(ScheduleName::new(&namespace, &name))),
         at().prop_map(|(queue, offset)| RowKey::FailureSpans(queue, offset)),
         any::<u32>().prop_map(|id| RowKey::Reason(ReasonId(id))),
         at().prop_map(|(queue, offset)| RowKey::KeptRuns(queue, offset)),
@@ -69,7 +72,7 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
     .boxed()
 }
 
-fn reason() -> impl Strategy<Value = DeathReason> {
+pub(super) fn reason() -> impl Strategy<Value = DeathReason> {
     prop_oneof![
         Just(DeathReason::Rejected),
         Just(DeathReason::MaxDeliveries),
@@ -92,6 +95,8 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         name().prop_map(Row::Reason).boxed(),
         tls::row().boxed(),
         users::row().boxed(),
+        statuses::row(),
+        schedules::row(),
     ]
     .boxed()
 }

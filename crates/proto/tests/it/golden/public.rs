@@ -54,6 +54,9 @@ fn delivery() -> Delivery {
         offset: 9,
         delivery_count: 2,
         corrected_from: None,
+        keeps_result: false,
+        progress: None,
+        cancel_requested: false,
         failures: None,
         lease_remaining: seconds(30),
         published_at: Some(Timestamp {

@@ -18,6 +18,7 @@ pub(super) fn publish() -> Publish {
     Publish {
         namespace: "shop".to_owned(),
         producer: None,
+        publisher: UserId::ANONYMOUS,
         atomic: true,
         runs: vec![PublishRun {
             exchange: String::new(),

@@ -94,6 +94,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     };
     let plain = [
         ("forward_dead_letters", forward),

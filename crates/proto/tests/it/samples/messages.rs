@@ -42,6 +42,7 @@ fn replace() -> Command {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     })
 }
 

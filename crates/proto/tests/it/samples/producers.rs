@@ -45,6 +45,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             request,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
         })
     };
     let producer = ProducerSequence {

@@ -76,6 +76,7 @@ fn push(end: Option<End>, count: u32) -> Push {
             request: None,
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
         },
     }
 }

@@ -54,6 +54,7 @@ fn publish() -> Publish {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     }
 }
 

@@ -100,6 +100,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     };
     let plain = [
         ("create_exchange", Command::CreateExchange(create)),

@@ -268,6 +268,8 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(holders::rows());
     all.extend(rabbitmq::rows());
     all.extend(redis::rows());
+    all.extend(super::statuses::rows());
+    all.extend(super::schedules::rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
     all.extend(super::messages::rows());

@@ -113,6 +113,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         request: None,
         keys: Vec::new(),
         deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
     };
     let messages = vec![message.clone(), message.clone()];
     vec![

@@ -40,6 +40,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             runs: Vec::new(),
             keys: Vec::new(),
             deduplication_ids: Vec::new(),
+            publisher: UserId::ANONYMOUS,
             ..keys::publish()
         },
         ..transact()

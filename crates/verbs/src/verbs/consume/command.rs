@@ -40,6 +40,18 @@ pub(super) enum Ended {
     After(Duration),
     /// The command exited with code 0, but its standard output could not be forwarded.
     OutputLost,
+    /// Somebody cancelled the message, so the command was stopped.
+    Cancelled,
+}
+
+/// What a command is run with.
+pub(super) struct Task<'a> {
+    pub(super) input: &'a [u8],
+    pub(super) limit: Duration,
+    /// Stops the command as its time limit does.
+    pub(super) cancelled: CancellationToken,
+    /// Whether to keep the command's output for the status of its message.
+    pub(super) keeps_output: bool,
 }
 
 /// A command that has ended.
@@ -47,6 +59,10 @@ pub(super) enum Ended {
 pub(super) struct Ran {
     pub(super) ended: Ended,
     last_line: Option<String>,
+    /// Its standard output, if that was to be kept. It is cut off somewhere beyond the limit on a result.
+    pub(super) output: Vec<u8>,
+    /// The end of its standard error, if that was to be kept.
+    pub(super) errors: String,
 }
 
 /// Shows why the command failed: its last line of output, or how it ended if it timed out, lost output or printed nothing.
@@ -66,14 +82,9 @@ impl std::error::Error for Ran {}
 pub(super) struct Commands(Arc<Mutex<HashSet<Pid>>>);
 
 impl Commands {
-    /// Runs a command with this input and a time limit.
-    pub(super) async fn run(
-        &self,
-        mut command: Command,
-        input: &[u8],
-        limit: Duration,
-    ) -> io::Result<Ran> {
-        let mut relay = Relay::attach(&mut command)?;
+    /// Runs a command to its end.
+    pub(super) async fn run(&self, mut command: Command, task: Task<'_>) -> io::Result<Ran> {
+        let mut relay = Relay::attach(&mut command, task.keeps_output)?;
         command.stdin(Stdio::piped()).kill_on_drop(true);
         in_own_session(&mut command);
         stop_with_parent(&mut command);
@@ -82,11 +93,11 @@ impl Commands {
         let has_ended = CancellationToken::new();
         let ending = async {
             let _at_the_end = has_ended.clone().drop_guard();
-            self.wait_for(child, input, limit).await
+            self.wait_for(child, &task).await
         };
         // Forwarding has a time limit, too, so that a blocked reader cannot keep the message leased for longer than a hung command could.
         let passing = relay.pass_on_until(has_ended.cancelled());
-        let passing = timeout(limit.saturating_add(2 * END_MAX), passing);
+        let passing = timeout(task.limit.saturating_add(2 * END_MAX), passing);
         let (ended, passed) = tokio::join!(ending, passing);
         let ended = match ended? {
             Ended::Code(0) if passed.is_err() || relay.is_output_lost() => Ended::OutputLost,
@@ -95,18 +106,25 @@ impl Commands {
         let last_line = (ended != Ended::Code(0))
             .then(|| relay.last_line())
             .flatten();
-        Ok(Ran { ended, last_line })
+        let errors = task.keeps_output.then(|| relay.errors());
+        Ok(Ran {
+            ended,
+            last_line,
+            output: relay.take_output(),
+            errors: errors.unwrap_or_default(),
+        })
     }
 
-    async fn wait_for(&self, mut child: Child, input: &[u8], limit: Duration) -> io::Result<Ended> {
+    async fn wait_for(&self, mut child: Child, task: &Task<'_>) -> io::Result<Ended> {
         let group = self.add(&child);
-        match timeout(limit, end_of(&mut child, input)).await {
-            Ok(status) => Ok(status?.code().map_or(Ended::BySignal, Ended::Code)),
-            Err(_) => {
-                group.end(&mut child).await?;
-                Ok(Ended::After(limit))
-            }
-        }
+        let running = timeout(task.limit, end_of(&mut child, task.input));
+        let stopped = match task.cancelled.run_until_cancelled(running).await {
+            Some(Ok(status)) => return Ok(status?.code().map_or(Ended::BySignal, Ended::Code)),
+            Some(Err(_)) => Ended::After(task.limit),
+            None => Ended::Cancelled,
+        };
+        group.end(&mut child).await?;
+        Ok(stopped)
     }
 
     /// Kills all running commands and the processes that they started.
@@ -211,6 +229,7 @@ impl fmt::Display for Ended {
             Self::Code(code) => write!(f, "ended with {code}"),
             Self::BySignal => write!(f, "was killed"),
             Self::OutputLost => write!(f, "ended with 0, but its output could not be written"),
+            Self::Cancelled => write!(f, "was stopped"),
             Self::After(limit) => {
                 let limit = show_duration(*limit);
                 write!(f, "did not end within {limit} (--job-timeout)")
@@ -233,7 +252,13 @@ mod tests {
         let mut shell = Command::new("sh");
         shell.args(["-c", line]);
         let commands = Commands::default();
-        let ran = commands.run(shell, input, limit).await.unwrap();
+        let task = Task {
+            input,
+            limit,
+            cancelled: CancellationToken::new(),
+            keeps_output: false,
+        };
+        let ran = commands.run(shell, task).await.unwrap();
         assert!(commands.lock().is_empty());
         ran
     }

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use ticketrail_client::{
     CancellationToken, ConsumerBuilder, Error, Failure as JobFailure, FateKind, Job, JobReport,
-    Settled, Worker,
+    JobResult, RESULT_BYTES_MAX, Settled, Worker,
 };
 use ticketrail_views::text::units::{plural, show_duration};
 use tokio::process::Command;
 use tokio::sync::SetOnce;
 
-use super::super::receive::is_settled;
-use super::command::{Commands, Ended, Ran, allow_files_for};
+use super::super::receive::{is_settled, result_of};
+use super::command::{Commands, Ended, Ran, Task, allow_files_for};
 use super::{all_in_time, variables};
 use crate::args::{Consume, Global};
 use crate::failure::{Failure, Result};
@@ -111,7 +111,7 @@ impl Exec {
             .job_timeout(Duration::MAX)
             .drain_timeout(Duration::MAX)
             .revoked_timeout(Duration::MAX)
-            .handle_and_report(
+            .handle_with_result_and_report(
                 move |job| Arc::clone(&handler).handle(job),
                 move |report| Arc::clone(&reporter).report(report),
             )
@@ -162,7 +162,7 @@ impl Exec {
     }
 
     /// Runs the command with the body as its input.
-    async fn handle(self: Arc<Self>, job: Job) -> Result<(), JobFailure> {
+    async fn handle(self: Arc<Self>, job: Job) -> Result<Option<JobResult>, JobFailure> {
         let source = self.source.wait().await;
         self.progress().running += 1;
         if self.ending.is_cancelled() {
@@ -175,13 +175,22 @@ impl Exec {
         let mut command = Command::new("sh");
         command.args(["-c", self.command.as_str()]);
         variables::set(&mut command, &self.global, self.with_secret, source, &job);
-        let ran = self.commands.run(command, job.body(), self.limit).await;
-        let ran = ran.map_err(|error| self.cannot_run(&job, &error.to_string()))?;
-        Err(match (ran.ended, self.not_now) {
+        let task = Task {
+            input: job.body(),
+            limit: self.limit,
+            cancelled: job.cancel_requested(),
+            keeps_output: job.keeps_result(),
+        };
+        let ran = self.commands.run(command, task).await;
+        let mut ran = ran.map_err(|error| self.cannot_run(&job, &error.to_string()))?;
+        let errors = std::mem::take(&mut ran.errors);
+        let failure = match (ran.ended, self.not_now) {
             (Ended::Code(0), _) => {
                 self.progress().has_worked = true;
-                return Ok(());
+                return Ok(result(&job, ran.output));
             }
+            // A release deletes a cancelled message, and does not count towards the backoff.
+            (Ended::Cancelled, _) => JobFailure::not_now(ran, Duration::ZERO),
             (Ended::Code(code), _) if self.is_missing(code) => {
                 self.cannot_run(&job, &format!("it {}", ran.ended))
             }
@@ -195,6 +204,10 @@ impl Exec {
                 Some(delay) => JobFailure::retry_after(ran, delay),
                 None => JobFailure::new(ran),
             },
+        };
+        Err(match errors.trim().is_empty() {
+            true => failure,
+            false => failure.with_traceback(errors),
         })
     }
 
@@ -205,7 +218,11 @@ impl Exec {
             .and_then(JobFailure::downcast_ref::<Ran>);
         match (&report.settled, ran) {
             (Ok(settled), Some(ran)) => remark(&self.describe(&report, ran.ended, settled).await),
-            (Ok(_), None) => {}
+            (Ok(settled), None) => {
+                if let Some(why) = &settled.output_refused {
+                    tell_no_result(report.message_id, why);
+                }
+            }
             (Err(error), _) => {
                 self.progress()
                     .unsettled
@@ -226,6 +243,9 @@ impl Exec {
     /// The remark on a command that did not succeed.
     async fn describe(&self, report: &JobReport, ended: Ended, settled: &Settled) -> String {
         let (id, delivery) = (report.message_id, report.delivery_count);
+        if ended == Ended::Cancelled {
+            return format!("message {id} was cancelled: the command {ended}");
+        }
         let not_now = self.not_now.filter(|_| ended == Ended::Code(EXIT_NOT_NOW));
         let what = match not_now {
             Some(_) => format!("message {id}: the command says not now"),
@@ -238,6 +258,9 @@ impl Exec {
             return format!("{what}; it is redelivered in {delay}, without using up a delivery");
         }
         let fate = settled.fate.clone().unwrap_or_default();
+        if fate.kind() == FateKind::Cancelled {
+            return format!("{what}; it was cancelled, and is not retried");
+        }
         let place = self.whereabouts.of(self.source.wait().await, &fate).await;
         match (ended, place) {
             (Ended::Code(EXIT_REJECT), Some(place)) => format!("{what}; rejected: {place}"),
@@ -272,6 +295,21 @@ impl Exec {
         let locked = self.progress.lock();
         locked.expect("nothing panics while it holds this lock")
     }
+}
+
+/// A command's standard output as its result; `None` if it is empty or too large.
+fn result(job: &Job, output: Vec<u8>) -> Option<JobResult> {
+    if output.len() > RESULT_BYTES_MAX {
+        tell_no_result(job.message_id(), "the command's output exceeds 1 MiB");
+        return None;
+    }
+    result_of(output.into()).filter(|result| !result.body.is_empty())
+}
+
+fn tell_no_result(id: u64, why: &str) {
+    remark(&format!(
+        "message {id} is done, but its result is not stored: {why}"
+    ));
 }
 
 /// Gives a message back without using up a delivery.

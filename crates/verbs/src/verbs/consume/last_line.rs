@@ -17,6 +17,12 @@ impl LastLine {
         self.tail.extend_from_slice(chunk);
     }
 
+    /// All lines that are kept, without colours.
+    pub(super) fn tail(&self) -> String {
+        let tail = String::from_utf8_lossy(&self.tail);
+        Vec::from_iter(tail.lines().map(without_controls)).join("\n")
+    }
+
     /// The last line that is not empty. A carriage return ends a line, too: progress bars draw over theirs.
     pub(super) fn text(&self) -> Option<String> {
         let tail = String::from_utf8_lossy(&self.tail);
@@ -25,8 +31,12 @@ impl LastLine {
     }
 }
 
-/// Strips colours and other control sequences, and trims the line.
 fn plain(line: &str) -> String {
+    without_controls(line).trim().to_owned()
+}
+
+/// Strips colours and other control sequences.
+fn without_controls(line: &str) -> String {
     let mut text = String::new();
     let mut characters = line.chars().peekable();
     while let Some(character) = characters.next() {
@@ -39,7 +49,7 @@ fn plain(line: &str) -> String {
             text.push(character);
         }
     }
-    text.trim().to_owned()
+    text
 }
 
 #[cfg(test)]

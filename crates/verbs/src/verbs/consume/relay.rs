@@ -1,12 +1,13 @@
 //! What a command writes: it is passed on unchanged, and its last line is kept as the reason of a failure.
 //!
-//! Standard output is read only if it is no terminal. A command that writes to a pipe instead of a terminal would buffer its lines
+//! Standard output is read only if it is no terminal, or is to be the result. A command that writes to a pipe instead of a terminal would buffer its lines
 //! and drop its colours.
 
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 use std::process::Stdio;
 
+use ticketrail_client::RESULT_BYTES_MAX;
 use tokio::net::unix::pipe;
 use tokio::process::Command;
 
@@ -37,15 +38,18 @@ struct Stream {
     pipe: Option<pipe::Receiver>,
     target: Target,
     last_line: LastLine,
+    /// All output, if it is to be the result. It stops growing once it exceeds the limit on a result.
+    kept: Option<Vec<u8>>,
     /// Whether some output could not be passed on.
     is_lost: bool,
 }
 
 impl Relay {
     /// Connects a command that is about to start. The pipes end only after `command` is dropped, because it keeps their other ends.
-    pub(super) fn attach(command: &mut Command) -> io::Result<Self> {
+    pub(super) fn attach(command: &mut Command, keeps_output: bool) -> io::Result<Self> {
         let mut output = Stream::new(Target::Output);
-        if !io::stdout().is_terminal() {
+        output.kept = keeps_output.then(Vec::new);
+        if keeps_output || !io::stdout().is_terminal() {
             command.stdout(output.open()?);
         }
         let mut errors = Stream::new(Target::Errors);
@@ -73,6 +77,16 @@ impl Relay {
         self.output.is_lost
     }
 
+    /// The standard output, if it was to be kept.
+    pub(super) fn take_output(&mut self) -> Vec<u8> {
+        self.output.kept.take().unwrap_or_default()
+    }
+
+    /// The end of the standard error.
+    pub(super) fn errors(&self) -> String {
+        self.errors.last_line.tail()
+    }
+
     /// The last line of the standard error, else that of the standard output.
     pub(super) fn last_line(&self) -> Option<String> {
         let of_errors = self.errors.last_line.text();
@@ -86,6 +100,7 @@ impl Stream {
             pipe: None,
             target,
             last_line: LastLine::default(),
+            kept: None,
             is_lost: false,
         }
     }
@@ -122,6 +137,13 @@ impl Stream {
 
     async fn write(&mut self, chunk: Vec<u8>) {
         self.last_line.add(&chunk);
+        if let Some(kept) = self
+            .kept
+            .as_mut()
+            .filter(|kept| kept.len() <= RESULT_BYTES_MAX)
+        {
+            kept.extend_from_slice(&chunk);
+        }
         let target = self.target;
         let written = tokio::task::spawn_blocking(move || target.write(&chunk)).await;
         if !matches!(written, Ok(Ok(()))) {

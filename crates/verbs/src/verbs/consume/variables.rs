@@ -9,7 +9,7 @@ use crate::args::{By, Global, Origin};
 use crate::contexts::LOGIN_VARIABLES;
 use crate::process::variables::{HEADER, OF_A_MESSAGE, is_of_a_message};
 use crate::queues::source::Source;
-use crate::show::message::header_text;
+use crate::show::message::{header_text, receipt};
 
 const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
 
@@ -50,6 +50,9 @@ pub(super) fn set(
     }
     let message = delivery.message();
     let properties = message.properties().cloned().unwrap_or_default();
+    let note = delivery
+        .progress()
+        .and_then(|progress| progress.note.clone());
     let values: [String; OF_A_MESSAGE.len()] = [
         delivery.message_id().to_string(),
         source.queue.clone(),
@@ -63,6 +66,8 @@ pub(super) fn set(
         properties.content_type,
         properties.group_key,
         properties.deduplication_id,
+        receipt(delivery.receipt()),
+        note.unwrap_or_default(),
     ];
     let own = OF_A_MESSAGE.map(str::to_owned).into_iter().zip(values);
     let headers = message.headers();

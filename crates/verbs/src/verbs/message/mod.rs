@@ -2,6 +2,7 @@
 
 mod remove;
 mod search;
+mod status;
 
 use ticketrail_views::text::units::{count_of, plural, show_count};
 
@@ -12,6 +13,9 @@ use crate::show::{self, event};
 
 pub(super) async fn run(context: &Context, verb: Message) -> Result {
     match verb {
+        Message::Status(args) => status::show(context, &args).await,
+        Message::Cancel(args) => status::cancel(context, &args).await,
+        Message::Progress(args) => status::progress(context, &args).await,
         Message::Search(args) => search::run(context, &args).await,
         Message::Events { id } => events(context, id).await,
         Message::Delete {

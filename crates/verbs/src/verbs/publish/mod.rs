@@ -8,6 +8,7 @@ mod input;
 mod keys;
 mod resume_advice;
 mod resume_check;
+mod wait;
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, IsTerminal};
@@ -48,6 +49,9 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
         let text =
             "--skip needs an input with several messages: give --lines, --stanzas or --separator";
         return Err(Failure::Usage(text.to_owned()));
+    }
+    if args.waiting.wait {
+        wait::check(context, &args.key).await?;
     }
     let body = whole(&args)?;
     if args.idempotent.is_none() {
@@ -113,6 +117,10 @@ async fn publish_one(context: &Context, args: &Publish, body: Bytes) -> Result {
         Value::Null,
         |position| json!({ "index": position.index, "place": position.place }),
     );
+    if args.waiting.wait {
+        context.show.note(&stored(args, &published));
+        return wait::finish(context, args, published.message_id, object).await;
+    }
     context.done(&stored(args, &published), &object)?;
     if is_deduplicated(keys::has_ids(&args.keys), &published) {
         tell_deduplicated(context, args, 1);

@@ -1,16 +1,16 @@
-//! Warnings about queues and exchanges that still depend on a deleted queue.
+//! Warnings about queues, exchanges and schedules that still depend on a deleted queue or exchange.
 
 use std::collections::BTreeSet;
 
 use ticketrail_client::BindingFilter;
-use ticketrail_client::proto::{Exchange, Queue};
+use ticketrail_client::proto::{Exchange, ListSchedulesRequest, Queue, ScheduleSettings};
 use ticketrail_views::text::units::show_count;
 
 use crate::invocation::Context;
 use crate::queues::target::Target;
 use crate::show::{self, quoted};
 
-/// The maximum number of pages that are scanned, of 500 queues each: the check should not take longer than the deletion.
+/// The maximum number of pages that are scanned, of 500 queues or schedules each: the check should not take longer than the deletion.
 const PAGES_MAX: usize = 4;
 /// The maximum number of names in a remark.
 const NAMED_MAX: usize = 3;
@@ -41,6 +41,37 @@ pub(super) async fn look_at(context: &Context, queue: &str, exchanges: &BTreeSet
     }
     for remark in remarks {
         context.remark(&remark);
+    }
+    look_at_schedules(context, |it| {
+        it.exchange.is_empty() && it.routing_key == queue
+    })
+    .await;
+}
+
+/// Warns about the schedules that `publish_there`, to a queue or exchange that was deleted.
+pub(in crate::verbs) async fn look_at_schedules(
+    context: &Context,
+    publish_there: impl Fn(&ScheduleSettings) -> bool,
+) {
+    let (mut names, mut request) = (Vec::new(), ListSchedulesRequest::default());
+    for _ in 0..PAGES_MAX {
+        let Ok(page) = context.client.list_schedules_page(request.clone()).await else {
+            break;
+        };
+        let all = page.schedules.into_iter();
+        let found = all.filter(|it| it.settings.as_ref().is_some_and(&publish_there));
+        names.extend(found.map(|schedule| schedule.name));
+        request.page_token = page.next_page_token;
+        if request.page_token.is_empty() {
+            break;
+        }
+    }
+    if let Some(first) = names.first() {
+        context.remark(&format!(
+            "schedules that publish there will fail: {}. Change their target, or: ticketrail schedule delete {}",
+            in_words(&names),
+            quoted(first)
+        ));
     }
 }
 

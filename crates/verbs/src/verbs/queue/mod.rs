@@ -1,7 +1,7 @@
 //! `ticketrail queue ...`
 
 mod dead_letters;
-mod dependents;
+pub(super) mod dependents;
 mod forecast;
 pub(super) mod keys;
 mod peek;

@@ -1,4 +1,4 @@
-//! `ticketrail topology ...`: queues, exchanges and bindings as a file declares them.
+//! `ticketrail topology ...`: queues, exchanges, bindings and schedules as a file declares them.
 
 #[cfg(test)]
 mod completeness;
@@ -36,7 +36,7 @@ async fn export(context: &Context) -> Result {
     if document.is_empty() && !context.show.is_json() {
         let namespace = &context.global.namespace;
         show::remark(&format!(
-            "namespace `{namespace}` has no queues, exchanges or bindings"
+            "namespace `{namespace}` has no queues, exchanges, bindings or schedules"
         ));
         return Ok(());
     }

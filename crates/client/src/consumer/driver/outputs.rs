@@ -1,0 +1,109 @@
+//! Sends the settlements that carry a result or a traceback. Many calls are in flight at once, so they share the cluster's commits.
+
+use std::sync::Arc;
+
+use ticketrail_api::Reason;
+use ticketrail_api::v1::settle_with_output_request::Output;
+use tokio::sync::Semaphore;
+
+use super::{Driver, SETTLE_PAUSE};
+use crate::client::Client;
+use crate::consumer::Shared;
+use crate::consumer::ledger::Call;
+use crate::data::settlement::{Settled, settle_item};
+use crate::error::{Error, Result};
+
+/// How many of these calls a consumer has in flight. The consumer's prefetch bounds those that wait.
+pub(super) const OUTPUT_CALLS_MAX: usize = 128;
+/// A result counts as one more call for each this many bytes. Otherwise large ones would all time out together on a slow line.
+const BYTES_PER_TURN: usize = 32 << 10;
+/// A cluster that is short of memory or disk space refuses larger results.
+const SMALL_RESULT_BYTES_MAX: usize = 16 << 10;
+
+impl Driver {
+    /// Starts a call for each settlement with an output.
+    pub(super) fn call_with_outputs(&mut self) {
+        loop {
+            let Some((call, output)) = self.shared.lock().ledger.next_output() else {
+                return;
+            };
+            let (client, shared) = (self.options.client.clone(), self.shared.clone());
+            let turns = self.output_turns.clone();
+            self.by_receipt
+                .spawn(settle(client, shared, turns, call, output));
+        }
+    }
+}
+
+/// Makes one call. If no node could handle it, it is queued again, unless the consumer is about to end.
+async fn settle(
+    client: Client,
+    shared: Arc<Shared>,
+    turns: Arc<Semaphore>,
+    call: Call,
+    output: Output,
+) {
+    let needed = (1 + result_bytes(&output) / BYTES_PER_TURN).min(OUTPUT_CALLS_MAX);
+    let _turns = turns.acquire_many(needed as u32).await;
+    let (is_last, began) = (shared.lock().closing, tokio::time::Instant::now());
+    let result = with_or_without(&client, &shared, &call, output.clone()).await;
+    let again = !is_last && result.as_ref().is_err_and(Error::is_transient);
+    if again {
+        tokio::time::sleep(SETTLE_PAUSE).await;
+    }
+    let mut state = shared.lock();
+    if let Some(adaptive) = &mut state.adaptive {
+        adaptive.answered(began.elapsed());
+    }
+    match again {
+        true => state.ledger.output_again(call.number, output),
+        false => state.ledger.called(call.number, result),
+    }
+    drop(state);
+    shared.asked.notify_one();
+}
+
+/// Settles with the output, or else without it: work that is done must not be repeated because its result cannot be stored.
+async fn with_or_without(
+    client: &Client,
+    shared: &Shared,
+    call: &Call,
+    output: Output,
+) -> Result<Vec<Settled>> {
+    let what = match output {
+        Output::Result(_) => "result",
+        Output::Traceback(_) => "traceback",
+    };
+    let (receipt, settlement, reason) = &call.items[0];
+    let item = settle_item(receipt, *settlement, reason);
+    // A shortage may end only when the queues are emptied, so the ack must not wait for that.
+    let is_large = result_bytes(&output) > SMALL_RESULT_BYTES_MAX;
+    let lacks_room =
+        |error: &Error| error.is(Reason::QueueFull) || is_large && error.is(Reason::Overloaded);
+    match client.settle_with_output(item, output).await {
+        Ok(settled) => Ok(vec![settled]),
+        Err(error) if error.is_transient() && !lacks_room(&error) => Err(error),
+        Err(error) => {
+            // The node's sentence says that the delivery is not settled, which is about to become untrue.
+            let error = match error.is(Reason::QueueFull) {
+                true => error.with_message("it does not fit into the namespace's quota of bytes"),
+                false => error,
+            };
+            let (queue, reason) = (shared.queue(), error.reason());
+            tracing::warn!(queue = &*queue, %error, reason, "the {what} is not stored; the message is settled without it");
+            let answers = client.settle_with_fates("", call.items.clone()).await?;
+            let with_error = |answer| Settled {
+                output_refused: Some(error.to_string()),
+                ..answer
+            };
+            Ok(answers.into_iter().map(with_error).collect())
+        }
+    }
+}
+
+fn result_bytes(output: &Output) -> usize {
+    match output {
+        Output::Result(result) => result.body.len(),
+        Output::Traceback(_) => 0,
+    }
+}
