@@ -23,7 +23,9 @@ from ticketrail.bodies import Body as Body
 from ticketrail.bodies import Headers as Headers
 from ticketrail.channel import connect as connect
 from ticketrail.cluster import Cluster as Cluster
+from ticketrail.encoding import Encoder as Encoder
 from ticketrail.errors import AlreadyExists as AlreadyExists
+from ticketrail.errors import Cancelled as Cancelled
 from ticketrail.errors import Error as Error
 from ticketrail.errors import InvalidArgument as InvalidArgument
 from ticketrail.errors import InvalidCa as InvalidCa
@@ -45,6 +47,7 @@ from ticketrail.errors import reason as reason
 from ticketrail.exclusive import ExclusiveQueue as ExclusiveQueue
 from ticketrail.handlers import AsyncHandler as AsyncHandler
 from ticketrail.handlers import Handler as Handler
+from ticketrail.outputs import Result as Result
 from ticketrail.producers import AsyncProducer as AsyncProducer
 from ticketrail.producers import Producer as Producer
 from ticketrail.publishing import Confirm as Confirm
@@ -52,6 +55,7 @@ from ticketrail.publishing import batches as batches
 from ticketrail.received import AsyncReceivedMessage as AsyncReceivedMessage
 from ticketrail.received import ReceivedMessage as ReceivedMessage
 from ticketrail.retry import Repeat as Repeat
+from ticketrail.statuses import Status as Status
 from ticketrail.stored import StoredMessage as StoredMessage
 from ticketrail.stored import key as key
 from ticketrail.streams import Position as Position
@@ -66,6 +70,8 @@ from ticketrail.v1.message_pb2 import *
 from ticketrail.v1.message_service_pb2 import *
 from ticketrail.v1.publisher_service_pb2 import *
 from ticketrail.v1.queue_admin_service_pb2 import *
+from ticketrail.v1.schedule_service_pb2 import *
+from ticketrail.v1.status_service_pb2 import *
 from ticketrail.v1.stream_service_pb2 import *
 from ticketrail.v1.topology_service_pb2 import *
 from ticketrail.v1.transaction_service_pb2 import *

@@ -7,13 +7,25 @@ from typing import TYPE_CHECKING
 
 import grpc
 
-from ticketrail import dead_letters, groups, publishing, queues, receiving, settings, topology, transactions
+from ticketrail import (
+    dead_letters,
+    groups,
+    publishing,
+    queues,
+    receiving,
+    schedules,
+    settings,
+    statuses,
+    topology,
+    transactions,
+)
 from ticketrail.arguments import Seconds
 from ticketrail.async_worker import AsyncWorker, stop_workers_of
 from ticketrail.channel import Ca
 from ticketrail.client import Client, Plan
 from ticketrail.cluster import Cluster
 from ticketrail.drivers import awaited, checked, run_async
+from ticketrail.encoding import Encoder
 from ticketrail.engine.options import WorkOptions
 from ticketrail.handlers import AsyncHandler, AsyncQueues, ByQueue
 from ticketrail.keys import keys
@@ -52,16 +64,37 @@ class AsyncCluster(Client):
         channel: grpc.Channel | None = None,
         ca: Ca | None = None,
         server_name: str | None = None,
+        encoder: Encoder | None = None,
         **login: Unpack[LoginOptions],
     ) -> None:
         self.blocking = Cluster(
-            endpoints, namespace=namespace, timeout=timeout, channel=channel, ca=ca, server_name=server_name, **login
+            endpoints,
+            namespace=namespace,
+            timeout=timeout,
+            channel=channel,
+            ca=ca,
+            server_name=server_name,
+            encoder=encoder,
+            **login,
         )
         self._line = self.blocking._line
 
     publish = awaited(publishing.publish)
     publish_to_exchange = awaited(publishing.publish_to_exchange)
     cancel_delayed = awaited(publishing.cancel_delayed)
+
+    status = awaited(statuses.status)
+    wait_for = awaited(statuses.wait_for)
+    cancel = awaited(statuses.cancel)
+
+    create_schedule = awaited(schedules.create_schedule)
+    update_schedule = awaited(schedules.update_schedule)
+    get_schedule = awaited(schedules.get_schedule)
+    list_schedules = awaited(schedules.list_schedules)
+    pause_schedule = awaited(schedules.pause_schedule)
+    resume_schedule = awaited(schedules.resume_schedule)
+    run_schedule = awaited(schedules.run_schedule)
+    delete_schedule = awaited(schedules.delete_schedule)
 
     @checked
     def producer(self, name: str, *, expected: Expected = None, timeout: Seconds | None = None) -> AsyncProducer:

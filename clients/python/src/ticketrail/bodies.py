@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timezone
-from typing import Any, TypeAlias, TypedDict
+from enum import Enum
+from typing import Any, Literal, TypeAlias, TypedDict
 
 from ticketrail import arguments
 from ticketrail.arguments import Seconds
+from ticketrail.encoding import Encoder, Structured, UnknownType, to_json
 from ticketrail.v1.message_pb2 import Header, HeaderValue, Message, Properties
 
-Body: TypeAlias = bytes | bytearray | memoryview | str | Mapping[str, Any] | list[Any] | tuple[Any, ...] | Message
-"""What can be published: bytes as they are, a str as UTF-8, a dict or a list as JSON, or a whole `Message`."""
+Body: TypeAlias = (
+    bytes | bytearray | memoryview | str | Mapping[str, Any] | list[Any] | tuple[Any, ...] | Message | Structured
+)
+"""What can be published: bytes as they are, a str as UTF-8, a whole `Message`, and the other types as JSON."""
 
 Headers: TypeAlias = Mapping[str, str | int | float | bool | bytes | datetime]
 """The headers of a message. Each value keeps its type on the way. A `datetime` needs a time zone."""
@@ -23,7 +26,6 @@ HeaderPatterns: TypeAlias = Mapping[str, str | int | float | bool | bytes | date
 JSON = "application/json"
 TEXT = "text/plain; charset=utf-8"
 PRIORITY_MAX = 31
-ENCODER = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
 
 
 class MessageOptions(TypedDict, total=False):
@@ -39,20 +41,21 @@ class MessageOptions(TypedDict, total=False):
     reply_to: str | None
     group_key: str | None
     deduplication_id: str | None
+    encoder: Encoder | None
 
 
-def to_messages(bodies: Iterable[Body], options: MessageOptions) -> list[Message]:
+def to_messages(bodies: Iterable[Body], options: MessageOptions, encoder: Encoder | None = None) -> list[Message]:
     """A message for each body. All are checked before the first is sent."""
     headers, properties = to_headers(options.get("headers")), to_properties(options)
-    messages = [to_message(body, headers, properties) for body in bodies]
+    encoder = checked_encoder(options.get("encoder")) or encoder
+    messages = [completed(with_body(body, encoder), headers, properties) for body in bodies]
     if len(messages) > 1 and options.get("deduplication_id"):
         raise ValueError("with one `deduplication_id`, only the first body would be stored: publish each by itself")
     return messages
 
 
-def to_message(body: Body, headers: list[Header], properties: Properties | None) -> Message:
+def completed(message: Message, headers: list[Header], properties: Properties | None) -> Message:
     """The headers and properties take the place of those that the body brings along."""
-    message = with_body(body)
     if headers:
         replaced = {header.key for header in headers}
         kept = [header for header in message.headers if header.key not in replaced]
@@ -69,38 +72,49 @@ def own_properties(message: Message) -> Properties | None:
     return message.properties if message.HasField("properties") else None
 
 
-def with_body(body: Body) -> Message:
+def checked_encoder(encoder: Encoder | None) -> Encoder | None:
+    if encoder is not None and (not callable(encoder) or hasattr(encoder, "iterencode")):
+        raise TypeError("`encoder` is not a function of one value: give what `json.dumps` takes as `default`")
+    return encoder
+
+
+def with_body(body: object, encoder: Encoder | None, what: Literal["body", "result"] = "body") -> Message:
     """A new message. No error shows the body."""
     if isinstance(body, (bytes, bytearray, memoryview)):
         return Message(body=bytes(body))
     if isinstance(body, str):
-        return Message(body=to_utf8(body), properties=Properties(content_type=TEXT))
-    if isinstance(body, (Mapping, list, tuple)):
-        return Message(body=to_utf8(to_json(body)), properties=Properties(content_type=JSON))
+        return Message(body=to_utf8(body, what), properties=Properties(content_type=TEXT))
     if isinstance(body, Message):
         copy = Message()
         copy.CopyFrom(body)
         return copy
-    raise TypeError(
-        f"a body is of type {type(body).__name__}: give bytes, a str, a dict or a list, and several as `*bodies`"
-    )
+    # These are more often a mistake than a message.
+    if what == "body" and (body is None or isinstance(body, (int, float, Iterator))) and not isinstance(body, Enum):
+        raise TypeError(
+            f"a body is of type {type(body).__name__}: give bytes, a str, a dict or a list, and several as `*bodies`"
+        )
+    return Message(body=to_utf8(as_json(body, encoder, what), what), properties=Properties(content_type=JSON))
 
 
-def to_utf8(text: str) -> bytes:
+def to_utf8(text: str, what: str) -> bytes:
     try:
         return text.encode()
     except UnicodeEncodeError as error:
         position = error.start  # the error itself has the whole text
-    raise ValueError(f"a body has a surrogate at position {position}, which UTF-8 lacks: encode it, and give bytes")
+    raise ValueError(f"a {what} has a surrogate at position {position}, which UTF-8 lacks: encode it, and give bytes")
 
 
-def to_json(body: Mapping[str, Any] | list[Any] | tuple[Any, ...]) -> str:
+def as_json(body: object, encoder: Encoder | None, what: str) -> str:
+    is_list = what == "body" and isinstance(body, (list, tuple))
+    several = "; a list is one message, and `*bodies` are several" if is_list else ""
     try:
-        return ENCODER.encode(dict(body) if isinstance(body, Mapping) else body)
-    except (TypeError, ValueError) as error:
-        several = "" if isinstance(body, Mapping) else "; a list is one message, and `*bodies` are several"
-        kind = TypeError if isinstance(error, TypeError) else ValueError
-        raise kind(f"a body cannot be written as JSON ({error}): convert that value first{several}") from None
+        return to_json(dict(body) if isinstance(body, Mapping) else body, encoder)
+    except UnknownType as unknown:
+        way_out = "convert that value first, or give an `encoder` that does"
+        text = f"a {what} cannot be written as JSON, since it has a value of type {unknown}: {way_out}{several}"
+        raise TypeError(text) from None
+    except ValueError as error:
+        raise ValueError(f"a {what} cannot be written as JSON ({error}): convert that value first{several}") from None
 
 
 def to_properties(options: MessageOptions) -> Properties | None:

@@ -42,6 +42,8 @@ SERVICES = (
     "DeadLetter",
     "Message",
     "Stream",
+    "Status",
+    "Schedule",
     "Cluster",
     "User",
 )

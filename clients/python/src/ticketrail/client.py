@@ -18,8 +18,9 @@ from typing import Any, TypeAlias, TypeVar
 import grpc
 from google.protobuf.message import Message
 
-from ticketrail import arguments
+from ticketrail import arguments, tracing
 from ticketrail.arguments import Seconds
+from ticketrail.encoding import Encoder
 from ticketrail.errors import Error, error_of, is_passing, lacks_room, reason, sentence
 from ticketrail.hints import NearNames
 from ticketrail.login import Login
@@ -38,6 +39,7 @@ from ticketrail.v1.topology_service_pb2 import (
 
 HINT_WITHIN_S = 2
 MISSING_QUEUE = re.compile("queue `(.+?)` not found")
+SERVICES_OF_0_4_0 = {"status_service.proto": "statuses", "schedule_service.proto": "schedules"}
 
 T = TypeVar("T")
 Response = TypeVar("Response", bound=Message)
@@ -59,7 +61,8 @@ class Attempt:
             raise ValueError("the cluster is closed: create a new `Cluster`, or close it later")
         serialize, parse = type(self.request).SerializeToString, self.response.FromString
         method = self.line.channel.unary_unary(method_of(self.response.DESCRIPTOR), serialize, parse)
-        return getattr(method, way)(self.request, timeout=self.timeout_s, wait_for_ready=self.waits_for_node)
+        call, trace = getattr(method, way), tracing.metadata_for(self.request) or None
+        return call(self.request, timeout=self.timeout_s, metadata=trace, wait_for_ready=self.waits_for_node)
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,12 +78,15 @@ Plan: TypeAlias = Generator[Attempt | Pause, Any, T]
 class Line:
     """The way to one namespace of one cluster."""
 
-    def __init__(self, channel: grpc.Channel, namespace: str, timeout: Seconds | None) -> None:
+    def __init__(
+        self, channel: grpc.Channel, namespace: str, timeout: Seconds | None, encoder: Encoder | None = None
+    ) -> None:
         self.nodes = channel if isinstance(channel, Nodes) else None
         self.login = self.nodes.login if self.nodes else Login()
         self.namespace = namespace
         self.channel = Namespaced(channel, namespace) if namespace else channel
         self.timeout_s = math.inf if timeout is None else arguments.seconds("timeout", timeout)
+        self.encoder = encoder
         self.waits = Waits(self.nodes)
         self.tuning = TuningLog()
         self.is_closed = False
@@ -108,6 +114,9 @@ class Line:
             yield from map(Pause, attempts.sleeps(pause_s, failed))
 
     def explained(self, request: Message, failed: grpc.RpcError, waited_s: float, end: float) -> Plan[Error]:
+        if failed.code() is grpc.StatusCode.UNIMPLEMENTED and "0.4.0" not in sentence(failed):
+            if feature := SERVICES_OF_0_4_0.get(request.DESCRIPTOR.file.name.rpartition("/")[2]):
+                return error_of(failed, f"a node does not know {feature}: upgrade the cluster to release 0.4.0")
         if is_passing(failed) and reason(failed) != "TLS_FAILED":
             yield from map(Pause, self.waits.diagnosis(failed))
             return error_of(failed, f"gave up after {waited_s:.1f} s: {self.waits.cause(failed)}")

@@ -7,11 +7,25 @@ from typing import TYPE_CHECKING
 
 import grpc
 
-from ticketrail import arguments, dead_letters, groups, publishing, queues, receiving, settings, topology, transactions
+from ticketrail import (
+    arguments,
+    dead_letters,
+    groups,
+    publishing,
+    queues,
+    receiving,
+    schedules,
+    settings,
+    statuses,
+    topology,
+    transactions,
+)
 from ticketrail.arguments import Seconds
+from ticketrail.bodies import checked_encoder
 from ticketrail.channel import OPTIONS, SERVICE_CONFIG, Ca, connect
 from ticketrail.client import Client, Line, Plan
 from ticketrail.drivers import blocking, checked, run
+from ticketrail.encoding import Encoder
 from ticketrail.engine.options import WorkOptions
 from ticketrail.engine.supervisor import stop_workers_of
 from ticketrail.errors import is_passing, reason, said
@@ -30,6 +44,8 @@ from ticketrail.v1.dead_letter_service_pb2_grpc import DeadLetterServiceStub
 from ticketrail.v1.message_service_pb2_grpc import MessageServiceStub
 from ticketrail.v1.publisher_service_pb2_grpc import PublisherServiceStub
 from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
+from ticketrail.v1.schedule_service_pb2_grpc import ScheduleServiceStub
+from ticketrail.v1.status_service_pb2_grpc import StatusServiceStub
 from ticketrail.v1.stream_service_pb2_grpc import StreamServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 from ticketrail.v1.transaction_service_pb2_grpc import TransactionServiceStub
@@ -72,6 +88,8 @@ class Cluster(Client):
             CAs of the system.
         server_name: The name that each node's certificate must have. By default TICKETRAIL_SERVER_NAME; without one,
             the node's host or `ticketrail`. It enables TLS, too.
+        encoder: A function for the values in bodies and results whose types `publish` does not know. Like `default` of
+            `json.dumps`, it returns a value of a known type, or raises a `TypeError`.
         token: Authenticates with this token. Without credential keywords, variables of the same names are used, such
             as TICKETRAIL_TOKEN. Without those the user is `anonymous`. A token or a password needs TLS, except on
             loopback.
@@ -84,9 +102,9 @@ class Cluster(Client):
         InvalidLogin: The credentials cannot be read, conflict, or would be sent without encryption.
 
     Attributes:
-        publisher, consumer, topology, queues, streams, dead_letters, messages, transactions, nodes, users: The stubs of
-            the services, for the calls of the protos that have no method here. They are repeated, too, and raise the
-            errors of gRPC.
+        publisher, consumer, topology, queues, streams, dead_letters, messages, statuses, schedules, transactions,
+            nodes, users: The stubs of the services, for the calls of the protos that have no method here. They are
+            repeated, too, and raise the errors of gRPC.
     """
 
     @checked
@@ -99,6 +117,7 @@ class Cluster(Client):
         channel: grpc.Channel | None = None,
         ca: Ca | None = None,
         server_name: str | None = None,
+        encoder: Encoder | None = None,
         **login: Unpack[LoginOptions],
     ) -> None:
         if endpoints is not None and channel is not None:
@@ -109,10 +128,11 @@ class Cluster(Client):
             raise TypeError("a `channel` has its own TLS: give `ca` and `server_name` to `connect`, which creates one")
         if channel is not None and any(value is not None for value in login.values()):
             raise TypeError("a `channel` has its own credentials: give them to `connect`, which creates one")
+        encoder = checked_encoder(encoder)
         self._owns_channel = channel is None
         if channel is None:
             channel = connect("" if endpoints is None else endpoints, ca=ca, server_name=server_name, **login)
-        self._line = line = Line(channel, arguments.text("namespace", namespace), timeout)
+        self._line = line = Line(channel, arguments.text("namespace", namespace), timeout, encoder)
         repeating = grpc.intercept_channel(line.channel, Repeat(line.timeout_s, line.waits, line.tuning))
         self.publisher = PublisherServiceStub(repeating)
         self.consumer = ConsumerServiceStub(repeating)
@@ -121,6 +141,8 @@ class Cluster(Client):
         self.streams = StreamServiceStub(repeating)
         self.dead_letters = DeadLetterServiceStub(repeating)
         self.messages = MessageServiceStub(repeating)
+        self.statuses = StatusServiceStub(repeating)
+        self.schedules = ScheduleServiceStub(repeating)
         self.transactions = TransactionServiceStub(repeating)
         self.nodes = ClusterServiceStub(repeating)
         self.users = UserServiceStub(repeating)
@@ -128,6 +150,19 @@ class Cluster(Client):
     publish = blocking(publishing.publish)
     publish_to_exchange = blocking(publishing.publish_to_exchange)
     cancel_delayed = blocking(publishing.cancel_delayed)
+
+    status = blocking(statuses.status)
+    wait_for = blocking(statuses.wait_for)
+    cancel = blocking(statuses.cancel)
+
+    create_schedule = blocking(schedules.create_schedule)
+    update_schedule = blocking(schedules.update_schedule)
+    get_schedule = blocking(schedules.get_schedule)
+    list_schedules = blocking(schedules.list_schedules)
+    pause_schedule = blocking(schedules.pause_schedule)
+    resume_schedule = blocking(schedules.resume_schedule)
+    run_schedule = blocking(schedules.run_schedule)
+    delete_schedule = blocking(schedules.delete_schedule)
 
     @checked
     def producer(self, name: str, *, expected: Expected = None, timeout: Seconds | None = None) -> Producer:

@@ -35,6 +35,10 @@ METHODS = {
     "ListGroups": "list_groups",
     "ReadStream": "read_stream",
     "ListKeys": "keys",
+    "CreateSchedule": "create_schedule",
+    "UpdateSchedule": "update_schedule",
+    "DeleteSchedule": "delete_schedule",
+    "ListSchedules": "list_schedules",
     "ExplainRoute": "ticketrail route explain",
 }
 KEYWORDS = {"GROUP_REQUIRED": "the keyword is `group=`", "TLS_REQUIRED": "pass it as `ca=` or in TICKETRAIL_CA"}
@@ -97,7 +101,7 @@ grpc.Call.register(Error)  # code that handles errors of gRPC often asks `isinst
 
 
 class NotFound(Error):
-    """The queue, group, exchange, binding, namespace or producer does not exist. The text has the nearest name."""
+    """A queue, group, exchange, binding, schedule, namespace or producer is missing. The text has the nearest name."""
 
 
 class Unroutable(NotFound):
@@ -105,7 +109,7 @@ class Unroutable(NotFound):
 
 
 class AlreadyExists(Error):
-    """The queue, group or exchange exists with other settings, which the text names. Or a producer is not new."""
+    """A queue, group, exchange or schedule exists with other settings, as the text says. Or a producer is not new."""
 
 
 class InvalidArgument(Error):
@@ -176,6 +180,10 @@ class ProducerFenced(Error):
 
 class LeaseLost(Error):
     """The lease has ended, so it cannot be extended or be in a transaction. Another consumer may have the message."""
+
+
+class Cancelled(Exception):
+    """Raised by `message.raise_if_cancelled()`. It ends the handler of a cancelled message, and is not a failure."""
 
 
 class TransactionRefused(Error):

@@ -69,7 +69,7 @@ def takes_one_argument(handler: Callable[..., object]) -> bool:
 
 
 def check_result(result: object, is_async: bool) -> None:
-    """The same, for a handler behind a decorator or a lambda. Any other result is ignored."""
+    """The same, for a handler behind a decorator or a lambda. Any other result passes."""
     if inspect.isawaitable(result) or inspect.isgenerator(result) or inspect.isasyncgen(result):
         if inspect.iscoroutine(result):
             result.close()  # else Python warns of it, too

@@ -179,7 +179,7 @@ def publish(
         Error: With the `reason` SEQUENCE_REUSED, the given `sequence` was stored with another message. With
             OUT_OF_SEQUENCE, it leaves a gap, or the cluster was restored and lacks messages that it had confirmed.
     """
-    return (yield from self._send(for_queue(queue, bodies, options), sequence, timeout))
+    return (yield from self._send(for_queue(queue, bodies, options, self._line.encoder), sequence, timeout))
 
 
 def publish_to_exchange(
@@ -193,7 +193,8 @@ def publish_to_exchange(
     **options: Unpack[MessageOptions],
 ) -> Plan[Confirm]:
     """Publishes like `Cluster.publish_to_exchange`, with the `sequence` of this producer's `publish`."""
-    return (yield from self._send(for_exchange(exchange, key, mandatory, bodies, options), sequence, timeout))
+    items = for_exchange(exchange, key, mandatory, bodies, options, self._line.encoder)
+    return (yield from self._send(items, sequence, timeout))
 
 
 def in_turn(method: Callable[Concatenate[Producer, P], Confirm]) -> Callable[Concatenate[Producer, P], Confirm]:

@@ -12,6 +12,7 @@ from ticketrail.addresses import log
 from ticketrail.arguments import Seconds
 from ticketrail.bodies import Body, MessageOptions, to_messages
 from ticketrail.client import Client, Line, Plan
+from ticketrail.encoding import Encoder
 from ticketrail.errors import Error
 from ticketrail.hints import NearNames
 from ticketrail.v1 import publisher_service_pb2 as protos
@@ -69,8 +70,9 @@ def publish(
 
     Args:
         queue: The name of a queue that exists.
-        *bodies: bytes as they are, a str as UTF-8, a dict or a list as JSON, or a `Message` of the protos. Up to
-            1 MiB each, unless the nodes allow more.
+        *bodies: bytes as they are, a str as UTF-8, or a `Message` of the protos. A dict, a list, a dataclass or a
+            pydantic model is sent as JSON. In it a Decimal, a UUID, a date, a time and a datetime become strings, an
+            enum its value, and a set a list. Up to 1 MiB each, unless the nodes allow more.
         request_id: Your own name for this publish, of up to 128 bytes, such as "order-7". If the same is published
             under it again within 5 minutes, it is stored once. For a longer time than that, use `producer`.
         timeout: Seconds for the whole call; by default those of the cluster. Without either, the call waits for a
@@ -87,6 +89,7 @@ def publish(
         group_key: The ordering key. Messages that share it are delivered in order, one at a time. Up to 128 bytes.
         deduplication_id: The message is not stored while the queue remembers another with this id, whatever its body.
             The confirm then has `duplicate` and the id of the first. Up to 128 bytes, and for one body only.
+        encoder: Converts values of other types, in place of the `encoder` of the cluster.
 
     Raises:
         NotFound: There is no such queue.
@@ -94,7 +97,7 @@ def publish(
         Unavailable: The cluster did not confirm in time. The last batch may be stored anyway.
         Error: Any other refusal. Each error has `stored`: the number of leading messages that are confirmed.
     """
-    items = for_queue(queue, bodies, options)
+    items = for_queue(queue, bodies, options, self._line.encoder)
     return (yield from send(self._line, items, named(request_id), timeout))
 
 
@@ -124,7 +127,7 @@ def publish_to_exchange(
         NotFound: There is no such exchange.
         Unroutable: A message reaches no queue.
     """
-    items = for_exchange(exchange, key, mandatory, bodies, options)
+    items = for_exchange(exchange, key, mandatory, bodies, options, self._line.encoder)
     return (yield from send(self._line, items, named(request_id), timeout))
 
 
@@ -159,19 +162,26 @@ def batches(items: Iterable[PublishItem]) -> Iterator[list[PublishItem]]:
         yield batch
 
 
-def for_queue(queue: str, bodies: Iterable[Body], options: MessageOptions) -> list[PublishItem]:
+def for_queue(
+    queue: str, bodies: Iterable[Body], options: MessageOptions, encoder: Encoder | None = None
+) -> list[PublishItem]:
     queue = arguments.name("queue", queue)  # the cluster would confirm and drop a message with an empty one
-    return [PublishItem(routing_key=queue, message=message) for message in to_messages(bodies, options)]
+    return [PublishItem(routing_key=queue, message=message) for message in to_messages(bodies, options, encoder)]
 
 
 def for_exchange(
-    exchange: str, key: str | None, mandatory: bool, bodies: Sequence[Body], options: MessageOptions
+    exchange: str,
+    key: str | None,
+    mandatory: bool,
+    bodies: Sequence[Body],
+    options: MessageOptions,
+    encoder: Encoder | None = None,
 ) -> list[PublishItem]:
     if key is None and len(bodies) == 2 and isinstance(bodies[0], str):
         # pika's order of arguments. A fanout exchange would store the key as a message of its own.
         raise TypeError('give the routing key after the body, as `key=...`. If these are two bodies, add `key=""`')
     exchange, key = arguments.text("exchange", exchange), arguments.text("key", "" if key is None else key)
-    messages = to_messages(bodies, options)
+    messages = to_messages(bodies, options, encoder)
     return [PublishItem(exchange=exchange, routing_key=key, mandatory=mandatory, message=one) for one in messages]
 
 

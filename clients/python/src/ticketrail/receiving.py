@@ -94,10 +94,14 @@ def settle(
         raise TypeError("`deliveries` is one message: give a list of them, or call `message.ack()`")
     item, end = settlement(kind, why, delay, lease), self._line.end(timeout)
     leased = [one for one in deliveries if not leave_to_worker(one, item)]
-    items = [with_receipt(item, one) for one in leased]
+    yield from send_settlements(self._line, leased, item, end)
+
+
+def send_settlements(line: Line, leased: list[Leased], item: SettleItem, end: float) -> Plan[None]:
+    kind, items = item.kind, [with_receipt(item, one) for one in leased]
     for first in range(0, len(items), SETTLED_AT_ONCE_MAX):
         part = slice(first, first + SETTLED_AT_ONCE_MAX)
-        response = yield from self._line.call(protos.SettleRequest(items=items[part]), protos.SettleResponse, end)
+        response = yield from line.call(protos.SettleRequest(items=items[part]), protos.SettleResponse, end)
         note_lost([one for one, result in zip(leased[part], response.results) if is_lost(kind, result.outcome)], kind)
 
 

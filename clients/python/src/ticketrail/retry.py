@@ -20,6 +20,8 @@ from ticketrail.nodes import Nodes
 from ticketrail.tuning import TuningLog
 from ticketrail.v1.consumer_service_pb2 import ReceiveRequest
 from ticketrail.v1.publisher_service_pb2 import PublishRequest
+from ticketrail.v1.schedule_service_pb2 import RunScheduleRequest
+from ticketrail.v1.status_service_pb2 import GetMessageStatusRequest, ReportProgressRequest, SettleWithOutputRequest
 from ticketrail.v1.stream_service_pb2 import ReadStreamRequest
 from ticketrail.v1.transaction_service_pb2 import TransactRequest
 
@@ -91,7 +93,7 @@ class Attempts:
         self.longest_s: float = ONCE_WITHIN_S if self.is_once else ANSWERED_WITHIN_S
         if isinstance(request, ReceiveRequest):
             self.longest_s += request.wait.seconds + request.max_batch_wait.seconds
-        if isinstance(request, ReadStreamRequest):
+        if isinstance(request, (ReadStreamRequest, GetMessageStatusRequest)):
             self.longest_s += request.wait.seconds
 
     def timeout_s(self) -> float:
@@ -105,8 +107,12 @@ class Attempts:
             return None
         if reason(error) == "TLS_FAILED" and not goes_on(self.request):
             return None
+        if reason(error) == "QUEUE_FULL" and isinstance(self.request, SettleWithOutputRequest):
+            return None  # its lease would end before the namespace has room
         now = time.monotonic()
-        if isinstance(self.request, (PublishRequest, TransactRequest)):
+        if isinstance(self.request, SettleWithOutputRequest) and error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
+            self.longest_s *= 2  # as below
+        if isinstance(self.request, (PublishRequest, TransactRequest, RunScheduleRequest)):
             if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
                 self.longest_s *= 2  # it may be large, and the line slow
             # A receipt settles once, so it protects its transaction for ever.
@@ -172,6 +178,8 @@ def goes_on(request: object) -> bool:
         return request.HasField("producer")
     if isinstance(request, TransactRequest):
         return bool(request.settlements)
+    if isinstance(request, (ReportProgressRequest, SettleWithOutputRequest)):
+        return True
     return isinstance(request, ReadStreamRequest) and request.HasField("wait")
 
 
@@ -181,6 +189,6 @@ def known_again(request: Any) -> Any:
         request.receive_attempt_id = request.receive_attempt_id or str(uuid.uuid4())
         request.consumer_name = request.consumer_name or usual_name()
     is_publish = isinstance(request, PublishRequest) and not request.HasField("producer")
-    if is_publish or isinstance(request, TransactRequest):
+    if is_publish or isinstance(request, (TransactRequest, RunScheduleRequest)):
         request.request_id = request.request_id or str(uuid.uuid4())
     return request

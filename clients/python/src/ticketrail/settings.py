@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 BACKOFF_S = 1
 BACKOFF_MAX_S = 60
 RETENTION_LIMITS = ("max_age", "max_bytes", "max_messages")
-SETTINGS_OF_0_4_0 = ("auto_delete", "max_priority", "rabbitmq_rules")
+SETTINGS_OF_0_4_0 = ("auto_delete", "keep_results", "max_priority", "rabbitmq_rules")
 STATE_VERSION_OF_0_3_0 = 3
 
 
@@ -59,6 +59,7 @@ class QueueOptions(GroupOptions, total=False):
     overflow: Literal["reject_publish", "drop_head", "dead_letter_head"] | None
     deduplication: Literal["window", "until_done"] | None
     deduplication_window: Seconds | None
+    keep_results: Seconds | None
     auto_delete: bool | None
     max_priority: int | None
     rabbitmq_rules: bool | None
@@ -115,6 +116,8 @@ def create_queue(
         deduplication: How long a `deduplication_id` is remembered: for the "window" (the default), or
             "until_done", which is while its message waits or is worked on.
         deduplication_window: From 20 s to 7 days; by default 5 minutes.
+        keep_results: For this long, from a second to a year, `status` tells how each message ended. Workers then store
+            what their handlers return. By default the queue forgets a message when it leaves.
         auto_delete: The queue is deleted, with its messages, when its last consumer leaves.
         max_priority: From 4 to 31. A higher priority counts as this one, and one below 4 counts as 4.
         rabbitmq_rules: The queue behaves like one that an AMQP client declares.
@@ -251,6 +254,7 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "deduplication_window": ("deduplication_window", arguments.duration),
     "max_age": ("max_age", partial(arguments.duration, years_max=100)),
     "keep_forever": ("keep_forever", arguments.flag),
+    "keep_results": ("keep_results", arguments.duration),
     "auto_delete": ("auto_delete", arguments.flag),
     "max_priority": ("max_priority", partial(arguments.whole, least=4, most=31)),
     "rabbitmq_rules": ("rabbitmq_rules", arguments.flag),

@@ -141,6 +141,17 @@ class StoredMessage(NearNames):
         return self.delivery.message.properties.deduplication_id
 
     @property
+    def schedule(self) -> str:
+        """The name of the schedule that published it. Empty if none did."""
+        return str(self.headers.get("ticketrail-schedule", ""))
+
+    @property
+    def scheduled_at(self) -> datetime | None:
+        """The occurrence that a schedule published it for, in UTC, however late it is. None for other messages."""
+        occurrence = self.headers.get("ticketrail-scheduled-at")
+        return occurrence if isinstance(occurrence, datetime) else None
+
+    @property
     def deaths(self) -> Sequence[DeathRecord]:
         """Which queues dead-lettered it, why and when, oldest first. Empty unless it is or was a dead letter."""
         return self.delivery.deaths

@@ -133,11 +133,11 @@ def create_namespace(self: Client, name: str, *, timeout: Seconds | None = None)
 def delete_namespace(
     self: Client, name: str, *, missing_ok: bool = False, timeout: Seconds | None = None
 ) -> Plan[None]:
-    """Deletes a namespace that has no queues and no exchanges, with the names of its producers.
+    """Deletes a namespace that has no queues, exchanges or schedules, with the names of its producers.
 
     Raises:
         NotFound: There is no such namespace, unless `missing_ok`.
-        Error: It has queues or exchanges: delete them first. The `reason` is NAMESPACE_NOT_EMPTY.
+        Error: It has queues, exchanges or schedules: delete them first. The `reason` is NAMESPACE_NOT_EMPTY.
     """
     name, end = arguments.name("name", name), self._line.end(timeout)
     if not missing_ok:

@@ -7,12 +7,13 @@ import math
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeAlias
 
-from ticketrail import arguments
+from ticketrail import arguments, tracing
 from ticketrail.addresses import log
 from ticketrail.arguments import Seconds
 from ticketrail.bodies import Body, MessageOptions
 from ticketrail.client import Client, Plan
 from ticketrail.drivers import checked, run, run_async
+from ticketrail.encoding import Encoder
 from ticketrail.engine.options import handlers_by_queue, name_of
 from ticketrail.engine.runner import CURRENT
 from ticketrail.errors import Error, TransactionRefused, lacks_room
@@ -37,8 +38,13 @@ AsyncTransformer: TypeAlias = Callable[[ReceivedMessage], Awaitable[Outputs]]
 
 @checked
 def to_queue(queue: str, body: Body, **options: Unpack[MessageOptions]) -> PublishItem:
-    """A message for a queue, for `transact` and `transform`. It takes the keywords of `Cluster.publish`."""
-    return for_queue(queue, [body], options)[0]
+    """A message for a queue, for `transact` and `transform`. It takes the keywords of `Cluster.publish`.
+
+    In a handler, the `encoder` is by default that of the worker's cluster.
+    """
+    (item,) = for_queue(queue, [body], options, encoder_of_worker())
+    tracing.add_to(item.message)
+    return item
 
 
 @checked
@@ -46,7 +52,13 @@ def to_exchange(
     exchange: str, body: Body, *, key: str | None = None, mandatory: bool = True, **options: Unpack[MessageOptions]
 ) -> PublishItem:
     """The same for an exchange. It takes the keywords of `Cluster.publish_to_exchange`."""
-    return for_exchange(exchange, key, mandatory, [body], options)[0]
+    (item,) = for_exchange(exchange, key, mandatory, [body], options, encoder_of_worker())
+    tracing.add_to(item.message)
+    return item
+
+
+def encoder_of_worker() -> Encoder | None:
+    return runner.encoder if (runner := CURRENT.get()) else None
 
 
 def transact(
@@ -128,6 +140,9 @@ def commit(cluster: Client, message: ReceivedMessage, result: object, is_async: 
     request = TransactRequest(items=items_of("the handler's result", outputs))
     request.settlements.add(receipt=message.delivery.receipt, kind=consuming.SETTLE_KIND_ACK)
     runner, name = CURRENT.get(), f"message {message.id} of {title(message.queue, message.group)}"
+    if message._output is not None:
+        log.warning("the value given to `ack` for %s is not stored, since a transaction has no result", name)
+        message._output = None
 
     def waits_for_room() -> bool:
         return not (message.lease_lost or (runner and runner.leases.is_stopping))

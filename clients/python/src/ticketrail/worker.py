@@ -65,10 +65,14 @@ class BaseWorker(NearNames):
 class Worker(BaseWorker):
     """Calls a handler with each message of its queues. `Cluster.work` creates one.
 
-    A message is acknowledged when its handler returns, however late; the result is ignored. When the handler raises,
-    the message has failed and is redelivered: see also `Reject` and `NotNow`. Each failure logs one warning, which
-    includes the message's fate if the cluster reports it within 5 s. After `ticketrail lease end`, a handler has 2 s to
-    finish before its thread is replaced and its result ignored.
+    A message is acknowledged when its handler returns, however late. When the handler raises, the message has failed
+    and is redelivered: see also `Reject` and `NotNow`. Each failure logs one warning, which includes the message's fate
+    if the cluster reports it within 5 s. After `ticketrail lease end`, a handler has 2 s to finish before its thread is
+    replaced and its result ignored.
+
+    In a queue with `keep_results`, the worker stores what the handler returns, unless that is None, and the traceback
+    of an exception. A result that cannot be stored is logged, and the message is acknowledged without it. In any other
+    queue the result is ignored. Where OpenTelemetry is installed, a handler runs in the trace context of its message.
 
     The worker waits for an unreachable cluster. Only a refusal ends it, such as for a deleted queue. Then it logs the
     error, and `start`, `wait`, `stop`, `run` and the end of a `with` block raise it. It also logs a warning when its

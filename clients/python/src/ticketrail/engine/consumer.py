@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 import grpc
 
+from ticketrail.encoding import Encoder
 from ticketrail.engine import cuts
 from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import Settlement
@@ -22,6 +23,7 @@ from ticketrail.engine.leases import Leases
 from ticketrail.engine.lookup import Lookup
 from ticketrail.engine.options import Assignment
 from ticketrail.engine.outage import Outage
+from ticketrail.engine.outputs import Outputs
 from ticketrail.engine.prefetch import Prefetch
 from ticketrail.engine.runner import Runner
 from ticketrail.errors import Error, error_of, is_passing, reason
@@ -34,7 +36,7 @@ if TYPE_CHECKING:
 
 log = logging.getLogger("ticketrail")
 
-RunnerType: TypeAlias = Callable[[Leases, FailureLog, Any], Runner]
+RunnerType: TypeAlias = Callable[[Leases, FailureLog, Any, Encoder | None], Runner]
 
 SESSION_GRACE_S = 5  # so long the cluster keeps the leases of a broken stream
 PAUSE_S = 0.2  # between two streams
@@ -80,7 +82,9 @@ class Consumer:
         self.cuts = cuts.CutLog(self.title)
         self.lookup = Lookup(self.queue, self.fetch_settings, cuts.CUTS_TOLD_EVERY_S if self.group else None)
         self.failures = FailureLog(self.title)
-        self.runner = runner_type(self.leases, self.failures, assignment.handler)
+        self.runner = runner_type(self.leases, self.failures, assignment.handler, cluster._line.encoder)
+        self.outputs = Outputs(cluster._line, self.leases, self.failures)
+        self.leases.store = self.outputs.begin
         self.outage = Outage(self.title, cluster._line.waits)
         self.opening = consuming.ConsumeOpen(
             queue=self.queue, group=self.group, consumer_name=name, exclusive=bool(self.exclusive)
@@ -173,6 +177,8 @@ class Consumer:
                 self.leases.revoke(frame.lease_lost.delivery_ids)
             self.leases.lose(frame.lease_lost.delivery_ids)
             self.runner.wake()
+        elif kind == "cancel_requested":
+            self.leases.cancel(frame.cancel_requested.delivery_ids)
         elif kind == "opened":
             self.read_opened(frame.opened, stream)
         elif kind == "drained":
@@ -215,8 +221,7 @@ class Consumer:
     def read_settled(self, settled: consuming.ConsumeSettled) -> None:
         self.failures.write_answered(settled, self.leases.confirmed_by(settled))
         for job in self.leases.confirm(settled):
-            text = "the lease of message %d of %s ended before its handler did: the work may be done twice"
-            log.warning(text, job.delivery.message_id, self.title)
+            self.failures.write_late(job)
         for exception in settled.exceptions:
             if exception.HasField("refusal"):
                 log.error("a settlement in %s was refused: %s", self.title, exception.refusal.message)

@@ -51,6 +51,17 @@ class FailureLog:
         for job, why, fate in lines:
             self.write(job, why, fate or consuming.Fate())
 
+    def write_settled(self, job: Job, fate: consuming.Fate) -> None:
+        """Writes the line of a job that a call of its own has settled, if it has one."""
+        with self.lock:
+            why = self.waiting.pop(job, None)
+        if why is not None:
+            self.write(job, why, fate)
+
+    def write_late(self, job: Job) -> None:
+        text = "the lease of message %d of %s ended before its handler did: the work may be done twice"
+        log.warning(text, job.delivery.message_id, self.title)
+
     def write_overdue(self, now: float) -> None:
         """Writes the lines that have waited too long, without their fates."""
         with self.lock:
@@ -68,7 +79,8 @@ class FailureLog:
             log.warning("message %d of %s is rejected%s: %s", id, self.title, then and f" and {then}", why)
             return
         attempt = f"try {job.delivery.delivery_count}" + (f" of {fate.max_deliveries}" if fate.max_deliveries else "")
-        level = logging.ERROR if then and fate.kind != consuming.FATE_KIND_RETRIED else logging.WARNING
+        is_given_up = then and fate.kind not in (consuming.FATE_KIND_RETRIED, consuming.FATE_KIND_CANCELLED)
+        level = logging.ERROR if is_given_up else logging.WARNING
         log.log(level, "message %d of %s failed (%s%s): %s", id, self.title, attempt, then and f", {then}", why)
 
 
@@ -94,6 +106,7 @@ def describe(fate: consuming.Fate) -> str:
         consuming.FATE_KIND_HELD: "parked, so its ordering key is blocked",
         consuming.FATE_KIND_DROPPED: "dropped, since the queue has no dead-letter queue",
         consuming.FATE_KIND_CUT: "gone, since the stream has deleted it",
+        consuming.FATE_KIND_CANCELLED: "deleted, since it was cancelled",
     }.get(fate.kind, "")
 
 

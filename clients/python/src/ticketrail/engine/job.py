@@ -7,6 +7,7 @@ from google.protobuf.duration_pb2 import Duration
 
 from ticketrail.received import ReceivedMessage
 from ticketrail.v1 import consumer_service_pb2 as consuming
+from ticketrail.v1.status_service_pb2 import SettleWithOutputRequest
 
 SETTLED_PER_FRAME_MAX = 1_000  # ranges and items together; a frame takes no more items
 
@@ -30,6 +31,7 @@ class Settlement(NamedTuple):
 
 ACK = Settlement(consuming.SETTLE_KIND_ACK)
 RELEASE = Settlement(consuming.SETTLE_KIND_RELEASE)
+CANCEL = Settlement(consuming.SETTLE_KIND_NACK, "cancelled")
 
 MessageKey = tuple[int, int, int]
 
@@ -45,6 +47,7 @@ class Job:
         "group_key",
         "id",
         "message",
+        "output",
         "revoked_at",
         "settlement",
     )
@@ -57,6 +60,8 @@ class Job:
         self.began_at = self.ended_at = 0.0  # of its handler
         self.revoked_at = 0.0  # when `lease end` took its lease away
         self.settlement = RELEASE
+        # Its result or traceback, until that is stored. It is empty where only progress has to be stored first.
+        self.output: SettleWithOutputRequest | None = None
         self.group_key = ""  # only where the worker has to keep the order of keys
 
     def key(self) -> MessageKey:

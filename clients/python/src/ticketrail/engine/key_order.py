@@ -4,10 +4,11 @@ from collections.abc import Iterable, Sequence
 from itertools import islice, takewhile
 from time import monotonic
 
-from ticketrail.engine.job import ACK, Job, Settlement, settling_frames
+from ticketrail.engine.job import ACK, RELEASE, Job, Settlement, settling_frames
 from ticketrail.engine.leases import Leases, last_id
 from ticketrail.engine.prefetch import Prefetch
 from ticketrail.v1 import consumer_service_pb2 as consuming
+from ticketrail.v1.status_service_pb2 import SettleWithOutputRequest
 
 DOUBTED_FOR_S = 60  # no delivery is on its way for so long
 
@@ -49,9 +50,9 @@ class KeyedLeases(Leases):
             self.running.add(job)
             return job
 
-    def finish(self, job: Job, settlement: Settlement) -> bool:
+    def finish(self, job: Job, settlement: Settlement, output: SettleWithOutputRequest | None = None) -> bool:
         with self.lock:
-            if not super().finish(job, settlement):
+            if not super().finish(job, settlement, output):
                 return False
             self.busy.discard(job.group_key)
             if settlement is not ACK:
@@ -72,12 +73,33 @@ class KeyedLeases(Leases):
             if key in self.asked:
                 self.asked[key] = (self.asked[key][0], False)
 
+    def begin_storing(self, jobs: list[Job]) -> list[Job]:
+        """Calls may overtake each other and the stream, so a key's settlements take turns.
+
+        Otherwise a crash could redeliver a message whose successor is acknowledged.
+        """
+        blocked = {job.group_key for job in self.storing}
+        on_stream = {job.group_key for _, sent in self.unconfirmed for job in sent if job.settlement is not RELEASE}
+        now: list[Job] = []
+        later: list[Job] = []
+        for job in jobs:
+            key = job.group_key
+            must_wait = key and (key in blocked or (job.output and key in on_stream))
+            (later if must_wait else now).append(job)
+            if must_wait or job.output:
+                blocked.add(key)
+            elif job.settlement is not RELEASE:
+                on_stream.add(key)
+        self.finished.extendleft(reversed(later))
+        return super().begin_storing(now)
+
     def frames(self, extension: Settlement | None) -> list[consuming.ConsumeRequest]:
         frames = super().frames(extension)
         self.extension = extension or self.extension
         if self.extension and len(self.doubted) > len(self.asked):
             doubted = {job.group_key: job for job in reversed(self.waiting) if job.group_key in self.doubted}
-            firsts = [job for key, job in doubted.items() if key not in self.asked]
+            unsettled = {job.group_key for job in (*self.storing, *self.finished)}
+            firsts = [job for key, job in doubted.items() if key not in self.asked and key not in unsettled]
             questions = list(settling_frames(firsts, self.extension))
             self.frame_count += len(questions)
             self.asked.update({job.group_key: (self.frame_count, True) for job in firsts})
@@ -98,6 +120,8 @@ class KeyedLeases(Leases):
                     else:
                         self.ring()
             self.forget_old_doubts()
+            if self.finished and not self.is_rung:  # they may have waited for this answer
+                self.ring()
             return late
 
     def forget_old_doubts(self) -> None:

@@ -1,8 +1,9 @@
 """The messages that a worker holds of one queue, and what it has yet to tell the cluster about them."""
 
+import contextlib
 import threading
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from queue import SimpleQueue
 from time import monotonic
 
@@ -10,12 +11,15 @@ from ticketrail.engine.job import ACK, RELEASE, Job, MessageKey, Settlement, set
 from ticketrail.engine.prefetch import Prefetch
 from ticketrail.greenlets import new_queue
 from ticketrail.v1 import consumer_service_pb2 as consuming
+from ticketrail.v1.status_service_pb2 import SettleWithOutputRequest
 
 WAIT_MAX_S = 1.0  # a message waits no longer behind slow handlers: another process may be idle
 
 
 class Leases:
     """A job goes from `waiting` through `running` and `finished` to `unconfirmed`.
+
+    One with an `output` leaves `finished` for `storing` when its frame would be sent, and returns without the output.
 
     `take` and `finish` are called for each message, by all handlers, and take no lock: threads that queue for a lock
     and for the GIL switch at every message. Whoever removes a job from `waiting` or `running` (atomically) owns it.
@@ -26,11 +30,13 @@ class Leases:
         self.waiting: deque[Job] = deque()
         self.running: set[Job] = set()
         self.finished: deque[Job] = deque()
+        self.store: Callable[[Job], None] = self.note_stored  # the consumer sets it
         self.is_stopping = False
         self.bell: SimpleQueue[None] = new_queue()  # wakes the writer of the current stream
         self.is_rung = False
 
         self.lock = threading.RLock()  # for what follows, and for `prefetch`
+        self.storing: set[Job] = set()
         # A job that waits, runs or is finished is in one of these two.
         self.held: dict[int, Job] = {}  # by its id on the current stream
         self.orphans: dict[MessageKey, Job] = {}  # begun, and its stream or its lease has ended since
@@ -57,13 +63,13 @@ class Leases:
         self.running.add(job)
         return job
 
-    def finish(self, job: Job, settlement: Settlement) -> bool:
+    def finish(self, job: Job, settlement: Settlement, output: SettleWithOutputRequest | None = None) -> bool:
         """Ends a job that runs. False if another thread was first, as after its `job_timeout`."""
         try:
             self.running.remove(job)
         except KeyError:
             return False
-        job.settlement, job.ended_at = settlement, monotonic()
+        job.settlement, job.output, job.ended_at = settlement, output, monotonic()
         if settlement is ACK or self.prefetch.concurrency > 1 or settlement.kind == consuming.SETTLE_KIND_REJECT:
             self.finished.append(job)
         else:
@@ -83,12 +89,12 @@ class Leases:
     def is_idle(self) -> bool:
         """No job waits or runs, and each settlement is in a frame."""
         with self.lock:
-            return not (self.held or self.orphans or self.running or self.finished)
+            return not (self.held or self.orphans or self.running or self.finished or self.storing)
 
     @property
     def unsettled_count(self) -> int:
         with self.lock:
-            count = len({*self.held.values(), *self.orphans.values(), *list(self.finished)})
+            count = len({*self.held.values(), *self.orphans.values(), *list(self.finished), *self.storing})
             return count + sum(len(jobs) for _, jobs in self.unconfirmed)
 
     def add(self, deliveries: Sequence[consuming.Delivery]) -> None:
@@ -113,6 +119,7 @@ class Leases:
         if self.orphans and (begun := self.orphans.get(job.key())) and not job.is_replay_of(begun):
             del self.orphans[job.key()]
             begun.delivery, begun.id, begun.message.lease_lost = job.delivery, job.id, False
+            begun.message.delivery.cancel_requested |= job.delivery.cancel_requested
             self.held[job.id] = begun
             return False
         if self.overtakers_max and job.key() not in self.given_back:
@@ -179,6 +186,16 @@ class Leases:
             for job in filter(None, map(self.held.get, ids)):
                 job.revoked_at = job.revoked_at or monotonic()
 
+    def cancel(self, ids: Iterable[int]) -> None:
+        """Somebody has cancelled these messages. The cluster deletes one that is released."""
+        with self.lock:
+            for job in filter(None, map(self.held.get, ids)):
+                job.message.delivery.cancel_requested = True
+                if not job.group_key:  # else that ends the leases behind it, so it waits for its turn
+                    with contextlib.suppress(ValueError):
+                        self.waiting.remove(job)
+                        self.release([job])
+
     def lose(self, ids: Iterable[int]) -> None:
         """These leases have ended. A handler that runs goes on, and takes the message over if it comes here again."""
         with self.lock:
@@ -202,6 +219,8 @@ class Leases:
             self.finished.extend(self.take_waiting())
         must_wait = (self.needs_barrier or self.barrier) and not self.is_stopping
         jobs = [] if must_wait else [self.finished.popleft() for _ in range(len(self.finished))]
+        if self.storing or any(job.output for job in jobs):
+            jobs = self.begin_storing(jobs)
         for job in jobs:
             if job.id:
                 del self.held[job.id]
@@ -214,13 +233,32 @@ class Leases:
             times = [job.ended_at - job.began_at for job in jobs if job.began_at]
             self.prefetch.note_handled(len(times), sum(times))
         if extension:
-            leased = [job for job in (*self.held.values(), *self.orphans.values()) if not job.message.lease_lost]
+            # A job that had finished when its stream ended is neither held nor an orphan, but may wait for a call.
+            known = dict.fromkeys((*self.held.values(), *self.orphans.values(), *self.storing, *list(self.finished)))
+            leased = [job for job in known if not job.message.lease_lost]
             frames += settling_frames(leased, extension)
         self.frame_count += len(frames)
         if self.needs_barrier and extension:
             self.needs_barrier, self.barrier = False, self.frame_count if frames else 0
             self.ring()  # without a frame no answer will wake the writer
         return frames
+
+    def begin_storing(self, jobs: list[Job]) -> list[Job]:
+        """Takes finished jobs, and returns those that a frame can settle now."""
+        plain = [job for job in jobs if job.output is None]
+        for job in [job for job in jobs if job.output is not None]:
+            self.storing.add(job)
+            self.store(job)
+        return plain
+
+    def note_stored(self, job: Job) -> None:
+        """The output is stored or refused. The stream settles what is left to settle."""
+        with self.lock:
+            self.storing.remove(job)
+            job.output = None
+            self.finished.appendleft(job)
+        if not self.is_rung:
+            self.ring()
 
     def forget_orphan(self, job: Job) -> None:
         if self.orphans.get(job.key()) is job:
@@ -268,7 +306,7 @@ class Leases:
         self.unconfirmed.clear()
         self.orphan(self.held.values())
         self.held.clear()
-        finished = list(self.finished)
+        finished = [*list(self.finished), *self.storing]
         self.settled_receipts = {job.delivery.receipt for job in finished}
         for job in finished:
             job.id = 0

@@ -161,6 +161,7 @@ class Supervisor:
     def watch_handlers(self, consumer: Consumer, now: float) -> None:
         consumer.leases.check_waiting(now)
         consumer.failures.write_overdue(now)
+        consumer.outputs.report_due(now)
         timed.release_revoked(consumer.runner, now)
         if now >= self.deadline and (count := consumer.runner.interrupt_all()):
             log.warning("the worker of %s stops before its handlers end, and releases %d", consumer.title, count)
@@ -187,6 +188,7 @@ class Supervisor:
         for consumer in self.consumers:
             consumer.abort()
             consumer.runner.close()
+            consumer.outputs.close()
             consumer.failures.close()
             consumer.lookup.close()
         for consumer in self.consumers:

@@ -5,6 +5,8 @@ import contextvars
 import inspect
 from collections.abc import Callable
 
+from ticketrail import tracing
+from ticketrail.encoding import Encoder
 from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import RELEASE, Job
 from ticketrail.engine.leases import Leases
@@ -18,8 +20,8 @@ class TaskRunner(Runner):
     Make it in the loop. `tasks` belongs to the loop's thread.
     """
 
-    def __init__(self, leases: Leases, failures: FailureLog, handler: AsyncHandler) -> None:
-        super().__init__(leases, failures, handler)
+    def __init__(self, leases: Leases, failures: FailureLog, handler: AsyncHandler, encoder: Encoder | None) -> None:
+        super().__init__(leases, failures, tracing.in_context(handler, is_async=True), encoder)
         self.loop = asyncio.get_running_loop()
         self.context = contextvars.copy_context()
         self.context.run(CURRENT.set, self)
@@ -51,6 +53,8 @@ class TaskRunner(Runner):
 
     async def handle(self, job: Job) -> None:
         try:
+            if job.delivery.cancel_requested:
+                job.message.raise_if_cancelled()
             result: object = self.handler(job.message)
             if inspect.isawaitable(result):
                 result = await result
@@ -61,7 +65,7 @@ class TaskRunner(Runner):
         except BaseException as error:
             self.fail(job, error)
         else:
-            self.succeed(job)
+            self.succeed(job, result)
         finally:
             self.abandoned.discard(job)
 

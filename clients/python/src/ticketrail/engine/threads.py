@@ -3,6 +3,8 @@
 import threading
 from queue import SimpleQueue
 
+from ticketrail import tracing
+from ticketrail.encoding import Encoder
 from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import Job
 from ticketrail.engine.leases import Leases
@@ -17,8 +19,8 @@ class ThreadRunner(Runner):
     They are daemons, so one that hangs does not keep the program from ending.
     """
 
-    def __init__(self, leases: Leases, failures: FailureLog, handler: Handler) -> None:
-        super().__init__(leases, failures, handler)
+    def __init__(self, leases: Leases, failures: FailureLog, handler: Handler, encoder: Encoder | None) -> None:
+        super().__init__(leases, failures, tracing.in_context(handler, is_async=False), encoder)
         self.bell: SimpleQueue[bool] = new_queue()  # wakes one thread, or ends it
         self.lock = threading.Lock()
         self.thread_count = 0  # without those whose job was abandoned
@@ -56,13 +58,15 @@ class ThreadRunner(Runner):
         take, handler = self.leases.take, self.handler
         while job := take():
             try:
+                if job.delivery.cancel_requested:
+                    job.message.raise_if_cancelled()
                 result = handler(job.message)
                 if result is not None:
                     check_result(result, is_async=False)
             except BaseException as error:  # also `sys.exit()`: the work was not done
                 is_in_time = self.fail(job, error)
             else:
-                is_in_time = self.succeed(job)
+                is_in_time = self.succeed(job, result)
             if not is_in_time:
                 self.abandoned.discard(job)
                 return False
