@@ -57,6 +57,8 @@ const serviceConfig = `{
         { "service": "ticketrail.v1.DeadLetterService" },
         { "service": "ticketrail.v1.MessageService" },
         { "service": "ticketrail.v1.StreamService" },
+        { "service": "ticketrail.v1.StatusService" },
+        { "service": "ticketrail.v1.ScheduleService" },
         { "service": "ticketrail.v1.ClusterService" },
         { "service": "ticketrail.v1.UserService" }
       ],

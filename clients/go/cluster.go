@@ -84,6 +84,8 @@ type Cluster struct {
 	streams      pb.StreamServiceClient
 	messages     pb.MessageServiceClient
 	transactions pb.TransactionServiceClient
+	statuses     pb.StatusServiceClient
+	schedules    pb.ScheduleServiceClient
 }
 
 // The file name of this program, as one word.
@@ -135,6 +137,8 @@ func Connect(options Options) (*Cluster, error) {
 		streams:      pb.NewStreamServiceClient(conn),
 		messages:     pb.NewMessageServiceClient(conn),
 		transactions: pb.NewTransactionServiceClient(conn),
+		statuses:     pb.NewStatusServiceClient(conn),
+		schedules:    pb.NewScheduleServiceClient(conn),
 	}, nil
 }
 

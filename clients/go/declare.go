@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
@@ -55,7 +54,7 @@ type Binding struct {
 // difference is logged once.
 func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSettings) error {
 	wanted, err := settings.proto()
-	if err == nil && (settings.AutoDelete || settings.MaxPriority != 0 || settings.RabbitMQRules) {
+	if err == nil && (settings.AutoDelete || settings.MaxPriority != 0 || settings.RabbitMQRules || settings.KeepResults != 0) {
 		err = c.checkUpgraded(ctx)
 	}
 	if err == nil {
@@ -100,8 +99,7 @@ func (c *Cluster) checkUpgraded(ctx context.Context) error {
 	const stateVersionOfRelease030 = 3
 	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
 	if answer.GetStateMachineVersion() == stateVersionOfRelease030 {
-		text := "AutoDelete, MaxPriority and RabbitMQRules must wait until the cluster is upgraded to release 0.4.0"
-		return &Error{Code: codes.Unimplemented, Reason: "NOT_YET", Message: text}
+		return notYet("AutoDelete, KeepResults, MaxPriority and RabbitMQRules")
 	}
 	return err
 }

@@ -19,9 +19,9 @@ import (
 var (
 	// ErrInvalid means that an argument is wrong. The text names it.
 	ErrInvalid = errors.New("an argument is invalid")
-	// ErrNotFound means that the queue, group, exchange or namespace does not exist.
+	// ErrNotFound means that the queue, group, exchange, schedule or namespace does not exist.
 	ErrNotFound = errors.New("not found")
-	// ErrAlreadyExists means that the queue, group or exchange exists with other settings.
+	// ErrAlreadyExists means that the queue, group, exchange or schedule exists with other settings.
 	ErrAlreadyExists = errors.New("exists with other settings")
 	// ErrUnroutable means that the message reached no queue, and is not stored.
 	ErrUnroutable = errors.New("the message reaches no queue")
@@ -43,6 +43,9 @@ var (
 	ErrFenced = errors.New("another process has opened the producer")
 	// ErrLeaseLost means that a delivery was settled too late. Another consumer may have the message.
 	ErrLeaseLost = errors.New("the lease is lost")
+	// ErrCancelled means that somebody has cancelled the message: see [Cluster.Cancel]. From Go 1.20 on, it is also the context.Cause of its
+	// handler's context.
+	ErrCancelled = errors.New("the message is cancelled")
 	// ErrOutOfRange means that the stream has trimmed this position, has not reached it, or was restored or created again since.
 	ErrOutOfRange = errors.New("the stream does not have the position")
 	// ErrTLSFailed means that no node has a certificate that this client accepts, that none accepts the client's, or that none speaks TLS. It
@@ -107,6 +110,8 @@ func (e *Error) Is(kind error) bool {
 		return e.Reason == "PRODUCER_FENCED"
 	case ErrLeaseLost:
 		return e.Reason == "LEASE_LOST"
+	case ErrCancelled:
+		return e.Reason == "CANCELLED"
 	case ErrOutOfRange:
 		return e.Reason == "POSITION_OUT_OF_RANGE"
 	case ErrTLSFailed:
@@ -186,6 +191,12 @@ func (c *Cluster) withNearestQueue(ctx context.Context, queue string, err error)
 
 func invalid(format string, values ...any) error {
 	return &Error{Code: codes.InvalidArgument, Reason: "INVALID_FIELD", Message: fmt.Sprintf(format, values...)}
+}
+
+// notYet is the error for a feature of release 0.4.0 on an older cluster.
+func notYet(feature string) *Error {
+	text := feature + " must wait until the cluster is upgraded to release 0.4.0: `ticketrail cluster status` says what it waits for"
+	return &Error{Code: codes.Unimplemented, Reason: "NOT_YET", Message: text}
 }
 
 func (e *Error) endedBy(ctx context.Context) *Error {

@@ -47,6 +47,8 @@ func (f *failureLog) writeOlderThan(age time.Duration) {
 func (f *failureLog) write(one *job, fate *pb.Fate) {
 	try, reason := one.delivery.DeliveryCount(), oneLine(one.outcome.reason)
 	switch limit := fate.GetMaxDeliveries(); {
+	case fate.GetKind() == pb.FateKind_FATE_KIND_CANCELLED:
+		f.logger.Printf("%v is cancelled (try %d): %s", one.delivery, try, reason)
 	case fate.GetKind() == pb.FateKind_FATE_KIND_DROPPED && one.outcome.kind == reject:
 		f.logger.Printf("%v is rejected and dropped, since the queue has no dead-letter queue: %s", one.delivery, reason)
 	case one.outcome.kind == reject:

@@ -18,7 +18,8 @@ func (s *session) read(response *pb.ConsumeResponse) {
 		s.opened(frame.Opened, now)
 	case *pb.ConsumeResponse_Deliveries:
 		for _, delivery := range frame.Deliveries.Deliveries {
-			s.jobs.take(&Delivery{StoredMessage: StoredMessage{source: s.source(), proto: delivery}, cluster: s.worker.cluster, isInWorker: true}, now)
+			message := StoredMessage{source: s.source(), proto: delivery}
+			s.jobs.take(&Delivery{StoredMessage: message, cluster: s.worker.cluster, isInWorker: true, isTransformed: s.Transform != nil}, now)
 		}
 	case *pb.ConsumeResponse_Settled:
 		s.patience = s.worker.cluster.limits.silence
@@ -29,20 +30,26 @@ func (s *session) read(response *pb.ConsumeResponse) {
 		s.failures.writeAnswered(frame.Settled.Fates)
 		s.jobs.order.answered(frame.Settled.ThroughSettlement)
 	case *pb.ConsumeResponse_LeaseLost:
-		lost := map[uint64]bool{}
-		for _, id := range frame.LeaseLost.DeliveryIds {
-			lost[id] = true
-		}
-		isLost := func(one *job) bool { return lost[one.deliveryID] }
+		isLost := isAmong(frame.LeaseLost.DeliveryIds)
 		s.lose(isLost)
 		if frame.LeaseLost.Revoked {
 			s.jobs.revoke(isLost, now)
 		}
+	case *pb.ConsumeResponse_CancelRequested:
+		s.jobs.cancel(isAmong(frame.CancelRequested.DeliveryIds))
 	case *pb.ConsumeResponse_Drained:
 		s.stream.isDrained = true
 	case *pb.ConsumeResponse_GoAway:
 		s.streamEnded(unavailable("the node stops"))
 	}
+}
+
+func isAmong(deliveryIDs []uint64) func(*job) bool {
+	named := map[uint64]bool{}
+	for _, id := range deliveryIDs {
+		named[id] = true
+	}
+	return func(one *job) bool { return named[one.deliveryID] }
 }
 
 func (s *session) opened(opened *pb.ConsumeOpened, now time.Time) {

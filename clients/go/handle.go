@@ -18,10 +18,10 @@ type result struct {
 	took    time.Duration
 }
 
-// slot is the place of one running handler. Its context serves one handler after the other, until one of them is abandoned.
+// slot is the place of one running handler. Its context serves one handler after the other, until one of them is abandoned or cancelled.
 type slot struct {
 	ctx    context.Context
-	cancel context.CancelFunc
+	cancel func(cause error)
 }
 
 // work runs in a goroutine of its own. It reads only those fields of the session and the job that never change.
@@ -60,7 +60,11 @@ func (s *session) call(ctx context.Context, delivery *Delivery, finish func(outc
 	end := outcome{kind: nack, reason: "the handler ended its goroutine without a result"}
 	defer func() {
 		if value := recover(); value != nil {
-			end = failed(nack, fmt.Errorf("panic at %s: %v", placeOfPanic(), value))
+			reason := fmt.Errorf("panic at %s: %v", placeOfPanic(), value)
+			if delivery.KeepsResult() {
+				reason = WithTraceback(reason, fmt.Sprintf("panic: %v\n\n%s", value, debug.Stack()))
+			}
+			end = failed(nack, reason)
 			if logger := s.worker.cluster.options.DebugLogger; logger != nil {
 				logger.Printf("the handler of %v panicked: %v\n%s", delivery, value, debug.Stack())
 			}
@@ -68,10 +72,14 @@ func (s *session) call(ctx context.Context, delivery *Delivery, finish func(outc
 		finish(end)
 	}()
 	var results []Outgoing
+	var value any
 	var err error
-	if s.Transform != nil {
+	switch {
+	case s.Transform != nil:
 		results, err = s.Transform(ctx, delivery)
-	} else {
+	case s.ResultHandler != nil:
+		value, err = s.ResultHandler(ctx, delivery)
+	default:
 		err = s.Handler(ctx, delivery)
 	}
 	if chosen := delivery.chosen.Load(); chosen != nil && err == nil {
@@ -80,6 +88,11 @@ func (s *session) call(ctx context.Context, delivery *Delivery, finish func(outc
 		end = outcomeOf(err)
 	}
 	end.results = results
+	if value != nil && end.kind == ack && delivery.KeepsResult() {
+		if end.result, err = encodeResult(value); err != nil {
+			s.worker.cluster.logNotStored("result", delivery, err)
+		}
+	}
 }
 
 // commit publishes the results of a Transformer with the ack. The worker then acknowledges the message once more, on its stream.
@@ -114,7 +127,7 @@ func (s *session) abandonRevoked(now time.Time) {
 	for one, since := range s.jobs.revoked {
 		if now.Sub(since) > revokedGrace && !one.hasResult.Swap(true) {
 			s.logger.Printf("the lease of %v was ended, and its handler still runs: it is cancelled, and its result is ignored", one.delivery)
-			one.slot.cancel()
+			one.slot.cancel(nil)
 			s.finish(result{one, outcome{kind: release}, now.Sub(one.arrivedAt)})
 		}
 	}
@@ -124,7 +137,7 @@ func (s *session) takeSlot() (free slot) {
 	if last := len(s.freeSlots) - 1; last >= 0 {
 		free, s.freeSlots = s.freeSlots[last], s.freeSlots[:last]
 	} else {
-		free.ctx, free.cancel = context.WithCancel(s.handlers)
+		free.ctx, free.cancel = withCancelCause(s.handlers)
 	}
 	return free
 }

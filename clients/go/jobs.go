@@ -28,6 +28,9 @@ type job struct {
 	isUnsent bool
 	// The cluster has answered its settlement.
 	isAnswered bool
+	// See output_calls.go. A job that holds its ordering key lets the next message of that begin when its call has ended.
+	needsCall, isInCall, holdsKey bool
+	calledWith                    []byte
 }
 
 // jobKey is Key within one queue.
@@ -43,7 +46,9 @@ type jobs struct {
 	waiting []*job
 	// With an outcome that the present stream was not given.
 	unsent []*job
-	order  keyOrder
+	// With an outcome whose call is to begin.
+	uncalled []*job
+	order    keyOrder
 	// Running jobs whose leases an operator has ended, and since when.
 	revoked map[*job]time.Time
 }
@@ -61,10 +66,15 @@ func (j *jobs) take(delivery *Delivery, now time.Time) {
 	if known == nil || known.isGivenBack() && !(sent.RedeliveredToSession && bytes.Equal(sent.Receipt, known.receipt)) {
 		known = &job{delivery: delivery, key: key, arrivedAt: now, groupKey: j.order.keyOf(delivery)}
 		j.all[key], j.waiting = known, append(j.waiting, known)
+	} else {
+		known.delivery.newerReceipt.Store(&sent.Receipt)
 	}
 	known.receipt, known.deliveryID = sent.Receipt, sent.DeliveryId
 	known.delivery.leaseLost.Store(false)
 	j.send(known)
+	if sent.CancelRequested {
+		j.cancel(func(one *job) bool { return one == known })
+	}
 }
 
 // next is the job for a free handler, or nil.
@@ -89,9 +99,33 @@ func (j *jobs) end(one *job, end outcome) {
 }
 
 func (j *jobs) send(one *job) {
-	if one.outcome != nil && !one.isUnsent {
+	switch {
+	case one.outcome == nil || one.isInCall:
+	case one.isCallDue():
+		one.isInCall, j.uncalled = true, append(j.uncalled, one)
+	case !one.isUnsent:
 		one.isUnsent, j.unsent = true, append(j.unsent, one)
 	}
+}
+
+// cancel ends the contexts of running handlers. A job that waits is not begun: its nack deletes the message.
+func (j *jobs) cancel(isCancelled func(*job) bool) {
+	for _, one := range j.all {
+		if one.isBegun && one.outcome == nil && isCancelled(one) {
+			one.delivery.isCancelled.Store(true)
+			one.slot.cancel(ErrCancelled)
+		}
+	}
+	var kept []*job
+	for _, one := range j.waiting {
+		if isCancelled(one) {
+			j.end(one, failed(nack, ErrCancelled))
+			j.order.doubt(one)
+		} else {
+			kept = append(kept, one)
+		}
+	}
+	j.waiting = kept
 }
 
 func (j *jobs) releaseWaiting() {
@@ -103,17 +137,19 @@ func (j *jobs) releaseWaiting() {
 
 // results takes what is unsent.
 func (j *jobs) results() (items []*pb.SettleItem, sent []*job) {
-	sent, j.unsent = j.unsent, nil
-	for _, one := range sent {
-		one.isUnsent = false
-		items = append(items, one.outcome.item(one.receipt))
+	sent = j.unsent[:0]
+	for _, one := range j.unsent {
+		if one.isUnsent = false; !one.isInCall {
+			items, sent = append(items, one.outcome.item(one.receipt)), append(sent, one)
+		}
 	}
+	j.unsent = nil
 	return items, sent
 }
 
 func (j *jobs) extensions(lease time.Duration) (items []*pb.SettleItem) {
 	for _, one := range j.all {
-		if one.outcome == nil && !one.delivery.LeaseLost() {
+		if (one.outcome == nil || one.isInCall) && !one.delivery.LeaseLost() {
 			items = append(items, one.extension(lease))
 		}
 	}
@@ -123,7 +159,7 @@ func (j *jobs) extensions(lease time.Duration) (items []*pb.SettleItem) {
 // confirm forgets a job, unless the message has come again since.
 func (j *jobs) confirm(one *job) {
 	one.isAnswered = true
-	if j.all[one.key] == one && !one.isUnsent {
+	if j.all[one.key] == one && !one.isUnsent && !one.isInCall {
 		delete(j.all, one.key)
 	}
 }

@@ -10,6 +10,8 @@ const (
 	pageItemsMax          = 1000
 	waitMax               = 20 * time.Second
 	failureReasonBytesMax = 256
+	resultBytesMax        = 1 << 20
+	tracebackBytesMax     = 16 << 10
 	prefetchMax           = 65536
 	keyPrefetchMax        = 1000
 	delayMax              = 366 * 24 * time.Hour

@@ -47,6 +47,9 @@ type outcome struct {
 	time time.Duration
 	// What a Transformer returned, until it is committed.
 	results []Outgoing
+	// The output of an ack, and that of a nack or a reject.
+	result    *pb.JobResult
+	traceback string
 }
 
 // outcomeOf reads what a handler returned.
@@ -73,7 +76,7 @@ func failed(kind pb.SettleKind, reason error) outcome {
 	if len(text) > failureReasonBytesMax {
 		text = text[:failureReasonBytesMax]
 	}
-	return outcome{kind: kind, reason: strings.ToValidUTF8(text, "")} // protobuf sends nothing else
+	return outcome{kind: kind, reason: strings.ToValidUTF8(text, ""), traceback: tracebackOf(reason)} // protobuf sends nothing else
 }
 
 func (o outcome) item(receipt []byte) *pb.SettleItem {

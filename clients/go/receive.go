@@ -102,11 +102,27 @@ func (d *Delivery) Extend(ctx context.Context, lease time.Duration) error {
 
 func (c *Cluster) settle(ctx context.Context, end outcome, deliveries []*Delivery) error {
 	var received, lost []*Delivery
+	note := func(delivery *Delivery, settled pb.SettleOutcome) {
+		isRepeated := settled == pb.SettleOutcome_SETTLE_OUTCOME_ALREADY_SETTLED && end.kind != extend
+		if settled != pb.SettleOutcome_SETTLE_OUTCOME_OK && !isRepeated {
+			delivery.leaseLost.Store(true)
+			lost = append(lost, delivery)
+		}
+	}
 	for _, delivery := range deliveries {
-		if !delivery.isInWorker {
+		switch {
+		case delivery.isInWorker:
+			if end.kind != extend {
+				delivery.chosen.Store(&end)
+			}
+		case end.hasOutput(delivery):
+			settled, _, err := c.settleAlone(ctx, delivery, delivery.proto.Receipt, end)
+			if err != nil {
+				return err
+			}
+			note(delivery, settled)
+		default:
 			received = append(received, delivery)
-		} else if end.kind != extend {
-			delivery.chosen.Store(&end)
 		}
 	}
 	for len(received) > 0 {
@@ -121,16 +137,16 @@ func (c *Cluster) settle(ctx context.Context, end outcome, deliveries []*Deliver
 			return err
 		}
 		for index, result := range answer.Results {
-			isRepeated := result.Outcome == pb.SettleOutcome_SETTLE_OUTCOME_ALREADY_SETTLED && end.kind != extend
-			if result.Outcome != pb.SettleOutcome_SETTLE_OUTCOME_OK && !isRepeated {
-				batch[index].leaseLost.Store(true)
-				lost = append(lost, batch[index])
-			}
+			note(batch[index], result.Outcome)
 		}
 	}
 	if len(lost) == 0 {
 		return nil
 	}
+	return errLeaseLost(lost...)
+}
+
+func errLeaseLost(lost ...*Delivery) error {
 	text := fmt.Sprintf("the lease of %s has ended, and another consumer may have the message: settle sooner, or extend it", andMore(lost))
 	return &Error{Code: codes.FailedPrecondition, Reason: "LEASE_LOST", Message: text}
 }

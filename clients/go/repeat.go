@@ -24,6 +24,9 @@ type repeater struct {
 	loggedAt   time.Time
 }
 
+// newerServices are those that release 0.3.0 lacks, with what they are for.
+var newerServices = map[string]string{"/ticketrail.v1.StatusService": "statuses, progress and cancelling", "/ticketrail.v1.ScheduleService": "schedules"}
+
 // singleAttempt marks a call whose caller repeats it, or does without the answer.
 type singleAttempt struct{ grpc.EmptyCallOption }
 
@@ -38,15 +41,20 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 		timeout += request.Wait.AsDuration() + request.MaxBatchWait.AsDuration()
 	case *pb.ReadStreamRequest:
 		timeout += request.Wait.AsDuration()
+	case *pb.GetMessageStatusRequest:
+		timeout += request.Wait.AsDuration()
 	case *pb.PurgeQueueRequest, *pb.EndLeasesRequest, *pb.DeleteDeadLettersRequest, *pb.SeekGroupRequest, *pb.CreateUserRequest, *pb.AddSecretRequest:
 		// No attempt is spent while no node is there.
 		once, timeout, options = true, onlyAttemptTimeout, append([]grpc.CallOption{grpc.WaitForReady(true)}, options...)
 	}
 	publish, isPublish := request.(*pb.PublishRequest)
 	transaction, isTransaction := request.(*pb.TransactRequest)
+	run, _ := request.(*pb.RunScheduleRequest)
+	output, hasOutput := request.(*pb.SettleWithOutputRequest)
 	// A receipt settles once, so it protects its transaction for ever.
-	isKnownByID := publish.GetRequestId() != "" || transaction.GetRequestId() != "" && len(transaction.Settlements) == 0
+	isKnownByID := publish.GetRequestId() != "" || run.GetRequestId() != "" || transaction.GetRequestId() != "" && len(transaction.Settlements) == 0
 	var forgottenAt time.Time
+	var shortage shortage
 	var refusal *Error
 	for began := time.Now(); ; {
 		var trailer metadata.MD
@@ -65,6 +73,12 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 		if isInterrupted && failure.Code == codes.Canceled {
 			failure = unavailable("no node answers")
 		}
+		if feature := newerServices[path.Dir(method)]; feature != "" && failure.Code == codes.Unimplemented {
+			return notYet(feature) // an older node only says that it has no such method
+		}
+		if hasOutput && (failure.Is(ErrQueueFull) || shortage.lasts(output, failure, time.Now())) {
+			return failure // a lease cannot wait for the quota, or for disk space
+		}
 		failure = r.explained(failure)
 		if failure.Reason != "" {
 			refusal = failure
@@ -74,7 +88,7 @@ func (r *repeater) repeat(ctx context.Context, method string, request, answer an
 		if !failure.isTemporary() || once && failure.mayBeDone() || failure.Is(ErrTLSFailed) && !goesOn(request) || isSingleAttempt(options) {
 			return failure.endedBy(ctx)
 		}
-		if (isPublish || isTransaction) && failure.Code == codes.DeadlineExceeded && timeout < onlyAttemptTimeout {
+		if (isPublish || isTransaction || hasOutput) && failure.Code == codes.DeadlineExceeded && timeout < onlyAttemptTimeout {
 			timeout *= 2 // it may be large, and the line slow
 		}
 		if isKnownByID && forgottenAt.IsZero() && failure.mayBeDone() {
@@ -117,6 +131,8 @@ func goesOn(request any) bool {
 		return len(request.Settlements) > 0
 	case *pb.ReadStreamRequest:
 		return request.Wait != nil
+	case *pb.SettleWithOutputRequest:
+		return true
 	}
 	return false
 }

@@ -39,6 +39,9 @@ type session struct {
 	freeSlots      []slot
 	// Has room for every running handler.
 	results chan result
+	// Ends with the session, and the calls that store outputs with it.
+	alive  context.Context
+	called chan called
 
 	isStopping, isInterrupted, isRefused bool
 	// When a stopping session no longer waits for the cluster.
@@ -53,7 +56,7 @@ func newSession(worker *Worker, consumer Consumer) *session {
 		cuts:     &cutLog{cluster: worker.cluster, source: consumer.source()},
 		outage:   outage{logger: options.Logger, source: consumer.source(), endpoints: options.Endpoints},
 		prefetch: newPrefetch(consumer), jobs: jobs{all: map[jobKey]*job{}, order: newKeyOrder(consumer), revoked: map[*job]time.Time{}},
-		patience: worker.cluster.limits.silence, results: make(chan result, consumer.Concurrency),
+		patience: worker.cluster.limits.silence, results: make(chan result, consumer.Concurrency), called: make(chan called),
 	}
 }
 
@@ -79,7 +82,9 @@ func (s *session) findQueue(ctx context.Context) error {
 
 func (s *session) run() {
 	s.handlers, s.cancelHandlers = context.WithCancel(context.Background())
-	s.tick = time.NewTicker(retryPause)
+	alive, end := context.WithCancel(context.Background())
+	defer end()
+	s.alive, s.tick = alive, time.NewTicker(retryPause)
 	defer s.tick.Stop()
 	defer s.cancelHandlers()
 	defer s.leaveStream()
@@ -90,6 +95,7 @@ func (s *session) run() {
 	for s.openStream(); !s.isOver(); s.flush() {
 		s.awaitEvent()
 		s.begin()
+		s.beginCalls()
 	}
 }
 
@@ -115,6 +121,8 @@ func (s *session) awaitEvent() {
 	case first := <-s.results:
 		s.finish(first)
 		s.finishOthers()
+	case ended := <-s.called:
+		s.finishCall(ended)
 	case <-s.linger:
 		s.linger = lingered
 	case <-s.tick.C:
@@ -155,8 +163,12 @@ func (s *session) finish(ended result) {
 	if kind := ended.outcome.kind; (kind == nack || kind == reject) && s.handlers.Err() == nil {
 		s.failures.waiting = append(s.failures.waiting, failedJob{ended.job, time.Now()})
 	}
+	if ended.job.outcome == nil && s.needsCall(ended.job, ended.outcome) {
+		ended.job.needsCall, ended.job.holdsKey = true, true
+	} else {
+		s.jobs.order.end(ended.job, ended.outcome)
+	}
 	s.jobs.end(ended.job, ended.outcome)
-	s.jobs.order.end(ended.job, ended.outcome)
 }
 
 func (s *session) finishOthers() {

@@ -56,6 +56,8 @@ type QueueSettings struct {
 	MaxPriority uint8
 	// RabbitMQRules makes the queue behave like one that an AMQP client declares.
 	RabbitMQRules bool
+	// KeepResults is how long the queue remembers how each message ended, and its result: 1 s to 1 year. See [Cluster.Status].
+	KeepResults time.Duration
 }
 
 // Overflow is what a full queue does.
@@ -106,7 +108,7 @@ func (s QueueSettings) proto() (*pb.QueueSettings, error) {
 		MaxMessages: optional(s.MaxMessages), MaxBytes: optional(s.MaxBytes), Overflow: pb.OverflowPolicy(overflow),
 		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
 		DeduplicationWindow: duration(s.DeduplicationWindow), AutoDelete: s.AutoDelete, MaxPriority: optional(uint64(s.MaxPriority)),
-		RabbitmqRules: s.RabbitMQRules,
+		RabbitmqRules: s.RabbitMQRules, KeepResults: duration(s.KeepResults),
 	}
 	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
 		return nil, err

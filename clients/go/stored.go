@@ -23,21 +23,23 @@ func (m *StoredMessage) Body() []byte { return m.proto.Message.GetBody() }
 func (m *StoredMessage) Text() string { return string(m.Body()) }
 
 // JSON decodes the payload as json.Unmarshal does. Its error quotes nothing of the body, so a handler may return it.
-func (m *StoredMessage) JSON(value any) error {
+func (m *StoredMessage) JSON(value any) error { return decodeJSON("body", m.Body(), value) }
+
+func decodeJSON(what string, data []byte, value any) error {
 	var (
 		syntax   *json.SyntaxError
 		mismatch *json.UnmarshalTypeError
 		misuse   *json.InvalidUnmarshalError
 	)
-	switch err := json.Unmarshal(m.Body(), value); {
+	switch err := json.Unmarshal(data, value); {
 	case err == nil, errors.As(err, &misuse):
 		return err
 	case errors.As(err, &syntax):
-		return &decodeError{fmt.Sprintf("the body is not JSON: see byte %d", syntax.Offset), err}
+		return &decodeError{fmt.Sprintf("the %s is not JSON: see byte %d", what, syntax.Offset), err}
 	case errors.As(err, &mismatch):
-		return &decodeError{fmt.Sprintf("the body has no %v for `%s`: see byte %d", mismatch.Type, firstSet(mismatch.Field, "."), mismatch.Offset), err}
+		return &decodeError{fmt.Sprintf("the %s has no %v for `%s`: see byte %d", what, mismatch.Type, firstSet(mismatch.Field, "."), mismatch.Offset), err}
 	default:
-		return &decodeError{fmt.Sprintf("the body is not a %T: a value gives a %T", value, err), err}
+		return &decodeError{fmt.Sprintf("the %s is not a %T: a value gives a %T", what, value, err), err}
 	}
 }
 

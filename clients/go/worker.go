@@ -17,11 +17,11 @@ import (
 // error, so keep secrets out of it. [Reject] and [NotNow] create errors with other effects. Each failure logs one line, which includes the
 // message's fate if the cluster reports it within 3 s.
 //
-// The context is cancelled at the consumer's Timeout, at the time limit of [Worker.Stop], when the queue is deleted, or 2 s after
-// `ticketrail lease end` has revoked the lease.
+// The context is cancelled at the consumer's Timeout, at the time limit of [Worker.Stop], when the queue is deleted, 2 s after
+// `ticketrail lease end` has revoked the lease, or when somebody cancels the message: see [Delivery.CancelRequested].
 type Handler func(ctx context.Context, delivery *Delivery) error
 
-// Consumer is the work on one queue, or on one group of a stream. Queue is required, and either Handler or Transform.
+// Consumer is the work on one queue, or on one group of a stream. Queue is required, and one of Handler, ResultHandler and Transform.
 type Consumer struct {
 	Queue     string
 	Handler   Handler
@@ -43,6 +43,8 @@ type Consumer struct {
 	// Group is the consumer group, if Queue is a stream. The worker logs messages that the group has lost to retention or a purge. It checks
 	// at startup and then every 30 s.
 	Group string
+	// ResultHandler replaces Handler where the work has a result.
+	ResultHandler ResultHandler
 }
 
 // Worker calls handlers for the messages of queues, and extends their leases meanwhile. It continues at another node when one dies or
@@ -235,10 +237,14 @@ func (c Consumer) check() error {
 	switch {
 	case c.Queue == "":
 		return invalid("a Consumer has no Queue")
-	case c.Handler == nil && c.Transform == nil:
+	case c.Handler == nil && c.Transform == nil && c.ResultHandler == nil:
 		return invalid("the Consumer of `%s` has no Handler", c.Queue)
 	case c.Handler != nil && c.Transform != nil:
 		return invalid("the Consumer of `%s` has a Handler and a Transform: set one of them", c.Queue)
+	case c.ResultHandler != nil && (c.Handler != nil || c.Transform != nil):
+		return invalid("the Consumer of `%s` has a ResultHandler, and a Handler or a Transform: set one of them", c.Queue)
+	case c.ResultHandler != nil && c.Group != "":
+		return invalid("the Consumer of `%s` has a ResultHandler and a Group, but a stream keeps no results: use a Handler", c.Queue)
 	case c.KeyPrefetch < 0 || c.KeyPrefetch > keyPrefetchMax:
 		return invalid("the KeyPrefetch of `%s` is %d: use 1 to %d, or leave it out", c.Queue, c.KeyPrefetch, keyPrefetchMax)
 	case c.Concurrency < 1 || c.Concurrency > prefetchMax:
