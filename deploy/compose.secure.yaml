@@ -2,8 +2,8 @@
 #
 #     docker compose -f deploy/compose.yaml -f deploy/compose.secure.yaml up --detach
 #
-# The first start creates a CA, the nodes' certificates and a random token for the user `admin`. They are kept in the volume
-# `secrets`, which no node mounts. docs/containers.md shows how to fetch the token and renew the certificates.
+# The first start creates a CA, the nodes' certificates, a random token for the user `admin`, and the key behind SQS's access keys.
+# They are kept in the volume `secrets`, which no node mounts. docs/containers.md shows how to fetch the token and renew the certificates.
 
 x-secure: &secure
   depends_on:
@@ -11,6 +11,7 @@ x-secure: &secure
   environment:
     # The variables of the image and of compose.yaml override the addresses in this file.
     TICKETRAIL_CONFIG: /var/lib/ticketrail/ticketrail.toml
+    TICKETRAIL_SQS_SIGNING_KEY_FILE: /var/lib/ticketrail/ticketrail-signing.key
 
 services:
   init:
@@ -40,6 +41,8 @@ services:
           install -d -o 10001 -g 10001 -m 750 /nodes/$$id
           install -o 10001 -g 10001 -m 600 ticketrail-$$id.toml /nodes/$$id/ticketrail.new
           mv /nodes/$$id/ticketrail.new /nodes/$$id/ticketrail.toml
+          install -o 10001 -g 10001 -m 600 ticketrail-signing.key /nodes/$$id/ticketrail.new
+          mv /nodes/$$id/ticketrail.new /nodes/$$id/ticketrail-signing.key
         done
   node-1: *secure
   node-2: *secure

@@ -5,7 +5,7 @@
 # Clients outside use the published ports. Containers on the same network use node-1:7400, node-2:7400, node-3:7400. Any
 # node serves any call. For nodes on machines of their own, use the same image and `serve` as in docs/clusters.md.
 # This file alone encrypts nothing: compose.secure.yaml adds TLS and authentication, and compose.tls.yaml only TLS.
-# compose.amqp.yaml opens the ports for RabbitMQ's clients, and compose.redis.yaml those for Redis's.
+# compose.amqp.yaml opens the ports for RabbitMQ's clients, compose.redis.yaml those for Redis's, and compose.sqs.yaml those for SQS's.
 #
 # TICKETRAIL_IMAGE            the image [ticketrail]
 # TICKETRAIL_PORT_1, _2, _3   the ports that clients outside use [7400, 7401, 7402]

@@ -156,7 +156,7 @@ func TestSettingsReachTheQueue(t *testing.T) {
 	settings := ticketrail.QueueSettings{
 		Lease: time.Minute, MaxDeliveries: ticketrail.Unlimited, Backoff: 2 * time.Second, DeadLetter: "dead", MessageTTL: time.Hour,
 		MaxMessages: 5, MaxBytes: 6000, Overflow: ticketrail.DropHead, IdleExpiry: 2 * time.Hour, SingleActiveConsumer: true, MessagesPerSecond: 1.5,
-		AutoDelete: true, MaxPriority: 9, RabbitMQRules: true,
+		AutoDelete: true, MaxPriority: 9, RabbitMQRules: true, DeliveryDelay: 5 * time.Second, NoIsolation: true,
 	}
 	f.queue("orders", settings)
 	f.queue("orders", settings)
@@ -167,7 +167,8 @@ func TestSettingsReachTheQueue(t *testing.T) {
 		got.LeaseDuration.Seconds, got.GetMaxDeliveries(), got.RetryBackoff.Base.Seconds, got.RetryBackoff.Max.Seconds, got.RetryBackoff.FirstAtOnce,
 		got.DeadLetter.GetRoutingKey(), got.MessageTtl.Seconds, *got.MaxMessages, *got.MaxBytes, got.Overflow, got.IdleExpiry.Seconds,
 		got.SingleActiveConsumer, *got.MessagesPerSecond, got.AutoDelete, *got.MaxPriority, got.RabbitmqRules,
-	), "60 0 2 60 true dead 3600 5 6000 OVERFLOW_POLICY_DROP_HEAD 7200 true 1.5 true 9 true\n")
+		got.DeliveryDelay.Seconds, got.NoIsolation,
+	), "60 0 2 60 true dead 3600 5 6000 OVERFLOW_POLICY_DROP_HEAD 7200 true 1.5 true 9 true 5 true\n")
 	f.fails(f.CreateQueue(f.ctx, "orders", plain), ticketrail.ErrAlreadyExists, "lease")
 	f.ok(f.DeleteQueue(f.ctx, "orders"))
 	f.ok(f.DeleteQueue(f.ctx, "orders"))

@@ -54,7 +54,7 @@ type Binding struct {
 // difference is logged once.
 func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSettings) error {
 	wanted, err := settings.proto()
-	if err == nil && (settings.AutoDelete || settings.MaxPriority != 0 || settings.RabbitMQRules || settings.KeepResults != 0) {
+	if err == nil && settings.needsRelease040() {
 		err = c.checkUpgraded(ctx)
 	}
 	if err == nil {
@@ -99,7 +99,7 @@ func (c *Cluster) checkUpgraded(ctx context.Context) error {
 	const stateVersionOfRelease030 = 3
 	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
 	if answer.GetStateMachineVersion() == stateVersionOfRelease030 {
-		return notYet("AutoDelete, KeepResults, MaxPriority and RabbitMQRules")
+		return notYet("AutoDelete, DeliveryDelay, KeepResults, MaxPriority, NoIsolation and RabbitMQRules")
 	}
 	return err
 }

@@ -12,6 +12,9 @@ import (
 // It fails with [ErrAlreadyExists] if the settings differ, and with [ErrOutOfRange] if the stream does not have the position.
 func (c *Cluster) CreateGroup(ctx context.Context, stream, name string, start Position, settings GroupSettings) error {
 	wanted, err := settings.proto()
+	if err == nil && settings.NoIsolation {
+		err = c.checkUpgraded(ctx)
+	}
 	if err == nil {
 		err = c.checkStart(ctx, stream, name, start)
 	}

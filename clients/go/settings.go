@@ -58,6 +58,10 @@ type QueueSettings struct {
 	RabbitMQRules bool
 	// KeepResults is how long the queue remembers how each message ended, and its result: 1 s to 1 year. See [Cluster.Status].
 	KeepResults time.Duration
+	// DeliveryDelay delays each published message that has no delay or time of its own: 1 ms to 1 year.
+	DeliveryDelay time.Duration
+	// NoIsolation delivers no message alone, even if it may have crashed its workers.
+	NoIsolation bool
 }
 
 // Overflow is what a full queue does.
@@ -84,6 +88,7 @@ type GroupSettings struct {
 	SingleActiveConsumer bool
 	MessagesPerSecond    float64
 	HoldFailedKeys       bool
+	NoIsolation          bool
 }
 
 // Retention limits what a stream keeps: set a limit, or Forever. The stream deletes its oldest messages as soon as one limit is exceeded,
@@ -108,7 +113,7 @@ func (s QueueSettings) proto() (*pb.QueueSettings, error) {
 		MaxMessages: optional(s.MaxMessages), MaxBytes: optional(s.MaxBytes), Overflow: pb.OverflowPolicy(overflow),
 		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
 		DeduplicationWindow: duration(s.DeduplicationWindow), AutoDelete: s.AutoDelete, MaxPriority: optional(uint64(s.MaxPriority)),
-		RabbitmqRules: s.RabbitMQRules, KeepResults: duration(s.KeepResults),
+		RabbitmqRules: s.RabbitMQRules, KeepResults: duration(s.KeepResults), DeliveryDelay: duration(s.DeliveryDelay), NoIsolation: s.NoIsolation,
 	}
 	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
 		return nil, err
@@ -126,6 +131,11 @@ func (s QueueSettings) proto() (*pb.QueueSettings, error) {
 		settings.OnReject = pb.RejectPolicy_REJECT_POLICY_PARK
 	}
 	return settings, nil
+}
+
+// needsRelease040 reports whether a node of release 0.3.0 would ignore one of the settings.
+func (s QueueSettings) needsRelease040() bool {
+	return s.AutoDelete || s.MaxPriority != 0 || s.RabbitMQRules || s.KeepResults != 0 || s.DeliveryDelay != 0 || s.NoIsolation
 }
 
 // backoff has the defaults of the command line, so that a queue is the same whoever declares it. Those of the protos differ.
@@ -152,6 +162,7 @@ func (s GroupSettings) proto() (*pb.QueueSettings, error) {
 		Lease: s.Lease, MaxDeliveries: s.MaxDeliveries, Backoff: s.Backoff, BackoffFactor: s.BackoffFactor, BackoffMax: s.BackoffMax,
 		DeadLetter: s.DeadLetter, DeadLetterExchange: s.DeadLetterExchange, ParkRejected: s.ParkRejected, IdleExpiry: s.IdleExpiry,
 		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: s.MessagesPerSecond, HoldFailedKeys: s.HoldFailedKeys,
+		NoIsolation: s.NoIsolation,
 	}.proto()
 	if err == nil {
 		settings.Overflow = pb.OverflowPolicy_OVERFLOW_POLICY_UNSPECIFIED // a group has none

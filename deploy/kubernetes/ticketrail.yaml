@@ -40,6 +40,8 @@ spec:
     # - {name: amqp-management, port: 15672}
     # For Redis's clients, uncomment this port and TICKETRAIL_REDIS_LISTEN below:
     # - {name: redis, port: 6379}
+    # For the clients of Amazon SQS and SNS, uncomment this port and TICKETRAIL_SQS_LISTEN below:
+    # - {name: sqs, port: 9324}
 ---
 # A drain of machines takes one node at a time, and none while another is away.
 apiVersion: policy/v1
@@ -115,6 +117,8 @@ spec:
             # - {name: TICKETRAIL_AMQP_MANAGEMENT_LISTEN, value: "0.0.0.0:15672"}
             # Likewise for Redis's clients:
             # - {name: TICKETRAIL_REDIS_LISTEN, value: "0.0.0.0:6379"}
+            # And for those of SQS and SNS. For access keys, also mount a Secret and name its file in TICKETRAIL_SQS_SIGNING_KEY_FILE:
+            # - {name: TICKETRAIL_SQS_LISTEN, value: "0.0.0.0:9324"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}

@@ -1562,7 +1562,7 @@ type Client struct {
 	Encrypted bool `protobuf:"varint,8,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	// The user of its last call. Since release 0.3.0.
 	User string `protobuf:"bytes,9,opt,name=user,proto3" json:"user,omitempty"`
-	// The protocol that it speaks: `grpc`, `amqp`, `amqp-management` or `redis`. Since release 0.4.0.
+	// The protocol that it speaks: `grpc`, `amqp`, `amqp-management`, `redis` or `sqs`. Since release 0.4.0.
 	Protocol string `protobuf:"bytes,10,opt,name=protocol,proto3" json:"protocol,omitempty"`
 }
 

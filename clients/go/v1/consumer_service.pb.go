@@ -3274,7 +3274,7 @@ type QueueConsumer struct {
 	InFlight uint64 `protobuf:"varint,10,opt,name=in_flight,json=inFlight,proto3" json:"in_flight,omitempty"`
 	// The credit of a subscription; 0 for a program that calls Receive.
 	Prefetch uint32 `protobuf:"varint,11,opt,name=prefetch,proto3" json:"prefetch,omitempty"`
-	// The protocol that it speaks: `grpc`, `amqp` or `redis`. Empty if its node did not report it. Since release 0.4.0.
+	// The protocol that it speaks: `grpc`, `amqp`, `redis` or `sqs`. Empty if its node did not report it. Since release 0.4.0.
 	Protocol string `protobuf:"bytes,12,opt,name=protocol,proto3" json:"protocol,omitempty"`
 }
 

@@ -79,8 +79,8 @@ type PublisherServiceClient interface {
 	//
 	// Errors: NOT_FOUND PRODUCER_NOT_FOUND.
 	DeleteProducer(ctx context.Context, in *DeleteProducerRequest, opts ...grpc.CallOption) (*DeleteProducerResponse, error)
-	// Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-	// removed already. Repeat the call to remove the rest.
+	// Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+	// of them may be removed already. Repeat the call to remove the rest.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	CancelDelayed(ctx context.Context, in *CancelDelayedRequest, opts ...grpc.CallOption) (*CancelDelayedResponse, error)
@@ -236,8 +236,8 @@ type PublisherServiceServer interface {
 	//
 	// Errors: NOT_FOUND PRODUCER_NOT_FOUND.
 	DeleteProducer(context.Context, *DeleteProducerRequest) (*DeleteProducerResponse, error)
-	// Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-	// removed already. Repeat the call to remove the rest.
+	// Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+	// of them may be removed already. Repeat the call to remove the rest.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND.
 	CancelDelayed(context.Context, *CancelDelayedRequest) (*CancelDelayedResponse, error)

@@ -41,6 +41,7 @@ from ticketrail.settings import FIELDS, QueueOptions, Retention
             {"auto_delete": True, "max_priority": 9, "rabbitmq_rules": True},
             "--auto-delete --max-priority 9 --rabbitmq-rules",
         ),
+        ({"delivery_delay": 90, "no_isolation": True}, "--delivery-delay 90s --no-isolation"),
     ],
 )
 def test_settings_mean_what_they_mean_on_the_command_line(

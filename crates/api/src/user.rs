@@ -71,6 +71,7 @@ impl fmt::Debug for NewSecret {
             Kind::Token(_) => "token",
             Kind::Password(_) => "password",
             Kind::CertificateName(_) => "certificate",
+            Kind::AccessKey(_) => "access key",
         });
         f.debug_struct("NewSecret")
             .field("kind", &kind)
@@ -110,10 +111,12 @@ mod tests {
         };
         let created = CreateUserResponse {
             token: "hunter22".to_owned(),
+            secret_access_key: "hunter22".to_owned(),
             ..Default::default()
         };
         let added = AddSecretResponse {
             token: "hunter22".to_owned(),
+            secret_access_key: "hunter22".to_owned(),
             ..Default::default()
         };
         let shown = format!("{secret:?} {created:?} {added:?}");

@@ -36,6 +36,7 @@ const SERVER: Server = Server {
     restore: |show, args| Box::pin(backup::restore(show, args)),
     check_config: serve::check_config,
     new_token: ticketrail_server::new_token,
+    new_signing_key: ticketrail_server::new_signing_key,
     create_data_folder: ticketrail_server::create_private_folder,
 };
 

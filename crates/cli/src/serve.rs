@@ -8,13 +8,15 @@ use rustix::fs::{Access, access};
 use ticketrail_amqp::{Amqp, Management};
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
+use ticketrail_gateway::Protocol;
 use ticketrail_gateway::listen::files::has_files_to_spare;
 use ticketrail_grpc::Grpc;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{
-    ConfigError, Listeners, RawAmqp, RawConfig, RawConsole, RawLog, RawMetrics, RawRedis, RawTls,
-    RunError, ServerConfig, standard_error,
+    ConfigError, Listeners, RawAmqp, RawConfig, RawConsole, RawLog, RawMetrics, RawRedis, RawSqs,
+    RawTls, RunError, ServerConfig, standard_error,
 };
+use ticketrail_sqs::Sqs;
 use ticketrail_verbs::args::Serve;
 use ticketrail_verbs::failure::{Failure, Result};
 use ticketrail_verbs::process::signals;
@@ -72,24 +74,36 @@ async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
         reflection: config.reflection,
     };
     let mut listeners = Listeners::bind(config, grpc).await?;
-    // Clones share their budget for open transactions.
-    let amqp = Amqp::default();
-    for address in &config.amqp.listen {
-        listeners.add(address, amqp.clone()).await?;
-    }
-    for address in &config.amqp.management_listen {
-        listeners.add(address, Management::default()).await?;
-    }
-    if !config.redis.listen.is_empty() {
-        let redis = Redis::new(RedisSettings {
-            namespace: config.redis.namespace.clone(),
-            allow_flush: config.redis.allow_flush,
-        });
-        for address in &config.redis.listen {
-            listeners.add(address, redis.clone()).await?;
+    let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
+    open(&mut listeners, &amqp.listen, Amqp::default).await?;
+    open(&mut listeners, &amqp.management_listen, Management::default).await?;
+    let settings = RedisSettings {
+        namespace: redis.namespace.clone(),
+        allow_flush: redis.allow_flush,
+    };
+    open(&mut listeners, &redis.listen, || Redis::new(settings)).await?;
+    let settings = ticketrail_sqs::Settings {
+        namespace: sqs.namespace.clone(),
+        url: sqs.url.clone(),
+        keep_encryption_attributes: sqs.keep_encryption_attributes,
+    };
+    open(&mut listeners, &sqs.listen, || Sqs::new(settings)).await?;
+    Ok(listeners)
+}
+
+/// Serves a protocol at each of its addresses, by clones that share their budgets. A closed port creates nothing.
+async fn open<P: Protocol + Clone>(
+    listeners: &mut Listeners,
+    addresses: &[String],
+    create: impl FnOnce() -> P,
+) -> Result<(), RunError> {
+    if !addresses.is_empty() {
+        let protocol = create();
+        for address in addresses {
+            listeners.add(address, protocol.clone()).await?;
         }
     }
-    Ok(listeners)
+    Ok(())
 }
 
 /// A hint for when a systemd service cannot write to `data_dir`. Our unit allows only one writable folder, which the OS error does not say.
@@ -204,6 +218,13 @@ fn written(args: Serve) -> RawConfig {
             listen: args.redis_listen,
             namespace: args.redis_namespace,
             allow_flush: args.redis_allow_flush,
+        },
+        sqs: RawSqs {
+            listen: args.sqs_listen,
+            namespace: args.sqs_namespace,
+            url: args.sqs_url,
+            signing_key_file: args.sqs_signing_key_file,
+            keep_encryption_attributes: args.sqs_keep_encryption_attributes,
         },
         console: RawConsole {
             listen: args.console_listen,

@@ -26,7 +26,7 @@ pub struct LoginActivity {
 }
 
 impl Client {
-    /// Creates a user. The user's token is returned only in this response, and cannot be retrieved later.
+    /// Creates a user. The user's token, or the secret of its access key, is returned only in this response, and cannot be retrieved later.
     ///
     /// # Errors
     ///
@@ -36,6 +36,7 @@ impl Client {
         &self,
         request: v1::CreateUserRequest,
     ) -> Result<v1::CreateUserResponse> {
+        self.check_secret(request.secret.as_ref()).await?;
         self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
             .await
     }
@@ -92,13 +93,14 @@ impl Client {
             .await
     }
 
-    /// Adds a credential to a user. A new token is returned only in this response, and cannot be retrieved later.
+    /// Adds a credential to a user. A new token, or the secret of a new access key, is returned only in this response, and cannot be retrieved later.
     ///
     /// # Errors
     ///
     /// `USER_NOT_FOUND`, `LAST_ADMIN`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
     /// The call is not retried if its outcome is unknown.
     pub async fn add_secret(&self, request: v1::AddSecretRequest) -> Result<v1::AddSecretResponse> {
+        self.check_secret(request.secret.as_ref()).await?;
         self.call_newer(USER_CALL, Repeat::IfNothingDone, request)
             .await
     }
@@ -169,6 +171,16 @@ impl Client {
         let members = known.iter().map(|node| node.node_id);
         let silent = members.filter(|id| !heard.contains(id)).collect();
         Ok(LoginActivity { nodes, silent })
+    }
+
+    /// A node that does not know access keys would only report that the secret has no kind.
+    async fn check_secret(&self, secret: Option<&v1::NewSecret>) -> Result<()> {
+        match secret.and_then(|secret| secret.kind.as_ref()) {
+            Some(v1::new_secret::Kind::AccessKey(_)) => {
+                self.check_field_of_0_4_0("secret.access_key").await
+            }
+            _ => Ok(()),
+        }
     }
 
     async fn activity_of_one_node(&self, user: &str) -> Result<v1::GetLoginActivityResponse> {

@@ -13,6 +13,7 @@
 //! | `peer` | the generated messages between nodes |
 //! | `failure` | the reasons of failed deliveries, and their patterns |
 //! | `receipt` | the signed name of a lease |
+//! | `access_key` | the id of an access key, and what the state keeps of it |
 //! | `settings` | the table that joins the public, the stored and the core's form of each setting of a queue |
 //! | `stored` | commands, entries and rows as bytes, and back |
 //! | `public` | values of the core in the form that clients get |
@@ -23,6 +24,7 @@
 //! `proto/ticketrail/store/v1` and [`stored`].
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+pub mod access_key;
 #[doc(hidden)]
 pub mod checklist;
 pub mod error;

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use ticketrail_core as core;
 use ticketrail_core::settings::Role;
 
+use crate::access_key;
 use crate::settings::{duration, scalars_to_public};
 use crate::stored::header_value_of;
 use crate::v1;
@@ -222,14 +223,18 @@ fn secret(secret: &core::Secret) -> v1::Secret {
         core::SecretKind::TOKEN => v1::SecretKind::Token,
         core::SecretKind::PASSWORD => v1::SecretKind::Password,
         core::SecretKind::CERTIFICATE => v1::SecretKind::Certificate,
+        core::SecretKind::ACCESS_KEY => v1::SecretKind::AccessKey,
         _ => v1::SecretKind::Unspecified,
     };
+    let key = access_key::Verifier::of(secret);
     v1::Secret {
         id: secret_id(secret.id),
         kind: kind.into(),
         created_at: Some(timestamp(secret.created_at)),
         ends_at: secret.ends_at.map(timestamp),
         session_of: secret.session_of.map(secret_id).unwrap_or_default(),
+        access_key_id: key.map_or_else(String::new, |_| access_key::id_text(secret.id)),
+        namespace: key.map_or("", |key| key.namespace).to_owned(),
         certificate_name: match kind {
             v1::SecretKind::Certificate => String::from_utf8_lossy(&secret.verifier).into_owned(),
             _ => String::new(),

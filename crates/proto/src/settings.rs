@@ -160,4 +160,6 @@ conversions! {
     max_priority = Some(9) => MaxPriority(max_priority);
     rabbitmq_rules = true => RabbitmqRules(rabbitmq_rules);
     keep_results = seconds(3_600) => KeepResults(keep_results_ms);
+    delivery_delay = seconds(5) => DeliveryDelay(delivery_delay_ms);
+    no_isolation = true => NoIsolation(no_isolation);
 }

@@ -33,8 +33,8 @@ mod tls;
 pub use config::{
     AmqpConfig, Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig,
     OverloadLimits, RawAmqp, RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawRedis,
-    RawSnapshots, RawStop, RawTls, RawTracing, RawUsers, RedisConfig, ServerConfig, Snapshots,
-    TlsConfig, UsersConfig, new_token, setting_called,
+    RawSnapshots, RawSqs, RawStop, RawTls, RawTracing, RawUsers, RedisConfig, ServerConfig,
+    Snapshots, SqsConfig, TlsConfig, UsersConfig, new_signing_key, new_token, setting_called,
 };
 pub use host::panics::end_at_a_panic;
 pub use host::standard_error;

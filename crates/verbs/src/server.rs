@@ -23,9 +23,14 @@ pub struct Server {
     pub check_config: fn(&str) -> Result,
     /// Makes the token of a cluster's first user.
     pub new_token: NewToken,
+    /// Makes the key behind access keys.
+    pub new_signing_key: NewSigningKey,
     /// Creates a folder with the permissions of a node's data folder.
     pub create_data_folder: fn(&Path) -> io::Result<()>,
 }
 
 /// Returns a new token, and its value for `users.first_admin_token_sha256`.
 pub(crate) type NewToken = fn() -> (String, String);
+
+/// Returns the text of a new file for `sqs.signing_key_file`.
+pub(crate) type NewSigningKey = fn() -> String;

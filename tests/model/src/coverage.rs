@@ -29,6 +29,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("place", RABBITMQ_PLACES),
     ("place", REDIS_PLACES),
     ("place", STATUS_PLACES),
+    ("place", SQS_PLACES),
     (
         "check",
         &[
@@ -339,6 +340,13 @@ const REDIS_PLACES: &[&str] = &[
     "push that deletes its queue again",
     "read by name",
     "read by name in several turns",
+];
+
+/// The same for what clients of SQS need.
+const SQS_PLACES: &[&str] = &[
+    "delayed behind a key after the queue's delay was removed",
+    "delayed by its queue",
+    "last delivery counted without isolation",
 ];
 
 /// The same for statuses and schedules.

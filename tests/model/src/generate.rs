@@ -16,6 +16,7 @@ mod queues;
 mod rabbitmq;
 mod redis;
 mod schedules;
+mod sqs;
 mod statuses;
 mod streams;
 mod tls;
@@ -73,6 +74,9 @@ const REDIS_OF_THIRTEEN: u64 = 4;
 /// Of seventeen episodes, so many have results, cancellations and schedules.
 const STATUSES_OF_SEVENTEEN: u64 = 7;
 
+/// Of nineteen episodes, so many have what clients of SQS need.
+const SQS_OF_NINETEEN: u64 = 4;
+
 /// What an episode is like.
 #[derive(Clone, Debug)]
 struct Habits {
@@ -120,6 +124,8 @@ struct Habits {
     redis: bool,
     /// Most queues keep results, and there are cancellations and schedules.
     statuses: bool,
+    /// Many queues delay their messages, or grant none alone.
+    sqs: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
     keys: Option<KeyHabits>,
 }
@@ -201,6 +207,7 @@ impl Generator {
             rabbitmq: seed % 11 < RABBITMQ_OF_ELEVEN,
             redis: seed % 13 < REDIS_OF_THIRTEEN,
             statuses: seed % 17 < STATUSES_OF_SEVENTEEN,
+            sqs: seed % 19 < SQS_OF_NINETEEN,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
                 .then(|| KeyHabits::new(&mut dice)),
@@ -284,6 +291,7 @@ impl Generator {
             for command in self.with_streams(model, command) {
                 let command = self.with_keys(model, command);
                 let command = self.with_newer_scalars(model, command);
+                let command = self.with_sqs(model, command);
                 for command in self.with_rabbitmq(model, command) {
                     commands.extend(self.with_labels(model, command));
                 }

@@ -73,13 +73,17 @@ impl Model {
         let message = queue.message_mut(offset);
         let is_last = limit > 1 && message.deliveries >= limit;
         message.deliveries -= 1;
-        if is_last && !is_nack && !is_next_alone(&settings, message) {
+        let is_crash = is_last && !is_nack;
+        if is_crash && !settings.no_isolation && !is_next_alone(&settings, message) {
             message.nacks = 0;
             self.reached("last delivery repeated alone");
             return true;
         }
         message.nacks = message.nacks.min(message.deliveries) + u32::from(is_nack);
         message.deliveries += 1;
+        if is_crash && settings.no_isolation {
+            self.reached("last delivery counted without isolation");
+        }
         false
     }
 

@@ -25,7 +25,7 @@ impl Model {
     pub(super) fn create_group(&mut self, c: &CreateGroup) -> Answer {
         check_name("stream", &c.stream)?;
         check_name("group", &c.group)?;
-        check_group_settings(&c.stream, &c.settings)?;
+        check_group_settings(&c.stream, &c.settings, self.version)?;
         let stream = self.need_stream(&c.namespace, &c.stream)?;
         let name = join_group(&c.stream, &c.group);
         if let Some(there) = self.queue(&c.namespace, &name) {

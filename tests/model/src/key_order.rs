@@ -23,6 +23,8 @@ pub struct KeyOrder {
     leases: BTreeMap<(QueueId, Offset), Lease>,
     /// The highest `key_prefetch` that each session ever asked for.
     sessions: BTreeMap<SessionId, u32>,
+    /// The queues whose `delivery_delay_ms` somebody asked to change, by namespace and name. A cancel may break the order there.
+    changed_delays: BTreeSet<(String, String)>,
 }
 
 /// A message with a key, as it was published.
@@ -69,6 +71,10 @@ impl KeyOrder {
                     for grant in grants {
                         queues.extend(self.see_grant(grant, &holder, c.key_prefetch));
                     }
+                }
+                (Command::UpdateQueue(c), _) if c.changes.delivery_delay_ms.is_some() => {
+                    self.changed_delays
+                        .insert((c.namespace.clone(), c.queue.clone()));
                 }
                 (Command::AsConsumer(c), Outcome::Held { messages, .. }) => {
                     queues.extend(self.see_held(state, c, messages));
@@ -170,18 +176,20 @@ impl KeyOrder {
         }
         keys.retain(|_, messages| messages.len() > 1);
         for (key, messages) in &keys {
-            let checked = self.check_key(id, messages);
+            let checked = self
+                .check_holder(id, messages)
+                .and_then(|()| self.check_order(state, id, messages));
             checked.map_err(|what| format!("{key:?} of queue {id} {what}"))?;
         }
         Ok(keys.len() as u64)
     }
 
     /// `messages` are those of one key, by offset.
-    fn check_key(&self, id: QueueId, messages: &[Peeked]) -> Result<(), String> {
+    fn check_holder(&self, id: QueueId, messages: &[Peeked]) -> Result<(), String> {
         let in_flight = messages
             .iter()
             .filter(|m| m.state == MessageState::InFlight);
-        let leases = in_flight.clone().map(|m| self.leases.get(&(id, m.offset)));
+        let leases = in_flight.map(|m| self.leases.get(&(id, m.offset)));
         let leases: Option<Vec<&Lease>> = leases.collect();
         let leases = leases.ok_or("has a message in flight that nobody got")?;
         if leases.iter().any(|lease| lease.holder != leases[0].holder) {
@@ -193,6 +201,25 @@ impl KeyOrder {
         {
             return Err(format!("has more in flight than was asked for: {leases:?}"));
         }
+        Ok(())
+    }
+
+    /// `messages` are those of one key, by offset.
+    fn check_order(&self, state: &State, id: QueueId, messages: &[Peeked]) -> Result<(), String> {
+        let queue = state.queue_by_id(id).ok_or("is in no queue")?;
+        if self
+            .changed_delays
+            .contains(&(queue.namespace.to_owned(), queue.name.to_owned()))
+        {
+            return Ok(());
+        }
+        // What a queue does not delay overtakes what it does.
+        let skips_delay = |m: &Peeked| {
+            queue.settings.delivery_delay_ms.is_some()
+                && (!m.deaths.is_empty()
+                    || m.redriven_by.is_some()
+                    || self.messages[&m.message_id].is_delayed)
+        };
         // What was given up once has lost its place, unless it held its key.
         let is_unfinished = |m: &&Peeked| {
             matches!(m.state, MessageState::Ready | MessageState::Delayed)
@@ -204,8 +231,10 @@ impl KeyOrder {
         let Some(first) = messages.iter().find(is_unfinished) else {
             return Ok(());
         };
-        let mut later = in_flight.filter(|m| m.offset > first.offset);
-        match later.find(|m| !self.messages[&m.message_id].replaces) {
+        let mut later = messages
+            .iter()
+            .filter(|m| m.state == MessageState::InFlight && m.offset > first.offset);
+        match later.find(|m| !self.messages[&m.message_id].replaces && !skips_delay(m)) {
             Some(later) => Err(format!("has {later:?} in flight before {first:?}")),
             None => Ok(()),
         }

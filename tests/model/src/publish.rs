@@ -51,6 +51,8 @@ struct Stored {
     bytes: u64,
     priority: u8,
     ready_at: Option<WallTime>,
+    /// It has no time of its own and replaces nothing, so each queue says when it is ready.
+    is_up_to_queue: bool,
     ttl_ms: Option<u64>,
     key: Option<KeyHash>,
     deduplication_id: Option<DeduplicationHash>,
@@ -376,8 +378,9 @@ impl Model {
         trial: &mut Trial,
     ) -> Result<(), Rejection> {
         let coming = &mut trial.coming;
-        let message = Load::one(stored.bytes, stored.ready_at.is_none());
+        let load_in = |id| Load::one(stored.bytes, self.ready_in(id, stored).is_none());
         for id in queues.iter().filter(|_| self.has_limits()) {
+            let message = load_in(*id);
             let others = coming.get(id).copied().unwrap_or_default();
             if let Some((queue, old)) = &trial.replaced
                 && queue == id
@@ -399,9 +402,30 @@ impl Model {
         }
         for id in queues {
             let others = coming.entry(*id).or_default();
-            *others = others.and(message);
+            *others = others.and(load_in(*id));
         }
         Ok(())
+    }
+
+    /// When a message is ready in one of its queues; none if it is at once.
+    fn ready_in(&self, id: QueueId, stored: &Stored) -> Option<WallTime> {
+        match stored.is_up_to_queue {
+            true => self.delayed_until(id),
+            false => stored.ready_at,
+        }
+    }
+
+    /// A queue delays the message that is about to get this offset.
+    fn delay(&mut self, id: QueueId, offset: Offset, stored: &Stored) {
+        let queue = self.queue_mut(id);
+        if stored.key.is_some() {
+            queue.last_delayed_with_key = Some(offset);
+        }
+        let place = match queue.settings.delivery_delay_ms {
+            Some(_) => "delayed by its queue",
+            None => "delayed behind a key after the queue's delay was removed",
+        };
+        self.reached(place);
     }
 
     fn stored(&self, c: &Publish) -> Vec<Stored> {
@@ -420,6 +444,9 @@ impl Model {
                 bytes,
                 priority: priority(run),
                 ready_at: self.ready_at(&run.timing),
+                is_up_to_queue: run.timing.delay_ms == 0
+                    && run.timing.deliver_at.is_none()
+                    && c.takes.is_none(),
                 ttl_ms: run.timing.ttl_ms,
                 key: key(k),
                 deduplication_id: id(k),
@@ -463,18 +490,20 @@ impl Model {
                         fence: None,
                         granted_at: None,
                         alone: false,
-                        phase: match stored.ready_at {
-                            Some(at) => Phase::Scheduled { at },
-                            None => Phase::Ready,
-                        },
+                        phase: Phase::Ready,
                     };
                     for queue in &queues {
-                        let expires_at = self.end_of(*queue, stored.ready_at, stored.ttl_ms);
+                        let ready_at = self.ready_in(*queue, stored);
+                        let expires_at = self.end_of(*queue, ready_at, stored.ttl_ms);
                         let (message, offset) = (message.clone(), self.queues[queue].end());
+                        if stored.is_up_to_queue && ready_at.is_some() {
+                            self.delay(*queue, offset, stored);
+                        }
                         self.append(
                             *queue,
                             Message {
                                 expires_at,
+                                phase: ready_at.map_or(Phase::Ready, |at| Phase::Scheduled { at }),
                                 ..message
                             },
                         );

@@ -224,6 +224,7 @@ impl Model {
             line: Vec::new(),
             active: None,
             alone_next: false,
+            last_delayed_with_key: None,
             kept_free: None,
             kept_free_until: None,
             allowed: 0,
@@ -252,7 +253,7 @@ impl Model {
             queue.refuse_stream()?;
         }
         match split_group(&queue.name) {
-            (stream, Some(_)) => check_group_settings(stream, &settings)?,
+            (stream, Some(_)) => check_group_settings(stream, &settings, self.version)?,
             (_, None) => check_queue_settings(&settings, self.version)?,
         }
         if queue.stream.is_none() {

@@ -31,7 +31,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 41] = [
+pub const SCENES: [(&str, Scene); 42] = [
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",
@@ -64,6 +64,10 @@ pub const SCENES: [(&str, Scene); 41] = [
         times::much_too_much,
     ),
     ("delays in many queues", times::many_queues),
+    (
+        "a queue's delay is removed while a key waits",
+        times::removed_delay,
+    ),
     ("many leases that an operator ends", letters::many_holders),
     ("a message that dies in many queues", many_deaths),
     ("more receive attempts than are remembered", many_attempts),

@@ -32,6 +32,7 @@ pub(super) fn deliveries_max(settings: &QueueSettings) -> u32 {
 pub(super) fn is_next_alone(settings: &QueueSettings, message: &Message) -> bool {
     let next = u64::from(message.deliveries.saturating_sub(message.nacks)) + 1;
     match u64::from(deliveries_max(settings)) {
+        _ if settings.no_isolation => false,
         0 => next >= 5,
         max => next >= 2 && 2 * next >= max,
     }
@@ -112,6 +113,8 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.max_priority, new.max_priority);
     put(&mut old.rabbitmq_rules, new.rabbitmq_rules);
     put(&mut old.keep_results_ms, new.keep_results_ms);
+    put(&mut old.delivery_delay_ms, new.delivery_delay_ms);
+    put(&mut old.no_isolation, new.no_isolation);
     put(&mut old.deduplication, new.deduplication);
     put(
         &mut old.deduplication_window_ms,
@@ -146,12 +149,14 @@ pub(super) fn check_queue_settings(
     let is_work = has_keys && settings.kind == QueueKind::Work;
     check_keys_and_ids(settings, [is_work, is_work, has_keys])?;
     check_rabbitmq_settings(settings, is_work && version >= 4)?;
-    check_keep_results(settings, is_work && version >= 4)
+    check_keep_results(settings, is_work && version >= 4)?;
+    check_sqs_settings(settings, [is_work && version >= 4; 2])
 }
 
 pub(super) fn check_group_settings(
     stream: &str,
     settings: &QueueSettings,
+    version: u32,
 ) -> Result<(), Rejection> {
     let not_its = [
         "settings.kind",
@@ -168,7 +173,22 @@ pub(super) fn check_group_settings(
     }
     check_keys_and_ids(settings, [true, false, false])?;
     check_rabbitmq_settings(settings, false)?;
-    check_keep_results(settings, false)
+    check_keep_results(settings, false)?;
+    check_sqs_settings(settings, [false, version >= 4])
+}
+
+fn check_sqs_settings(
+    settings: &QueueSettings,
+    [may_delay, may_not_isolate]: [bool; 2],
+) -> Result<(), Rejection> {
+    let is_good = |ms| may_delay && (1..=limits::DELAY_MS_MAX).contains(&ms);
+    if !settings.delivery_delay_ms.is_none_or(is_good) {
+        return Err(invalid("settings.delivery_delay_ms"));
+    }
+    match may_not_isolate || !settings.no_isolation {
+        true => Ok(()),
+        false => Err(invalid("settings.no_isolation")),
+    }
 }
 
 fn check_keep_results(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {
@@ -332,7 +352,11 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         "max_deliveries" => !same_deliveries,
         "retry_backoff" => !same_backoff,
         "deduplication_window_ms" => !same_window,
-        "auto_delete" | "max_priority" | "rabbitmq_rules" if wanted.1 == *unset => false,
+        "auto_delete" | "max_priority" | "rabbitmq_rules" | "no_isolation"
+            if wanted.1 == *unset =>
+        {
+            false
+        }
         _ => there != wanted,
     });
     differ.map(|((name, _), _)| name).collect()

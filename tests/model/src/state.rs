@@ -171,6 +171,8 @@ pub struct Queue {
     pub active: Option<SessionId>,
     /// The next turn is that of a message which is granted alone.
     pub alone_next: bool,
+    /// The newest message with a key that it has delayed.
+    pub last_delayed_with_key: Option<Offset>,
     /// Who in line gets nothing more, to be free for such a message.
     pub kept_free: Option<SessionId>,
     /// Until when; or until when somebody was kept free in vain the last time.

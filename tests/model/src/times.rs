@@ -17,6 +17,18 @@ impl Model {
         (self.has_limits() && at > now).then_some(at)
     }
 
+    /// Until when a queue delays a message that is published now without a time of its own; none if it does not.
+    pub(super) fn delayed_until(&self, id: QueueId) -> Option<WallTime> {
+        let queue = &self.queues[&id];
+        let delay_ms = queue.settings.delivery_delay_ms;
+        let until = self.wall_now.plus_ms(delay_ms.unwrap_or(0));
+        let last = queue.last_delayed_with_key.and_then(|at| queue.message(at));
+        match last.map(|message| message.phase) {
+            Some(Phase::Scheduled { at }) => Some(at.max(until)),
+            _ => delay_ms.and(Some(until)),
+        }
+    }
+
     /// When a message expires that comes to a queue and is ready there at a time.
     pub(super) fn end_of(
         &self,

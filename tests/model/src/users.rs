@@ -220,8 +220,9 @@ impl Model {
 
     fn keep_users(&mut self, users: Users) -> Result<(), Rejection> {
         let lasts = |user: &UserRow| {
-            let logs_in =
-                user.name == ANONYMOUS || user.secrets.iter().any(|s| s.ends_at.is_none());
+            let secrets = user.secrets.iter();
+            let mut managing = secrets.filter(|s| s.kind != SecretKind::ACCESS_KEY);
+            let logs_in = user.name == ANONYMOUS || managing.any(|s| s.ends_at.is_none());
             logs_in && !user.disabled && user.permissions.iter().any(|p| p.right == Right::Admin)
         };
         if self.users.values().any(lasts) && !users.values().any(lasts) {

@@ -27,7 +27,9 @@ pub struct Project {
     metrics: BTreeMap<NodeId, u16>,
     /// The file of the CA, if the nodes have TLS.
     pub ca: Option<PathBuf>,
-    /// The file of `deploy` that is added to `compose.yaml`.
+    /// The file of `deploy` with the services.
+    file: &'static str,
+    /// The file of `deploy` that is added to it.
     pub overlay: Option<&'static str>,
 }
 
@@ -51,6 +53,7 @@ impl Project {
             ports,
             metrics,
             ca: None,
+            file: "compose.yaml",
             overlay: None,
         }
     }
@@ -61,6 +64,14 @@ impl Project {
         self.environment.insert(name, folder.display().to_string());
         self.overlay = Some("compose.tls.yaml");
         self.ca = Some(folder.join("ticketrail-ca.pem"));
+    }
+
+    /// Takes `compose.sqs-test.yaml` in place of the cluster, and returns the address of its one node.
+    pub fn stand_in_for_sqs(&mut self) -> String {
+        let (name, port) = ("TICKETRAIL_SQS_1".to_owned(), ports::free());
+        self.environment.insert(name, port.to_string());
+        self.file = "compose.sqs-test.yaml";
+        format!("127.0.0.1:{port}")
     }
 
     /// Where a watcher outside reaches a node.
@@ -120,7 +131,7 @@ impl Project {
             .iter()
             .map(|&one| one.to_owned())
             .collect();
-        let file = deploy("compose.yaml").display().to_string();
+        let file = deploy(self.file).display().to_string();
         all.extend(["--project-name", &self.name, "--file", &file].map(str::to_owned));
         if let Some(overlay) = self.overlay {
             let file = deploy(overlay).display().to_string();

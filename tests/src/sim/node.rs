@@ -343,6 +343,7 @@ impl SimNode {
             cluster_id: CLUSTER,
             voters: options.nodes as usize,
             first_admin: None,
+            signing_key: None,
             admission: AdmissionConfig {
                 publish_bytes_max: WAITING_BYTES_MAX,
                 connection_bytes_max: WAITING_BYTES_MAX,

@@ -115,7 +115,7 @@ async fn create_queue_and_user(admin: Handle) -> String {
     };
     let created = admin.create_user(admin.valid(user), deadline()).await;
     let user = created.expect("the user is created").value;
-    user.token.expect("it has a token")
+    user.issued.token
 }
 
 async fn change(node: &Reachable, allow: Vec<Permission>, disallow: Vec<Permission>) {

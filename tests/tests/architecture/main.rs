@@ -26,6 +26,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("rabbitmq", &["api"]),
     ("amqp", &["core", "proto", "broker", "gateway", "rabbitmq"]),
     ("redis", &["core", "proto", "broker", "gateway"]),
+    ("sqs", &["core", "proto", "broker", "gateway"]),
     (
         "server",
         &[
@@ -42,14 +43,14 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "redis", "server",
-            "hints",
+            "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "redis", "sqs",
+            "server", "hints",
         ],
     ),
 ];
 
 /// The crates that each serve one protocol to clients.
-const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis"];
+const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];

@@ -14,13 +14,14 @@ const GUARANTEES: &str = "tests/guarantees.md";
 const LIMITS_PAGE: &str = "docs/limits.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 /// Where the limits are.
-const LIMITS: [&str; 6] = [
+const LIMITS: [&str; 7] = [
     "crates/broker/src/input/limits.rs",
     "crates/core/src/data/limits.rs",
     "crates/gateway/src/limits.rs",
     "crates/grpc/src/limits.rs",
     "crates/server/src/limits.rs",
     "crates/redis/src/limits.rs",
+    "crates/sqs/src/limits.rs",
 ];
 /// Where tests are.
 const TESTED: [&str; 3] = ["crates", "tests", "jepsen-like"];

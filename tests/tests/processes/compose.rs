@@ -1,8 +1,10 @@
 //! The shipped containers: the cluster of `deploy/compose.yaml` from the image of `deploy/Dockerfile`, with clients outside,
-//! the death of its leader, and an upgrade of one node after the other. Then the same cluster with TLS, and with authentication.
+//! the death of its leader, and an upgrade of one node after the other. Then the same cluster with TLS, and with authentication,
+//! and the node that stands in for SQS.
 
 mod encrypted;
 mod secured;
+mod sqs;
 
 use std::collections::BTreeSet;
 use std::time::{Instant, SystemTime};
@@ -66,6 +68,9 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     let with_tls = Project::new(compose.clone(), &format!("{name}-tls"), images.tag(1));
     encrypted::serves_only_with_tls(with_tls).await;
     stopwatch.done("with TLS");
+    let for_tests = Project::new(compose.clone(), &format!("{name}-sqs"), images.tag(1));
+    sqs::stands_in_for_amazon(for_tests).await;
+    stopwatch.done("in the place of SQS");
     let secure = Project::new(compose, &format!("{name}-secure"), images.tag(1));
     secured::requires_credentials_from_the_start(secure).await;
     stopwatch.done("with TLS and authentication");

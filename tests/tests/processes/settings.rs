@@ -150,6 +150,11 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
         ),
         ("redis.namespace", config.redis.namespace.clone()),
         ("redis.allow_flush", config.redis.allow_flush.to_string()),
+        ("sqs.namespace", config.sqs.namespace.clone()),
+        (
+            "sqs.keep_encryption_attributes",
+            config.sqs.keep_encryption_attributes.to_string(),
+        ),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),
         (
             "limits.batch_messages_max",
@@ -298,7 +303,10 @@ fn setting_of(flag: &str) -> String {
     let words = flag.trim_start_matches("--").replace('-', "_");
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
-        Some((section @ ("amqp" | "console" | "log" | "metrics" | "redis" | "tls"), rest)) => {
+        Some((
+            section @ ("amqp" | "console" | "log" | "metrics" | "redis" | "sqs" | "tls"),
+            rest,
+        )) => {
             format!("{section}.{rest}")
         }
         _ => words,

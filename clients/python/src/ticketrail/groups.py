@@ -10,7 +10,7 @@ from ticketrail import arguments
 from ticketrail.arguments import Seconds
 from ticketrail.client import Client, Plan
 from ticketrail.queues import delete
-from ticketrail.settings import GroupOptions, changed, declared
+from ticketrail.settings import GroupOptions, changed, check_known, declared
 from ticketrail.streams import Position, position
 from ticketrail.v1 import stream_service_pb2 as protos
 from ticketrail.v1.stream_service_pb2 import Group, SeekGroupResponse
@@ -53,7 +53,9 @@ def create_group(
         start=position("start", start),
         settings=declared(settings),
     )
-    return (yield from self._line.call(request, protos.CreateGroupResponse, self._line.end(timeout))).group
+    end = self._line.end(timeout)
+    yield from check_known(self, request.settings, end)
+    return (yield from self._line.call(request, protos.CreateGroupResponse, end)).group
 
 
 def update_group(
@@ -65,7 +67,9 @@ def update_group(
     values, paths = changed(settings)
     stream, name = arguments.name("stream", stream), arguments.name("name", name)
     request = protos.UpdateGroupRequest(stream=stream, name=name, settings=values, update_mask=FieldMask(paths=paths))
-    return (yield from self._line.call(request, protos.UpdateGroupResponse, self._line.end(timeout))).group
+    end = self._line.end(timeout)
+    yield from check_known(self, values, end)
+    return (yield from self._line.call(request, protos.UpdateGroupResponse, end)).group
 
 
 def get_group(self: Client, stream: str, name: str, *, timeout: Seconds | None = None) -> Plan[Group]:

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 BACKOFF_S = 1
 BACKOFF_MAX_S = 60
 RETENTION_LIMITS = ("max_age", "max_bytes", "max_messages")
-SETTINGS_OF_0_4_0 = ("auto_delete", "keep_results", "max_priority", "rabbitmq_rules")
+SETTINGS_OF_0_4_0 = ("auto_delete", "delivery_delay", "keep_results", "max_priority", "no_isolation", "rabbitmq_rules")
 STATE_VERSION_OF_0_3_0 = 3
 
 
@@ -48,12 +48,14 @@ class GroupOptions(TypedDict, total=False):
     messages_per_second: float | None
     single_active_consumer: bool | None
     idle_expiry: Seconds | None
+    no_isolation: bool | None
 
 
 class QueueOptions(GroupOptions, total=False):
     """The settings of a work queue. `Cluster.create_queue` describes them."""
 
     message_ttl: Seconds | None
+    delivery_delay: Seconds | None
     max_messages: int | None
     max_bytes: int | None
     overflow: Literal["reject_publish", "drop_head", "dead_letter_head"] | None
@@ -105,6 +107,7 @@ def create_queue(
         retry_backoff_jitter: Each wait is shortened by up to this many percent; by default 25.
         retry_backoff_first_at_once: By default the first retry has no wait, and the waits begin with the second.
         message_ttl: A message expires this long after it first became ready; by default never.
+        delivery_delay: A published message without a `delay` or `at` becomes ready after this time; by default at once.
         max_messages: The maximum number of messages that the queue holds; by default no limit.
         max_bytes: The same in bytes.
         overflow: What a full queue does: "reject_publish" (the default), "drop_head" or "dead_letter_head".
@@ -121,6 +124,7 @@ def create_queue(
         auto_delete: The queue is deleted, with its messages, when its last consumer leaves.
         max_priority: From 4 to 31. A higher priority counts as this one, and one below 4 counts as 4.
         rabbitmq_rules: The queue behaves like one that an AMQP client declares.
+        no_isolation: No message is delivered alone, even if it may have crashed its workers.
         labels: Texts to keep with the queue. They are not settings, and are set even if it exists.
 
     Raises:
@@ -258,6 +262,8 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "auto_delete": ("auto_delete", arguments.flag),
     "max_priority": ("max_priority", partial(arguments.whole, least=4, most=31)),
     "rabbitmq_rules": ("rabbitmq_rules", arguments.flag),
+    "delivery_delay": ("delivery_delay", arguments.duration),
+    "no_isolation": ("no_isolation", arguments.flag),
 }
 
 

@@ -34,7 +34,7 @@ use self::request::Api;
 const PROTOCOL: &str = "amqp-management";
 
 /// RabbitMQ's HTTP API, to read.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Management;
 

@@ -337,7 +337,7 @@ pub struct Client {
     /// The user of its last call. Since release 0.3.0.
     #[prost(string, tag = "9")]
     pub user: ::prost::alloc::string::String,
-    /// The protocol that it speaks: `grpc`, `amqp`, `amqp-management` or `redis`. Since release 0.4.0.
+    /// The protocol that it speaks: `grpc`, `amqp`, `amqp-management`, `redis` or `sqs`. Since release 0.4.0.
     #[prost(string, tag = "10")]
     pub protocol: ::prost::alloc::string::String,
 }
@@ -1890,6 +1890,7 @@ pub struct Properties {
     pub ttl: ::core::option::Option<::prost_types::Duration>,
     /// The message becomes ready this long after its commit, at its original place in the queue: 0..1 year. Cannot be combined with
     /// `deliver_at`. Until then, PublisherService.CancelDelayed can remove the message.
+    /// Without either, or with 0, the queue's `delivery_delay` applies.
     #[prost(message, optional, tag = "3")]
     pub delay: ::core::option::Option<::prost_types::Duration>,
     /// The message becomes ready at this UTC time, at most 1 year ahead. A time in the past means now. Cannot be combined with
@@ -1923,7 +1924,7 @@ pub struct Properties {
     /// The name of the queue to send replies to. Up to 255 bytes, passed through.
     #[prost(string, tag = "9")]
     pub reply_to: ::prost::alloc::string::String,
-    /// Further properties, which mostly AMQP clients set. Since release 0.4.0.
+    /// Further properties, which mostly AMQP and SQS clients set. Since release 0.4.0.
     #[prost(message, optional, boxed, tag = "10")]
     pub extra: ::core::option::Option<::prost::alloc::boxed::Box<ExtraProperties>>,
 }
@@ -1955,6 +1956,9 @@ pub struct ExtraProperties {
     /// Copy it with the message. A property that you change takes precedence over it.
     #[prost(bytes = "bytes", tag = "8")]
     pub amqp: ::prost::bytes::Bytes,
+    /// What SQS and SNS know of a message and no other field holds: opaque, up to 8 KiB. Copy it with the message.
+    #[prost(bytes = "bytes", tag = "9")]
+    pub aws: ::prost::bytes::Bytes,
 }
 /// An exchange, and the routing key with which a message was sent to it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2942,7 +2946,7 @@ pub struct QueueConsumer {
     /// The credit of a subscription; 0 for a program that calls Receive.
     #[prost(uint32, tag = "11")]
     pub prefetch: u32,
-    /// The protocol that it speaks: `grpc`, `amqp` or `redis`. Empty if its node did not report it. Since release 0.4.0.
+    /// The protocol that it speaks: `grpc`, `amqp`, `redis` or `sqs`. Empty if its node did not report it. Since release 0.4.0.
     #[prost(string, tag = "12")]
     pub protocol: ::prost::alloc::string::String,
 }
@@ -6295,7 +6299,7 @@ pub struct QueueSettings {
     /// answer, a message is delivered alone: its consumer has no other message meanwhile. A nack does
     /// not count towards that. A crash uses up the last delivery only of a message that was alone.
     /// With 1 there is no such protection: if a consumer crashes, all its unsettled messages run out
-    /// of retries. Use `prefetch` 1 then.
+    /// of retries. Use `prefetch` 1 then. `no_isolation` turns the protection off.
     #[prost(uint32, optional, tag = "3")]
     pub max_deliveries: ::core::option::Option<u32>,
     /// The wait before a failed message is ready again. By default there is no wait after the first failure, then 1 s, doubling up
@@ -6387,6 +6391,19 @@ pub struct QueueSettings {
     /// StatusService. A change applies to messages that end afterwards. Only for work queues. Since release 0.4.0.
     #[prost(message, optional, tag = "22")]
     pub keep_results: ::core::option::Option<::prost_types::Duration>,
+    /// A published message becomes ready this long after its commit: 1 ms..1 year; by default at once. Only for work queues. Since
+    /// release 0.4.0.
+    ///
+    /// * A message's own `delay` above 0, or its `deliver_at`, applies instead. Set a `deliver_at` in the past for no delay.
+    /// * Dead letters, and messages that are redriven, moved or replaced, do not wait.
+    /// * A change applies to messages that are published afterwards. But they wait at least as long as the newest message with an
+    ///   ordering key that the queue still delays, so that a shorter delay does not break the order of a key.
+    #[prost(message, optional, tag = "23")]
+    pub delivery_delay: ::core::option::Option<::prost_types::Duration>,
+    /// No message is delivered alone, and each unanswered delivery counts in full: see `max_deliveries`. Each queue that an SQS client
+    /// creates has it. For work queues and consumer groups. A declaration without it fits a queue that has it. Since release 0.4.0.
+    #[prost(bool, tag = "24")]
+    pub no_isolation: bool,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.
@@ -13348,8 +13365,8 @@ pub mod publisher_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-        /// removed already. Repeat the call to remove the rest.
+        /// Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+        /// of them may be removed already. Repeat the call to remove the rest.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND.
         pub async fn cancel_delayed(
@@ -13488,8 +13505,8 @@ pub mod publisher_service_server {
             tonic::Response<super::DeleteProducerResponse>,
             tonic::Status,
         >;
-        /// Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-        /// removed already. Repeat the call to remove the rest.
+        /// Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+        /// of them may be removed already. Repeat the call to remove the rest.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND.
         async fn cancel_delayed(
@@ -16254,8 +16271,8 @@ pub struct Permission {
     #[prost(string, tag = "4")]
     pub group: ::prost::alloc::string::String,
 }
-/// A credential: a token, a password or the name of a client certificate. Its value cannot be read
-/// back.
+/// A credential: a token, a password, an access key or the name of a client certificate. Its value
+/// cannot be read back.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Secret {
     /// 16 hexadecimal digits. A token contains its id.
@@ -16276,6 +16293,14 @@ pub struct Secret {
     /// For a session (see AddSecret), the id of its password. Since release 0.4.0.
     #[prost(string, tag = "6")]
     pub session_of: ::prost::alloc::string::String,
+    /// For an access key, what AWS SDKs call its id: `TRAK`, then `id` in capitals. Since release
+    /// 0.4.0.
+    #[prost(string, tag = "7")]
+    pub access_key_id: ::prost::alloc::string::String,
+    /// For an access key, the namespace of its requests. Empty means the setting `sqs.namespace` of
+    /// the node that receives them. Since release 0.4.0.
+    #[prost(string, tag = "8")]
+    pub namespace: ::prost::alloc::string::String,
 }
 /// A credential to add.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16285,7 +16310,7 @@ pub struct NewSecret {
     #[prost(message, optional, tag = "4")]
     pub valid_for: ::core::option::Option<::prost_types::Duration>,
     /// Its kind. Required.
-    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3")]
+    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3, 5")]
     pub kind: ::core::option::Option<new_secret::Kind>,
 }
 /// Nested message and enum types in `NewSecret`.
@@ -16303,7 +16328,18 @@ pub mod new_secret {
         /// The name in a client certificate: its common name, or one of its DNS or URI names. 1..255 bytes, and no other user's.
         #[prost(string, tag = "3")]
         CertificateName(::prost::alloc::string::String),
+        /// The cluster generates an access key, and returns its secret once. Since release 0.4.0.
+        #[prost(message, tag = "5")]
+        AccessKey(super::NewAccessKey),
     }
+}
+/// An access key to add. The node derives its secret from the file `sqs.signing_key_file`, which
+/// must be the same on all nodes. A node without that file refuses with INVALID_FIELD.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NewAccessKey {
+    /// See Secret. The namespace must exist.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
 }
 /// A person or a program.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -16380,6 +16416,10 @@ pub struct CreateUserResponse {
     /// The commit position of the creation.
     #[prost(message, optional, tag = "3")]
     pub position: ::core::option::Option<CommitPosition>,
+    /// The secret of the access key, if one was asked for. No call returns it again. Since release
+    /// 0.4.0.
+    #[prost(string, tag = "4")]
+    pub secret_access_key: ::prost::alloc::string::String,
 }
 /// Asks for a user.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16498,6 +16538,10 @@ pub struct AddSecretResponse {
     /// The commit position of the change.
     #[prost(message, optional, tag = "4")]
     pub position: ::core::option::Option<CommitPosition>,
+    /// The secret of the access key, if one was asked for. No call returns it again. Since release
+    /// 0.4.0.
+    #[prost(string, tag = "5")]
+    pub secret_access_key: ::prost::alloc::string::String,
 }
 /// Asks to revoke a credential.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16779,6 +16823,9 @@ pub enum SecretKind {
     Password = 2,
     /// A client certificate with a certain name.
     Certificate = 3,
+    /// A key with which AWS SDKs sign their requests to the SQS port. It works with no other protocol.
+    /// Since release 0.4.0.
+    AccessKey = 4,
 }
 impl SecretKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -16791,6 +16838,7 @@ impl SecretKind {
             Self::Token => "SECRET_KIND_TOKEN",
             Self::Password => "SECRET_KIND_PASSWORD",
             Self::Certificate => "SECRET_KIND_CERTIFICATE",
+            Self::AccessKey => "SECRET_KIND_ACCESS_KEY",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -16800,6 +16848,7 @@ impl SecretKind {
             "SECRET_KIND_TOKEN" => Some(Self::Token),
             "SECRET_KIND_PASSWORD" => Some(Self::Password),
             "SECRET_KIND_CERTIFICATE" => Some(Self::Certificate),
+            "SECRET_KIND_ACCESS_KEY" => Some(Self::AccessKey),
             _ => None,
         }
     }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use ticketrail_core::{Act, NodeId, Right, SecretId, SecretKind, UserId, UserRow};
+use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, RequiredRight};
 
 use super::Access;
@@ -42,6 +43,8 @@ struct Login {
     user: UserId,
     name: String,
     key: Option<u128>,
+    /// The namespace of the access key that the caller logged in with.
+    namespace: Option<String>,
     /// Cached counters for the rights that `anonymous` most recently used on this connection.
     recent: Recent,
 }
@@ -54,8 +57,11 @@ impl Caller {
         proof: Proof,
     ) -> Self {
         let row = account.row();
+        let mut namespace = None;
         if let Proof::Secret(secret, _) = proof {
             access.activity.secret_opened(secret, &row.name, source);
+            let secret = row.secrets.iter().find(|own| own.id == secret);
+            namespace = secret.and_then(Verifier::of).map(|key| key.namespace);
         }
         Self(Arc::new(Login {
             access: Arc::clone(access),
@@ -65,6 +71,7 @@ impl Caller {
             user: row.id,
             name: row.name.clone(),
             key: matches!(proof, Proof::Secret(..)).then_some(row.key),
+            namespace: namespace.filter(|name| !name.is_empty()).map(str::to_owned),
             recent: Recent::default(),
         }))
     }
@@ -85,6 +92,12 @@ impl Caller {
     #[must_use]
     pub fn key(&self) -> Option<u128> {
         self.0.key
+    }
+
+    /// The namespace of the caller's access key, if it logged in with a key that has one.
+    #[must_use]
+    pub fn namespace(&self) -> Option<&str> {
+        self.0.namespace.as_deref()
     }
 
     /// The caller's current user record. It has no permissions if the login is no longer valid.

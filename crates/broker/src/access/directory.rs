@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
-use ticketrail_core::{ANONYMOUS, Command, SecretId, SecretKind, State, UserRow, WallTime};
+use ticketrail_core::{ANONYMOUS, Command, Secret, SecretId, SecretKind, State, UserRow, WallTime};
 use tokio::sync::Notify;
 
 use super::open_to::OpenTo;
@@ -213,6 +213,20 @@ impl Directory {
         Some((Arc::clone(index.by_secret.get(secret)?), *secret))
     }
 
+    /// The valid access key that was created last.
+    pub(super) fn newest_access_key(&self) -> Option<Secret> {
+        let accounts: Vec<_> = lock(&self.index).by_name.values().cloned().collect();
+        let newest_of = |account: &Arc<Account>| {
+            let current = account.current.load();
+            let mut newest_first = current.row.secrets.iter().rev();
+            let works = |one: &Secret| current.working.contains(&one.id);
+            let key = newest_first.find(|one| one.kind == SecretKind::ACCESS_KEY && works(one));
+            key.cloned()
+        };
+        let keys = accounts.iter().filter_map(newest_of);
+        keys.max_by_key(|key| key.created_at)
+    }
+
     fn change(&self, change: impl FnOnce(&mut Index)) {
         let mut index = lock(&self.index);
         change(&mut index);
@@ -290,7 +304,7 @@ fn user_changed_by(command: &Command) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use ticketrail_core::{Secret, UserId};
+    use ticketrail_core::UserId;
 
     use super::*;
 

@@ -8,6 +8,7 @@ use ticketrail_core::{NodeId, Permission, Right, SecretId, SecretKind, UserRow};
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout_at};
 
+use super::access_keys::Signature;
 use super::caller::{Caller, Proof};
 use super::directory::Account;
 use super::guesses::host_of;
@@ -35,12 +36,19 @@ pub enum Credentials<'a> {
         /// The password.
         password: &'a str,
     },
+    /// A request that names one of our access keys.
+    AccessKey {
+        /// The access key id.
+        id: &'a str,
+        /// The result of the protocol's check, which each request needs anew.
+        signature: Signature,
+    },
     /// Credentials that the protocol could not parse.
     Unreadable,
 }
 
 /// A login that failed.
-struct Failure {
+pub(super) struct Failure {
     /// The name of the user whose login failed; empty if no existing user was identified.
     user: String,
     /// The cause as shown to administrators, who may know more than the client.
@@ -49,7 +57,7 @@ struct Failure {
 }
 
 impl Failure {
-    fn new(cause: &'static str, problem: Problem) -> Self {
+    pub(super) fn new(cause: &'static str, problem: Problem) -> Self {
         let user = String::new();
         Self {
             user,
@@ -58,7 +66,7 @@ impl Failure {
         }
     }
 
-    fn of(self, account: Option<&Arc<Account>>) -> Self {
+    pub(super) fn of(self, account: Option<&Arc<Account>>) -> Self {
         let user = account.map(|account| account.row().name.clone());
         Self {
             user: user.unwrap_or_default(),
@@ -74,7 +82,7 @@ impl From<Problem> for Failure {
     }
 }
 
-type Found = Result<(Arc<Account>, Proof), Failure>;
+pub(super) type Found = Result<(Arc<Account>, Proof), Failure>;
 
 impl Access {
     /// Authenticates against the users that this node knows now. Catches up before it refuses.
@@ -120,7 +128,7 @@ impl Access {
             Credentials::Token(token) => !is_meant_as_token(token),
             Credentials::Password { password, .. } => TokenHash::of(password).is_none(),
             Credentials::Unreadable => true,
-            Credentials::None => false,
+            Credentials::None | Credentials::AccessKey { .. } => false,
         };
         match presented {
             Credentials::None => self.by_certificate(source, anonymous, deadline).await,
@@ -137,6 +145,13 @@ impl Access {
                 "the login cannot be read",
                 Problem::login_unreadable(),
             )),
+            Credentials::AccessKey { .. } if !source.is_private() => Err(Failure::new(
+                "an access key came without TLS",
+                Problem::access_key_unencrypted(),
+            )),
+            Credentials::AccessKey { id, signature } => {
+                self.by_access_key(id, signature, deadline).await
+            }
             _ if !source.is_private() => Err(Failure::new(
                 "a secret came without TLS",
                 Problem::login_unencrypted(source.tls_scheme()),
@@ -341,7 +356,7 @@ impl Access {
     }
 
     /// Why a correctly presented secret is not accepted.
-    fn why_not(&self, account: &Account, secret: SecretId) -> Option<&'static str> {
+    pub(super) fn why_not(&self, account: &Account, secret: SecretId) -> Option<&'static str> {
         let current = account.current.load_full();
         let mut secrets = current.row.secrets.iter();
         let end = secrets

@@ -6,6 +6,7 @@
 //!
 //! Start at `caller`, then `log_in`.
 
+pub(crate) mod access_keys;
 pub(crate) mod activity;
 pub(crate) mod caller;
 mod catch_up;
@@ -15,6 +16,7 @@ pub(crate) mod log_in;
 pub(crate) mod open_to;
 pub(crate) mod password;
 pub(crate) mod resource;
+pub(crate) mod signing_key;
 pub(crate) mod source;
 mod tallies;
 pub(crate) mod token;
@@ -24,6 +26,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+pub(crate) use self::access_keys::watch_signing_key;
 use self::activity::Activity;
 pub use self::caller::Caller;
 use self::catch_up::CatchUp;
@@ -32,6 +35,7 @@ use self::directory::Directory;
 use self::guesses::Guesses;
 use self::password::Hashers;
 pub use self::resource::Resource;
+use self::signing_key::SigningKey;
 use self::token::TokenHash;
 use crate::log::Log;
 
@@ -49,6 +53,7 @@ pub(crate) struct Access {
     guesses: Guesses,
     /// The token of the first user, from the node's settings.
     pub(crate) first_admin: Option<TokenHash>,
+    pub(crate) signing_key: Option<SigningKey>,
 }
 
 impl Access {
@@ -56,6 +61,7 @@ impl Access {
         log: Arc<Log>,
         directory: Arc<Directory>,
         first_admin: Option<TokenHash>,
+        signing_key: Option<SigningKey>,
     ) -> Self {
         Self {
             directory,
@@ -66,6 +72,7 @@ impl Access {
             catch_up: CatchUp::default(),
             guesses: Guesses::default(),
             first_admin,
+            signing_key,
         }
     }
 }

@@ -49,7 +49,13 @@ impl TokenHash {
 
 /// Whether the text starts like a token, even if it is truncated or damaged.
 pub(super) fn is_meant_as_token(text: &str) -> bool {
-    text.starts_with(PREFIX) || PREFIX.starts_with(text)
+    has_token_prefix(text) || PREFIX.starts_with(text)
+}
+
+/// Whether the text has the whole prefix of a token. A protocol that ignores the tokens of other systems tells ours by this.
+#[must_use]
+pub fn has_token_prefix(text: &str) -> bool {
+    text.starts_with(PREFIX)
 }
 
 /// Parses a secret's id from the hexadecimal form shown to users.
@@ -63,17 +69,23 @@ fn is_hex(text: &str, digits: usize) -> bool {
     text.len() == digits && text.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
+pub(super) fn bytes_of_hex(text: &str) -> Option<[u8; 32]> {
+    if !is_hex(text, 64) {
+        return None;
+    }
+    let mut bytes = [0; 32];
+    for (place, byte) in bytes.iter_mut().enumerate() {
+        *byte = u8::from_str_radix(&text[2 * place..][..2], 16).ok()?;
+    }
+    Some(bytes)
+}
+
 impl FromStr for TokenHash {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
-        let parts = text.split_once(':');
-        let (id, hash) = parts.filter(|(_, hash)| is_hex(hash, 64)).ok_or(())?;
-        let mut sha256 = [0; 32];
-        for (place, byte) in sha256.iter_mut().enumerate() {
-            *byte = u8::from_str_radix(&hash[2 * place..][..2], 16).map_err(drop)?;
-        }
-        let id = secret_id(id).ok_or(())?;
+        let (id, hash) = text.split_once(':').ok_or(())?;
+        let (id, sha256) = secret_id(id).zip(bytes_of_hex(hash)).ok_or(())?;
         Ok(Self { id, sha256 })
     }
 }

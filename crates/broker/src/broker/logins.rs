@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_core::{NodeId, UserRow};
+use ticketrail_core::{NodeId, SecretId, UserRow};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
@@ -81,6 +81,12 @@ impl Broker {
             return Err(Problem::new(Reason::NoLeader, message).retry_after(RETRY_AFTER));
         }
         Ok(())
+    }
+
+    /// The secret that an access key with this id has, whether or not it exists; `None` if this node has no signing key.
+    #[must_use]
+    pub fn secret_access_key(&self, id: SecretId) -> Option<String> {
+        Some(self.access().signing_key.as_ref()?.secret_of(id))
     }
 
     /// The caller for a connection that has shown the certificate of a node. It may ask for the status, and to be added and promoted.

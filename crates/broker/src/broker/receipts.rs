@@ -51,6 +51,13 @@ impl AuthorizedBroker {
         read.ok_or_else(|| Problem::invalid_field("receipt", must))
     }
 
+    /// Whether [`Self::settle`] accepts a receipt for this queue. For a protocol that answers each item of a batch by itself.
+    #[must_use]
+    pub fn accepts_receipt(&self, namespace: &str, queue: &str, receipt: &[u8]) -> bool {
+        self.read_receipt_of(&self.receipts(namespace, queue), receipt)
+            .is_ok()
+    }
+
     /// Reads a receipt that must belong to the queue of `receipts`.
     pub(crate) fn read_receipt_of(
         &self,

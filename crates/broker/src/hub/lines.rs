@@ -27,6 +27,8 @@ pub(crate) struct LineName {
 pub(crate) enum Awaited {
     /// An element of a list.
     Element,
+    /// A message of a work queue, or its end.
+    Lease,
     /// A message of a stream. Reading takes nothing away, so all get a turn.
     Message,
     /// A delivery of this group, or its end.
@@ -272,6 +274,9 @@ impl LineName {
             Awaited::Element => state
                 .queue(namespace, &self.queue)
                 .map_or(0, |view| takeable(&view)),
+            Awaited::Lease => state
+                .queue(namespace, &self.queue)
+                .map_or(u64::MAX, |view| takeable(&view)),
             Awaited::Delivery(group) => {
                 let group = state.queue(namespace, &join_group(&self.queue, group));
                 group.map_or(u64::MAX, |view| takeable(&view))

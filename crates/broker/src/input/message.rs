@@ -266,7 +266,9 @@ fn properties(properties: &v1::Properties) -> Result<(), Problem> {
     text(&extra.app_id, "properties.extra.app_id")?;
     text(&extra.user_id, "properties.extra.user_id")?;
     let max = limits::AMQP_PROPERTIES_BYTES_MAX;
-    at_most(extra.amqp.len(), max, "properties.extra.amqp")
+    at_most(extra.amqp.len(), max, "properties.extra.amqp")?;
+    let max = limits::AWS_PROPERTIES_BYTES_MAX;
+    at_most(extra.aws.len(), max, "properties.extra.aws")
 }
 
 #[cfg(test)]
@@ -370,6 +372,11 @@ mod tests {
                 |m| p(m).extra.get_or_insert_default().app_id = "x".repeat(256),
                 invalid,
                 "properties.extra.app_id",
+            ),
+            (
+                |m| p(m).extra.get_or_insert_default().aws = vec![0; 8_193].into(),
+                invalid,
+                "properties.extra.aws",
             ),
             (
                 |m| {

@@ -5,14 +5,14 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
-    AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
-    GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PRIORITIES,
-    RABBITMQ_RULES, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
-    TRANSACTIONS, USERS,
+    ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
+    ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
+    LETTERS_BY_OFFSET, PRIORITIES, RABBITMQ_RULES, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
+    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
-    ScheduleSettings, SessionMode, UserId, split_group,
+    ScheduleSettings, SecretKind, SessionMode, UserId, split_group,
 };
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::v1;
@@ -185,15 +185,18 @@ fn of_permission(permission: &Permission) -> Needs {
 }
 
 fn of_secret(secret: &NewSecret) -> Needs {
-    // `kind` needs no version check: the state machine stores any kind of secret without interpreting it.
     let NewSecret {
         id: _,
-        kind: _,
+        kind,
         verifier: _,
         valid_for_ms: _,
         made_with,
     } = secret;
-    A_USER.and(since(CREDENTIAL_CHANGES, "a session").when(made_with.is_some()))
+    // The state machine stores any kind of secret, but an older one would count an access key as an administrator's login.
+    since(ACCESS_KEYS, "an access key")
+        .when(*kind == SecretKind::ACCESS_KEY)
+        .and(A_USER)
+        .and(since(CREDENTIAL_CHANGES, "a session").when(made_with.is_some()))
 }
 
 fn of_run(run: &PublishRun) -> Needs {

@@ -247,6 +247,8 @@ pub struct PendingMessage {
 pub enum Wanted {
     /// An element of this list.
     Element(String),
+    /// A message that this work queue can lease, or the end of that queue.
+    Lease(String),
     /// A message that a group can deliver, or the end of that group.
     Delivery {
         /// The stream's name.

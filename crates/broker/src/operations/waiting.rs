@@ -44,6 +44,7 @@ impl AuthorizedBroker {
         let place = |wanted| {
             let (queue, awaited, from) = match wanted {
                 Wanted::Element(list) => (list, Awaited::Element, TimedOffset::default()),
+                Wanted::Lease(queue) => (queue, Awaited::Lease, TimedOffset::default()),
                 Wanted::Delivery { stream, group } => {
                     (stream, Awaited::Delivery(group), TimedOffset::default())
                 }
@@ -127,7 +128,7 @@ impl Waiter {
 
 fn right_to_wait(line: &LineName) -> (Right, Resource<'_>) {
     let (right, group) = match &line.awaited {
-        Awaited::Element => (Right::Consume, ""),
+        Awaited::Element | Awaited::Lease => (Right::Consume, ""),
         Awaited::Message => (Right::Peek, ""),
         Awaited::Delivery(group) => (Right::Consume, group.as_str()),
     };

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use ticketrail_core::{BootId, DiskId, NodeId};
 
+use crate::access::signing_key::SigningKey;
 use crate::access::token::TokenHash;
 use crate::overload::AdmissionConfig;
 use crate::runtime::{Enclose, Entropy, WallClockSource};
@@ -26,6 +27,8 @@ pub struct BrokerConfig {
     pub voters: usize,
     /// The token hash of the user `admin`, if a new cluster is to require logins from the start.
     pub first_admin: Option<TokenHash>,
+    /// The key from which the secrets of access keys are derived. Without it, this node neither creates nor accepts access keys.
+    pub signing_key: Option<SigningKey>,
     /// The limits of admission control.
     pub admission: AdmissionConfig,
     /// This node's wall clock.

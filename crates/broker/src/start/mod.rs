@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 pub use self::config::BrokerConfig;
 use self::sinks::Sinks;
 use crate::access::directory::Directory;
-use crate::access::{Access, end_secrets, keep_fresh};
+use crate::access::{Access, end_secrets, keep_fresh, watch_signing_key};
 use crate::bodies::{BROWSED_BYTES_MAX, Bodies, RecentEntries};
 use crate::broker::{Broker, Parts};
 use crate::cluster::announce::announce;
@@ -87,7 +87,12 @@ impl Broker {
             &config.admission,
             &mut spawn,
         ));
-        let access = Arc::new(Access::new(Arc::clone(&log), directory, config.first_admin));
+        let access = Arc::new(Access::new(
+            Arc::clone(&log),
+            directory,
+            config.first_admin,
+            config.signing_key,
+        ));
         let deliverer = Arc::new(Deliverer::new(
             Arc::clone(&log),
             Arc::clone(&admission),
@@ -138,6 +143,8 @@ impl Broker {
         spawn("watch over the way to the leader", tries.boxed());
         spawn("refresh of users", keep_fresh(Arc::clone(&access)).boxed());
         spawn("end of secrets", end_secrets(Arc::clone(&access)).boxed());
+        let signing_key = watch_signing_key(Arc::clone(&access));
+        spawn("watch over the signing key", signing_key.boxed());
 
         Ok(Self::of(Parts {
             log,

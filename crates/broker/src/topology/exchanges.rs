@@ -208,6 +208,40 @@ impl AuthorizedBroker {
             yield_now().await;
         }
     }
+
+    /// Reads up to `limit` bindings of an exchange from this node's local state, from the number `from` on; with a `queue`, only those that
+    /// lead to it.
+    ///
+    /// A protocol needs them to give a message the form that a binding's labels ask for. A publisher seldom has a right on the queues, or a
+    /// consumer on the exchange, so any right in the namespace will do, and **the protocol must not show them to its client**.
+    #[must_use]
+    pub fn known_bindings(
+        &self,
+        exchange: Name<'_>,
+        queue: Option<&str>,
+        from: u64,
+        limit: usize,
+    ) -> Vec<Listed> {
+        let (namespace, name) = exchange.parts();
+        if !self.visibility().sees_namespace(namespace) {
+            return Vec::new();
+        }
+        let filter = queue.map_or(BindingFilter::Of(name), BindingFilter::ToQueue);
+        let look = |state: &State| {
+            let id = state.exchange(namespace, name)?.id;
+            let found = state.bindings(namespace, filter, (id, from));
+            let found = found.take_while(|((of, _), _)| *of == id).take(limit);
+            let labelled = found.map(|(place, binding)| {
+                (
+                    place,
+                    binding,
+                    state.labels(&LabelsOf::Binding(id, place.1)),
+                )
+            });
+            Some(labelled.collect())
+        };
+        self.replica().with_state(look).unwrap_or_default()
+    }
 }
 
 /// Charges a binding to the budget, and returns whether any budget was left. The budget bounds how long copying holds the state's lock;

@@ -1,14 +1,14 @@
 //! Sets and removes individual labels. Labels that come with a declaration are handled in `declaring`.
 
 use ticketrail_core::command::UpdateLabels;
-use ticketrail_core::{Command, Labelled, Labels};
+use ticketrail_core::{Command, Labelled, Labels, Right};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::state::{Committed, done};
 use crate::input::labels::check_removed_labels;
-use crate::input::names::Namespace;
+use crate::input::names::{Name, Namespace};
 use crate::input::valid::Valid;
 
 impl AuthorizedBroker {
@@ -47,5 +47,30 @@ impl AuthorizedBroker {
             .with_state(|state| state.labels_by_name(namespace, &subject));
         let value = found.map_err(|rejection| self.problem_in(namespace, &rejection))?;
         Ok(Committed { position, value })
+    }
+
+    /// Changes the labels in which a protocol keeps the attributes of an exchange. The right to configure the exchange is enough.
+    ///
+    /// # Errors
+    /// Those of [`Self::update_labels`].
+    pub async fn configure_exchange(
+        &self,
+        exchange: Name<'_>,
+        Valid(set): Valid<Labels>,
+        remove: Vec<String>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (namespace, name) = exchange.parts();
+        check_removed_labels(&remove, &set)?;
+        self.require(Right::Configure, namespace, name).await?;
+        let command = Command::UpdateLabels(UpdateLabels {
+            namespace: namespace.to_owned(),
+            subject: Labelled::Exchange(name.to_owned()),
+            set,
+            remove,
+        });
+        self.write_checked(namespace, self.act_of(&command), &command, deadline, done)
+            .await
+            .map(drop)
     }
 }

@@ -4,7 +4,8 @@
 //! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`,
 //! `schedules`), checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
 //! `reading` has the read-only calls, which use `describe` and `pages`.
-//! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves.
+//! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves,
+//! and `outlines` those for a protocol that keeps its attributes in a queue's settings and labels.
 //!
 //! Start at `queues`, or at `apply`.
 
@@ -23,6 +24,7 @@ mod labelling;
 mod labels;
 mod namespaces;
 mod nearest_binding;
+pub(crate) mod outlines;
 mod pages;
 mod plan;
 mod planned_change;

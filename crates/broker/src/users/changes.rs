@@ -38,8 +38,17 @@ pub struct ChangedUser {
     pub changed: bool,
     /// The secret that the call has added.
     pub secret: Option<SecretId>,
-    /// The text of that secret, if it is a token. It is stored nowhere.
-    pub token: Option<String>,
+    /// The text of that secret, if the node has generated it.
+    pub issued: Issued,
+}
+
+/// The text of a generated secret, which is stored nowhere. The field of any other kind is empty.
+#[derive(Default)]
+pub struct Issued {
+    /// A token.
+    pub token: String,
+    /// The secret of an access key.
+    pub secret_access_key: String,
 }
 
 impl AuthorizedBroker {
@@ -62,7 +71,7 @@ impl AuthorizedBroker {
         };
         let mut words = Vec::from_iter(made.as_ref().map(|made| format!("with {}", made.words())));
         words.extend(permission_words("allowed", &new.permissions));
-        let (secret, token) = made.map(|made| (made.secret, made.token)).unzip();
+        let (secret, issued) = made.map(|made| (made.secret, made.issued)).unzip();
         let id = secret.as_ref().map(|secret| secret.id);
         let command = Command::CreateUser(CreateUser {
             name: new.name.clone(),
@@ -74,7 +83,7 @@ impl AuthorizedBroker {
         });
         let change = self.change_user("CreateUser", &new.name, words, command, deadline);
         let mut committed = change.await?;
-        (committed.value.secret, committed.value.token) = (id, token.flatten());
+        (committed.value.secret, committed.value.issued) = (id, issued.unwrap_or_default());
         Ok(committed)
     }
 
@@ -137,7 +146,7 @@ impl AuthorizedBroker {
                 user: Arc::clone(user),
                 changed: *changed,
                 secret: None,
-                token: None,
+                issued: Issued::default(),
             }),
             _ => None,
         };

@@ -106,8 +106,9 @@ impl Valid<SecretRequest> {
             Some(Kind::Token(true)) => RequestedSecret::Token,
             Some(Kind::Password(password)) => RequestedSecret::Password(password),
             Some(Kind::CertificateName(name)) => RequestedSecret::Certificate(name),
+            Some(Kind::AccessKey(key)) => RequestedSecret::AccessKey(key.namespace),
             Some(Kind::Token(false)) | None => {
-                let must = "given, with `token` set to true, a `password` or a `certificate_name`";
+                let must = "given, with `token` set to true, a `password`, a `certificate_name` or an `access_key`";
                 return Err(Problem::invalid_field("secret", must));
             }
         };

@@ -1,16 +1,17 @@
-//! Giving a user a secret, and ending one. Tokens and passwords are hashed here, so the log never has them.
+//! Giving a user a secret, and ending one. Tokens, passwords and access keys are hashed here, so the log never has them.
 
 use std::fmt;
 use std::net::Ipv4Addr;
 
 use ticketrail_core::command::{AddSecret, EndSecret};
-use ticketrail_core::limits::CERTIFICATE_NAME_BYTES_MAX;
+use ticketrail_core::limits::{CERTIFICATE_NAME_BYTES_MAX, NAME_BYTES_MAX};
 use ticketrail_core::version::CREDENTIAL_CHANGES;
-use ticketrail_core::{Command, NewSecret, SecretId, SecretKind, UserRow};
+use ticketrail_core::{Command, NewSecret, Rejection, SecretId, SecretKind, UserRow};
+use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use super::changes::ChangedUser;
+use super::changes::{ChangedUser, Issued};
 use super::check_user_name;
 use crate::access::caller::Proof;
 use crate::access::password::salt_of;
@@ -39,12 +40,14 @@ pub enum RequestedSecret {
     Password(String),
     /// A client certificate with this name.
     Certificate(String),
+    /// The node makes an access key for this namespace, which may be empty.
+    AccessKey(String),
 }
 
 /// A secret that is ready for the log.
 pub(super) struct PreparedSecret {
     pub(super) secret: NewSecret,
-    pub(super) token: Option<String>,
+    pub(super) issued: Issued,
 }
 
 impl AuthorizedBroker {
@@ -66,7 +69,7 @@ impl AuthorizedBroker {
                 (request.valid_for_ms).is_some_and(|ms| ms <= OWN_TOKEN_MS_MAX)
             }
             RequestedSecret::Password(_) => true,
-            RequestedSecret::Certificate(_) => false,
+            RequestedSecret::Certificate(_) | RequestedSecret::AccessKey(_) => false,
         };
         let is_own = is_modest && self.has_password_of(user);
         if !is_own {
@@ -100,7 +103,7 @@ impl AuthorizedBroker {
             Reason::SecretNotFound => Problem::login_over(user),
             _ => problem,
         })?;
-        (committed.value.secret, committed.value.token) = (Some(id), made.token);
+        (committed.value.secret, committed.value.issued) = (Some(id), made.issued);
         Ok(committed)
     }
 
@@ -169,8 +172,16 @@ impl AuthorizedBroker {
                 let (token, hash) = TokenHash::new_token(|| self.broker().random());
                 return Ok(PreparedSecret {
                     secret: hash.secret(valid_for_ms),
-                    token: Some(token),
+                    issued: Issued {
+                        token,
+                        ..Issued::default()
+                    },
                 });
+            }
+            RequestedSecret::AccessKey(namespace) => {
+                return self
+                    .make_access_key(namespace, valid_for_ms, deadline)
+                    .await;
             }
             RequestedSecret::Password(password) => {
                 check_password(password)?;
@@ -190,8 +201,51 @@ impl AuthorizedBroker {
             valid_for_ms,
             made_with: None,
         };
-        let token = None;
-        Ok(PreparedSecret { secret, token })
+        let issued = Issued::default();
+        Ok(PreparedSecret { secret, issued })
+    }
+
+    async fn make_access_key(
+        &self,
+        namespace: &str,
+        valid_for_ms: Option<u64>,
+        deadline: Instant,
+    ) -> Result<PreparedSecret, Problem> {
+        check::at_most(
+            namespace.len(),
+            NAME_BYTES_MAX,
+            "secret.access_key.namespace",
+        )?;
+        let Some(key) = &self.broker().access().signing_key else {
+            let (node, field) = (self.log().node().0, "secret.access_key");
+            let message = format!(
+                "node {node} cannot create an access key, since it has no signing key; give all nodes the same file with 64 random \
+                 hexadecimal digits (`openssl rand -hex 32`) as `sqs.signing_key_file`"
+            );
+            return Err(
+                Problem::new(Reason::InvalidField, message).field(field, "needs a signing key")
+            );
+        };
+        let exists = self.broker().read(deadline, |state| {
+            namespace.is_empty() || state.has_namespace(namespace)
+        });
+        if !exists.await? {
+            let namespace = namespace.to_owned();
+            return Err(self.problem_for(&Rejection::NamespaceNotFound { namespace }));
+        }
+        let id = SecretId(self.broker().random() as u64);
+        let secret = NewSecret {
+            id,
+            kind: SecretKind::ACCESS_KEY,
+            verifier: key.verifier(id, namespace).encode(),
+            valid_for_ms,
+            made_with: None,
+        };
+        let issued = Issued {
+            secret_access_key: key.secret_of(id),
+            ..Issued::default()
+        };
+        Ok(PreparedSecret { secret, issued })
     }
 }
 
@@ -202,6 +256,12 @@ impl PreparedSecret {
         let what = match self.secret.kind {
             SecretKind::TOKEN => "token".to_owned(),
             SecretKind::PASSWORD => "password".to_owned(),
+            SecretKind::ACCESS_KEY => {
+                match Verifier::decode(verifier).map_or("", |key| key.namespace) {
+                    "" => "access key".to_owned(),
+                    namespace => format!("access key (namespace `{namespace}`)"),
+                }
+            }
             _ => format!("certificate `{}`", String::from_utf8_lossy(verifier)),
         };
         match self.secret.valid_for_ms {
@@ -242,6 +302,7 @@ fn needs_tls(wanted: &RequestedSecret) -> Problem {
         RequestedSecret::Password(_) => {
             "the password is not set; others may have read it, so choose another"
         }
+        RequestedSecret::AccessKey(_) => "no access key is sent over it",
         _ => "no token is sent over it",
     };
     let message = format!(
@@ -256,6 +317,7 @@ impl fmt::Debug for RequestedSecret {
             Self::Token => "Token",
             Self::Password(_) => "Password",
             Self::Certificate(_) => "Certificate",
+            Self::AccessKey(_) => "AccessKey",
         })
     }
 }

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use ticketrail_broker::{Credentials, NewUser, RequestedSecret, SecretRequest, Source, Valid};
+use ticketrail_core::version::ACCESS_KEYS;
 use ticketrail_core::{DeadLetter, Permission, QueueSettings, Right};
+use ticketrail_proto::error::Reason;
 
 use crate::handle::Handle;
 use crate::{Node, names, soon};
@@ -24,7 +26,7 @@ pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -
         .create_user(node.broker.valid(user), soon())
         .await
         .unwrap();
-    let token = created.value.token.unwrap();
+    let token = created.value.issued.token;
     let source = Arc::new(Source::network(([127, 0, 0, 1], 1).into(), true));
     let broker = &node.broker.node;
     let caller = broker.log_in(Credentials::Token(&token), &source, soon());
@@ -66,4 +68,19 @@ async fn declaring_an_existing_queue_writes_only_with_all_permissions_to_create_
         let user = log_in_new_user(&node, name, &rights).await;
         assert!(!writes(&user).await, "{name}");
     }
+}
+
+/// An older node would count the key as an administrator's login, and so answer later commands differently.
+#[tokio::test]
+async fn no_access_key_is_written_before_the_cluster_is_upgraded() {
+    let node = Node::start_knowing(ACCESS_KEYS - 1).await;
+    log_in_new_user(&node, "shop", &[]).await;
+    let key = node.broker.valid(SecretRequest {
+        kind: RequestedSecret::AccessKey(String::new()),
+        valid_for_ms: None,
+    });
+    let added = node.broker.add_secret("shop", &key, None, soon()).await;
+    let problem = added.err().unwrap();
+    assert_eq!(problem.reason(), Reason::NotYet);
+    assert!(problem.message().contains("an access key"), "{problem:?}");
 }

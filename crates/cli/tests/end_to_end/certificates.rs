@@ -38,7 +38,7 @@ fn init_writes_a_ca_and_one_secret_file_for_each_node() {
         assert!(said.contains(part), "{said}");
     }
     let files = operator.files();
-    assert_eq!(files.len(), 6);
+    assert_eq!(files.len(), 7);
     let token = files["admin.token"].trim();
     assert!(token.starts_with("trk1_") && !said.contains(token));
     assert_eq!(operator.mode("admin.token"), 0o600);

@@ -107,9 +107,17 @@ impl Client {
         let newer = [
             ("auto_delete", settings.auto_delete),
             ("keep_results", settings.keep_results.is_some()),
+            ("delivery_delay", settings.delivery_delay.is_some()),
+            ("no_isolation", settings.no_isolation),
             ("max_priority", settings.max_priority.is_some()),
             ("rabbitmq_rules", settings.rabbitmq_rules),
         ];
+        self.check_settings_of_0_4_0(&newer).await
+    }
+
+    /// As `check_settings`, for a consumer group.
+    pub(crate) async fn check_group_settings(&self, settings: &QueueSettings) -> Result<()> {
+        let newer = [("no_isolation", settings.no_isolation)];
         self.check_settings_of_0_4_0(&newer).await
     }
 

@@ -88,6 +88,7 @@ impl ConsumerGroup {
         fields: impl IntoIterator<Item = impl Into<String>>,
     ) -> Result<v1::UpdateGroupResponse> {
         let paths = fields.into_iter().map(Into::into).collect();
+        self.client.check_group_settings(&settings).await?;
         let request = v1::UpdateGroupRequest {
             namespace: self.client.namespace.clone(),
             stream: self.stream.clone(),

@@ -62,6 +62,7 @@ impl Client {
         start: StreamPosition,
         settings: v1::QueueSettings,
     ) -> Result<v1::CreateGroupResponse> {
+        self.check_group_settings(&settings).await?;
         let request = v1::CreateGroupRequest {
             namespace: self.namespace.clone(),
             stream: stream.into(),

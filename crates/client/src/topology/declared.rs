@@ -64,6 +64,13 @@ impl Client {
             if let Some(group) = groups.next() {
                 self.check_group(&group.name).await?;
             }
+            for queue in &topology.queues {
+                for group in &queue.groups {
+                    if let Some(settings) = &group.settings {
+                        self.check_group_settings(settings).await?;
+                    }
+                }
+            }
         }
         let repeat = match request.validate_only {
             true => Repeat::Always,

@@ -232,6 +232,20 @@ impl QueueOptions {
         self
     }
 
+    /// How long after its commit a message without a delay or a time of its own becomes ready: 1 ms to 366 days; by default at once.
+    /// Not for a stream. See [the exact rules](v1::QueueSettings::delivery_delay).
+    pub fn delivery_delay(mut self, delay: Duration) -> Self {
+        self.settings.delivery_delay = Some(to_proto(delay));
+        self
+    }
+
+    /// Whether a message that may have crashed its consumers is still delivered together with others; default `false`. Each crash then
+    /// uses up a delivery of all messages that the consumer had.
+    pub fn no_isolation(mut self, no_isolation: bool) -> Self {
+        self.settings.no_isolation = no_isolation;
+        self
+    }
+
     /// Adds a label, which is set even if the queue already exists. The queue's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());

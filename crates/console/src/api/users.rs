@@ -84,11 +84,14 @@ fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
         SecretKind::Token => "token",
         SecretKind::Password => "password",
         SecretKind::Certificate => "certificate",
+        SecretKind::AccessKey => "access key",
     };
     json!({
         "id": secret.id,
         "kind": kind,
         "certificate_name": text(&secret.certificate_name),
+        "access_key_id": text(&secret.access_key_id),
+        "namespace": text(&secret.namespace),
         "ends_at": time(secret.ends_at.as_ref()),
         "last_used_at": used.and_then(|used| time(used.last_at.as_ref())),
         "last_host": used.map(|used| &used.host),

@@ -49,6 +49,7 @@
 //! * From version 4 on, a nacked delivery does not count towards being granted alone. If a message's last delivery was not alone and ends
 //!   without an answer, that delivery is not counted, unless the queue allows only one. The message's earlier nacks count from then on, so
 //!   its next delivery is alone. Nacks also count after 255 deliveries without an answer.
+//! * In a queue with `no_isolation`, no message becomes one that is granted alone, and every last delivery is counted.
 //! * From version 2 on, the next message is the first ready one of the highest priority. In version 1 all have the default priority.
 //! * Priority also decides between ordinary messages and those that are granted alone. At equal priority, an ordinary turn or `Receive` is
 //!   followed by a message that is granted alone, if one was ready then. An ordinary turn ends early when a message that is granted alone

@@ -242,7 +242,8 @@ pub struct Timing {
     /// From version 4 on it may reach [`crate::data::limits::LONG_TTL_MS_MAX`]: it must "be 1 ms to 100 years".
     /// The queue's TTL applies instead if it is shorter, or if this is `None`.
     pub ttl_ms: Option<u64>,
-    /// The delay from the commit until the messages become ready, up to [`crate::data::limits::DELAY_MS_MAX`] ms.
+    /// The delay from the commit until the messages become ready, up to [`crate::data::limits::DELAY_MS_MAX`] ms. With 0 and no
+    /// `deliver_at`, each queue's [`crate::QueueSettings::delivery_delay_ms`] applies.
     pub delay_ms: u64,
     /// When the messages become ready, capped at the maximum delay. A time in the past means at once. Cannot be combined with `delay_ms`.
     pub deliver_at: Option<WallTime>,
@@ -263,7 +264,7 @@ pub struct CancelDelayed {
 }
 
 impl Timing {
-    /// When messages committed at `now` become ready; `None` means immediately.
+    /// When messages committed at `now` become ready, apart from a queue's delay; `None` means immediately.
     pub(crate) fn ready_at(&self, now: WallTime) -> Option<WallTime> {
         let asked = self.deliver_at;
         let at = asked.unwrap_or_else(|| now.plus_ms(self.delay_ms));

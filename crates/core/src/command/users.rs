@@ -9,7 +9,7 @@
 //! * A command *changes* a user if it leaves it different from before. Only then the user also loses the secrets that had ended before the
 //!   command, by [`crate::Secret::has_ended`] at the wall time. A secret that the command itself ends stays until the next change.
 //! * `LastAdmin`: the cluster had a *lasting administrator* before, and would have none. That is `anonymous` with `Admin`, or a user with
-//!   `Admin` who is not disabled and has a secret without an end.
+//!   `Admin` who is not disabled and has a secret without an end that is no access key.
 //!
 //! A list of permissions is checked one after the other, each in this order. All are `InvalidField`:
 //!

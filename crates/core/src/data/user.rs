@@ -76,6 +76,8 @@ impl SecretKind {
     pub const PASSWORD: Self = Self(2);
     /// A client certificate with a certain name.
     pub const CERTIFICATE: Self = Self(3);
+    /// A key that signs requests to the SQS port. Nodes propose it from version 4 on.
+    pub const ACCESS_KEY: Self = Self(4);
 }
 
 impl UserRow {
@@ -132,9 +134,10 @@ impl UserRow {
         self.has(|permission| permission.right == Right::Admin)
     }
 
-    /// Whether the user is an administrator whose login does not expire.
+    /// Whether the user is an administrator whose login does not expire. An access key does not count, since it cannot manage users.
     pub(crate) fn is_lasting_admin(&self) -> bool {
-        let has_lasting_secret = self.secrets.iter().any(|secret| secret.ends_at.is_none());
+        let lasts = |one: &Secret| one.ends_at.is_none() && one.kind != SecretKind::ACCESS_KEY;
+        let has_lasting_secret = self.secrets.iter().any(lasts);
         self.is_admin() && (self.id == UserId::ANONYMOUS || has_lasting_secret)
     }
 

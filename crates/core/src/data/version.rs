@@ -95,6 +95,9 @@ pub const USERS: u32 = RELEASE_0_3_0;
 /// Changing a password ends the login sessions created with the old password, and limits never block the replacement of a secret.
 pub const CREDENTIAL_CHANGES: u32 = RELEASE_0_4_0;
 
+/// A user may have access keys. They do not keep the last administrator able to log in.
+pub const ACCESS_KEYS: u32 = RELEASE_0_4_0;
+
 /// Permissions may name rights that are a part of `operate` or `admin`.
 pub const NARROW_RIGHTS: u32 = RELEASE_0_4_0;
 
@@ -148,3 +151,9 @@ pub const STATUSES: u32 = RELEASE_0_4_0;
 
 /// Schedules publish messages at recurring times.
 pub const SCHEDULES: u32 = RELEASE_0_4_0;
+
+/// A queue can delay the messages that are published to it.
+pub const DELIVERY_DELAY: u32 = RELEASE_0_4_0;
+
+/// A queue can choose to grant no message alone.
+pub const OPTIONAL_ISOLATION: u32 = RELEASE_0_4_0;

@@ -18,7 +18,7 @@ impl Queue {
         context: &ApplyContext,
     ) -> (bool, Offset) {
         let shared = self.settings.deliveries_shared();
-        if deliveries < shared || !context.has(CAREFUL_DELIVERY) {
+        if deliveries < shared || self.settings.no_isolation || !context.has(CAREFUL_DELIVERY) {
             return (false, end);
         }
         let (record, end) = self.group.failed.records.alike(first, end);

@@ -9,6 +9,7 @@ pub(crate) mod capacity;
 mod corrections;
 pub(crate) mod credit;
 mod cut;
+pub(crate) mod delay;
 pub(crate) mod ending;
 pub(crate) mod expiry;
 pub(crate) mod failures;
@@ -78,6 +79,8 @@ pub(crate) struct Queue {
     pub(crate) ending: Option<Box<Ending>>,
     /// The bytes of the leased and delayed messages, if the limits need them.
     pub(crate) unready_bytes: Option<Box<u128>>,
+    /// See [`QueueRow::last_delayed_with_key`].
+    last_delayed_with_key: Option<Box<Offset>>,
     /// Whether a checkpoint has the queue's row, which a deletion must then remove.
     pub(crate) stored: bool,
 }
@@ -91,6 +94,7 @@ impl Queue {
             group: ConsumerGroup::new(id, &row),
             ending: Ending::of(&row),
             unready_bytes: None,
+            last_delayed_with_key: row.last_delayed_with_key.map(Box::new),
             namespace: row.namespace.into(),
             name: row.name.into(),
             revision: row.revision,

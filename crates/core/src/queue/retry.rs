@@ -53,7 +53,8 @@ impl Queue {
             return (Delivery::Retried(deliveries), end);
         }
         // With a delivery limit of 1 there is no extra, isolated retry: the user asked for at most one attempt.
-        if kind.is_answer() || max == 1 || !context.has(ISOLATION_AFTER_SILENCE) {
+        let may_isolate = max > 1 && !self.settings.no_isolation;
+        if kind.is_answer() || !may_isolate || !context.has(ISOLATION_AFTER_SILENCE) {
             return (Delivery::Last(deliveries), end);
         }
         match self.isolation(first, end, deliveries - 1, context) {

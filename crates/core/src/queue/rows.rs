@@ -41,6 +41,7 @@ impl Queue {
             abandoned_at: self.abandoned_at(),
             entrance: self.entrance(),
             expires: self.expires(),
+            last_delayed_with_key: self.last_delayed_with_key.as_deref().copied(),
             stream: self.kept.and_then(|kept| store[kept].stream_row()),
             cursor: self.group.cursor_row(),
         }))

@@ -55,3 +55,33 @@ fn neighbours_that_fail_together_are_isolated_by_their_own_pasts() {
     assert_eq!(in_words(&script.receive("q", 9, "b")), ["1-2@7 x3"]);
     assert_eq!(in_words(&script.receive("q", 9, "c")), ["0@9 x3"]);
 }
+
+#[test]
+fn without_isolation_messages_stay_together_and_every_crash_counts() {
+    for (max, counts) in [(0, [3, 0, 0, 0]), (6, [0, 0, 0, 3])] {
+        let mut script = with_queue(QueueSettings {
+            max_deliveries: Some(max),
+            lease_ms: 1_000,
+            no_isolation: true,
+            ..impatient()
+        });
+        script.run(publish("q", 3));
+        for _ in 0..6 {
+            assert_eq!(script.take("q", 9), [0, 1, 2]);
+            script.pass(1_000);
+        }
+        assert_eq!(script.counts("q"), counts);
+    }
+}
+
+#[test]
+fn a_default_declaration_fits_a_queue_without_isolation_but_not_the_other_way_round() {
+    let plain = QueueSettings::default();
+    let as_by_sqs = QueueSettings {
+        no_isolation: true,
+        deduplication_window_ms: Some(300_000),
+        ..impatient()
+    };
+    assert_eq!(as_by_sqs.differences(&plain), [""; 0]);
+    assert_eq!(impatient().differences(&as_by_sqs), ["no_isolation"]);
+}

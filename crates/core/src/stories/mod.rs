@@ -7,6 +7,7 @@ mod capacity;
 mod careful_delivery;
 mod consumers;
 mod deduplication;
+mod delivery_delay;
 mod failures;
 mod group_letters;
 mod groups;

@@ -318,6 +318,12 @@ fn the_last_administrator_cannot_be_removed_or_weakened() {
     // An administrator whose only secret has an expiry time does not count as a remaining administrator.
     script.changed(create("guest", 2, &admin));
     script.changed(add("guest", expiring(3), Some(0)));
+    // Nor does an access key count: it works only over SQS, which cannot manage users.
+    let access_key = NewSecret {
+        kind: SecretKind::ACCESS_KEY,
+        ..token(6)
+    };
+    script.changed(add("guest", access_key, None));
     script.state = State::restore(script.state.rows()).unwrap();
     for command in [
         delete("root"),

@@ -59,7 +59,7 @@ mod tests {
             let found = match Authorization::read(header.as_bytes()).credentials() {
                 Credentials::Token(token) => format!("token {token}"),
                 Credentials::Password { user, password } => format!("{user} with {password}"),
-                Credentials::None | Credentials::Unreadable => "unreadable".to_owned(),
+                _ => "unreadable".to_owned(),
             };
             assert_eq!(found, wanted);
         }

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
-use ticketrail_broker::{Broker, Caller, Credentials, Source, is_same_secret};
+use ticketrail_broker::{Broker, Caller, Credentials, Signature, Source, is_same_secret};
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -28,7 +28,7 @@ pub enum Presented<'a> {
 impl<'a> Presented<'a> {
     /// The kind of credentials and their bytes, for a comparison.
     fn key(self) -> (u8, [&'a [u8]; 2]) {
-        use Credentials::{Password, Token, Unreadable};
+        use Credentials::{AccessKey, Password, Token, Unreadable};
         match self {
             Self::Credentials(Credentials::None) | Self::Header(None) | Self::Node(_) => {
                 (0, [b"", b""])
@@ -39,6 +39,11 @@ impl<'a> Presented<'a> {
                 (3, [user.as_bytes(), password.as_bytes()])
             }
             Self::Header(Some(header)) => (4, [b"", header]),
+            // Only a login that succeeded is cached, so a request with any other signature never finds one.
+            Self::Credentials(AccessKey { id, signature }) => match signature {
+                Signature::Valid => (5, [id.as_bytes(), b""]),
+                _ => (6, [b"", b""]),
+            },
         }
     }
 }

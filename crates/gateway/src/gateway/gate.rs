@@ -3,7 +3,7 @@
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Caller, Credentials, Resource, Share};
-use ticketrail_core::Right;
+use ticketrail_core::{Right, SecretId};
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout};
 
@@ -103,6 +103,12 @@ impl Gateway {
         let caller = self.known_caller(connection, call)?;
         let checked = self.record_and_check_tls(connection, call);
         Some(checked.and_then(|()| self.admit_caller(&caller, call)))
+    }
+
+    /// The secret with which a request of this access key must be signed; `None` if this node has no signing key. The protocol checks the
+    /// signature, and presents the result as [`Credentials::AccessKey`]. [`Self::admit`] then decides whether the key is valid.
+    pub fn secret_access_key(&self, id: SecretId) -> Option<String> {
+        self.broker.secret_access_key(id)
     }
 
     fn admit_caller(&self, caller: &Caller, call: &Call<'_>) -> Result<Admitted, Problem> {

@@ -116,6 +116,17 @@ impl Problem {
         }
     }
 
+    /// For a protocol with logins of its own: replaces the advice of [`Self::login_missing`]. Any other problem stays as it is.
+    #[must_use]
+    pub fn with_way_to_log_in(self, way: &str) -> Self {
+        let ways = [HOW_TO_LOG_IN, HOW_TO_LOG_IN_BY_PASSWORD];
+        let lacks = ways.iter().find_map(|end| self.message().strip_suffix(end));
+        match lacks.map(|lacks| format!("{lacks}{way}")) {
+            Some(message) => self.reworded(message),
+            None => self,
+        }
+    }
+
     /// Adds the hint that `watch` is enough to declare an existing object. The remedy stays at the end of the message, for users to copy.
     #[must_use]
     pub fn or_watch_if_it_exists(self) -> Self {
@@ -186,12 +197,60 @@ impl Problem {
     /// The error for an expired token. It names the user, so return it only to a caller that presented the whole token.
     #[must_use]
     pub fn token_ended(user: &str, end: WallTime) -> Self {
-        let seconds = i64::try_from(end.0 / 1_000).unwrap_or(i64::MAX);
-        let (end, name) = (Timestamp { seconds, nanos: 0 }, quoted(user));
+        let (end, name) = (whole_second(end), quoted(user));
         refused(format!(
             "this token of user `{user}` expired at {end}; log in again, or an administrator can create a new one: ticketrail user \
              rotate {name}"
         ))
+    }
+
+    /// The error for an access key that was used over an unencrypted connection. Its secret was not sent, and need not be changed.
+    #[must_use]
+    pub fn access_key_unencrypted() -> Self {
+        let message = "an access key works only over an encrypted connection, since others could repeat its requests; connect with \
+                       `https://`, and let a proxy do so too";
+        not_logged_in("unencrypted", message.to_owned())
+    }
+
+    /// The error for an access key that is unknown, or belongs to a disabled user.
+    #[must_use]
+    pub fn access_key_refused() -> Self {
+        refused(
+            "the access key is not accepted: it is expired, revoked or from another cluster, or its user is disabled or deleted; an \
+             administrator can create a new one: ticketrail user rotate NAME --access-key"
+                .to_owned(),
+        )
+    }
+
+    /// The error for an expired access key. It names the user, so return it only after a valid signature.
+    #[must_use]
+    pub fn access_key_ended(user: &str, end: WallTime) -> Self {
+        let (end, name) = (whole_second(end), quoted(user));
+        refused(format!(
+            "this access key of user `{user}` expired at {end}; an administrator can create a new one: ticketrail user rotate {name} \
+             --access-key"
+        ))
+    }
+
+    /// The access key exists, but the protocol did not accept the request's signature. The metadata `login` is `signature`.
+    #[must_use]
+    pub fn signature_refused() -> Self {
+        not_logged_in("signature", "the signature is not accepted".to_owned())
+    }
+
+    /// A node cannot check an access key, because it lacks the signing key. The metadata `login` is `signing_key`.
+    #[must_use]
+    pub fn signing_key_lacking(node: u64, has_another: bool) -> Self {
+        let message = match has_another {
+            true => format!(
+                "node {node} cannot check this access key, which was created with another signing key; all nodes need the same \
+                 `sqs.signing_key_file`. If that key is lost, create a new access key: ticketrail user rotate NAME --access-key"
+            ),
+            false => format!(
+                "node {node} cannot check access keys, since it has no signing key; give it the `sqs.signing_key_file` of the other nodes"
+            ),
+        };
+        not_logged_in("signing_key", message)
     }
 
     /// The same error for a wrong password, an unknown user and a disabled user.
@@ -258,6 +317,11 @@ fn not_logged_in(login: &str, message: String) -> Problem {
 
 fn refused(message: String) -> Problem {
     not_logged_in("refused", message)
+}
+
+fn whole_second(time: WallTime) -> Timestamp {
+    let seconds = i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX);
+    Timestamp { seconds, nanos: 0 }
 }
 
 /// Formats a name for an error message. It may contain anything, since rights are checked before names are validated.

@@ -308,6 +308,12 @@ impl Problem {
         &self.0.message
     }
 
+    /// The value that [`Self::with`] has added under this key.
+    #[must_use]
+    pub fn metadata(&self, key: &str) -> Option<&str> {
+        self.0.metadata.get(key).map(String::as_str)
+    }
+
     /// Converts the problem into the status of a whole call.
     #[must_use]
     pub fn into_status(self) -> Status {

@@ -204,6 +204,7 @@ fn queue(row: &QueueRow) -> store::QueueRow {
         abandoned_at_ms: row.abandoned_at.map(|time| time.0),
         entrance: end(row.entrance),
         expires: row.expires,
+        last_delayed_with_key: row.last_delayed_with_key.map(|offset| offset.0),
         stream: row.stream.map(stream),
         cursor: row.cursor.map(cursor),
     }
@@ -361,6 +362,7 @@ fn queue_from(row: store::QueueRow) -> Result<QueueRow, DecodeError> {
         abandoned_at: row.abandoned_at_ms.map(LeaseTime),
         entrance: end_from(row.entrance, "QueueRow.entrance")?,
         expires: row.expires,
+        last_delayed_with_key: row.last_delayed_with_key.map(Offset),
         stream: row.stream.map(stream_from),
         cursor: row.cursor.map(cursor_from),
     })

@@ -37,6 +37,7 @@ fn extra_properties_and_type_labels_are_the_same_bytes_too() {
         timestamp: Some(0),
         transient: true,
         amqp: vec![0x10, 0, 1].into(),
+        aws: vec![0x08, 1].into(),
     }));
     let public = encode_message(&message);
     let stored = StoredMessage::decode(public.clone()).unwrap();

@@ -49,7 +49,7 @@ impl Link {
         let popper = |wanted: &Wanted| match wanted {
             Wanted::Element(list) => self.popper(broker, list),
             // The state knows the consumers of a group.
-            Wanted::Delivery { .. } | Wanted::Message { .. } => None,
+            Wanted::Lease(_) | Wanted::Delivery { .. } | Wanted::Message { .. } => None,
         };
         wanted.iter().filter_map(popper).collect()
     }

@@ -3,12 +3,13 @@
 use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
-pub(super) const SECTIONS: [&str; 13] = [
+pub(super) const SECTIONS: [&str; 14] = [
     "",
     "tls",
     "users",
     "amqp",
     "redis",
+    "sqs",
     "limits",
     "storage",
     "snapshots",

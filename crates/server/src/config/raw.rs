@@ -2,7 +2,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, RawAmqp, RawRedis, RawSnapshots, RawTls, RawTracing, RawUsers};
+use super::{ConfigError, RawAmqp, RawRedis, RawSnapshots, RawSqs, RawTls, RawTracing, RawUsers};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
 /// one, a file another, and [`RawConfig::or`] lays them over each other.
@@ -54,6 +54,9 @@ pub struct RawConfig {
     /// The port for [Redis's clients](migrating/redis.md).
     #[serde(default)]
     pub redis: RawRedis,
+    /// The port for [the clients of Amazon SQS and SNS](migrating/sqs.md).
+    #[serde(default)]
+    pub sqs: RawSqs,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: RawLimits,
@@ -206,6 +209,7 @@ impl RawConfig {
                 management_listen: self.amqp.management_listen.or(file.amqp.management_listen),
             },
             redis: self.redis.or(file.redis),
+            sqs: self.sqs.or(file.sqs),
             log: RawLog {
                 format: self.log.format.or(file.log.format),
                 filter: self.log.filter.or(file.log.filter),

@@ -1,10 +1,8 @@
 //! Section `[redis]`: the port for Redis's clients.
 
 use serde::Deserialize;
-use ticketrail_broker::Namespace;
-use ticketrail_core::limits::DEFAULT_NAMESPACE;
 
-use super::validated::{ConfigError, addresses, invalid};
+use super::validated::{ConfigError, addresses, namespace};
 
 /// Section `[redis]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -39,12 +37,9 @@ impl RawRedis {
     }
 
     pub(super) fn validate(self) -> Result<RedisConfig, ConfigError> {
-        let namespace = self.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
-        Namespace::required(namespace, "namespace")
-            .map_err(|_| invalid("redis.namespace", "the name of a namespace", namespace))?;
         Ok(RedisConfig {
             listen: addresses("redis.listen", self.listen.as_deref())?,
-            namespace: namespace.to_owned(),
+            namespace: namespace("redis.namespace", self.namespace.as_deref())?,
             allow_flush: self.allow_flush.unwrap_or(false),
         })
     }

@@ -3,8 +3,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use thiserror::Error;
-use ticketrail_broker::MessageLimits;
+use ticketrail_broker::{MessageLimits, Namespace};
 use ticketrail_core::NodeId;
+use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_gateway::cluster::is_address;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 
@@ -15,6 +16,7 @@ use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
 use super::redis::RedisConfig;
 use super::setting::setting;
 use super::snapshots::Snapshots;
+use super::sqs::SqsConfig;
 use super::tls::TlsConfig;
 use super::users::UsersConfig;
 use crate::limits;
@@ -63,6 +65,8 @@ pub struct ServerConfig {
     pub amqp: AmqpConfig,
     /// The port for Redis's clients, which the caller binds, too.
     pub redis: RedisConfig,
+    /// The same for the clients of Amazon SQS and SNS, and the key behind their access keys.
+    pub sqs: SqsConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Maximum bytes of settled messages that stay on disk because they share a file with live ones.
@@ -227,6 +231,7 @@ impl RawConfig {
             users: self.users.validate()?,
             amqp: self.amqp.validate()?,
             redis: self.redis.validate()?,
+            sqs: self.sqs.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: setting!(storage.dead_bytes_max)
@@ -274,6 +279,14 @@ pub(super) fn addresses(
     let each = list.into_iter().flat_map(|list| list.split(','));
     each.map(|text| address(setting, text.trim().to_owned()))
         .collect()
+}
+
+/// The name of a namespace, which need not exist; the default one if the setting is missing.
+pub(super) fn namespace(setting: &'static str, name: Option<&str>) -> Result<String, ConfigError> {
+    let name = name.unwrap_or(DEFAULT_NAMESPACE);
+    Namespace::required(name, "namespace")
+        .map_err(|_| invalid(setting, "the name of a namespace", name))?;
+    Ok(name.to_owned())
 }
 
 /// Whether others could connect to this address: neither its host nor its port is a wildcard.
@@ -506,6 +519,14 @@ mod tests {
             (
                 |w| w.redis.namespace = Some(String::new()),
                 "`redis.namespace` must be the name of a namespace",
+            ),
+            (
+                |w| w.sqs.listen = Some("9324".into()),
+                "`sqs.listen` must be `host:port`",
+            ),
+            (
+                |w| w.sqs.namespace = Some(String::new()),
+                "`sqs.namespace` must be the name of a namespace",
             ),
             (|w| w.learner = Some(true), "`join` is missing"),
             (

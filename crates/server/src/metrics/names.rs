@@ -244,7 +244,7 @@ metrics! {
     COMMAND_SECONDS = Histogram "ticketrail_command_seconds" []
         "Latency of all other commands.";
     CALLS = Counter "ticketrail_calls_total" ["method", "code"]
-        "Completed calls. Methods of other protocols than gRPC begin with the protocol, as in `amqp/queue.declare`.";
+        "Completed calls. Methods of other protocols than gRPC begin with the protocol, as in `amqp/queue.declare`, `sqs/SendMessage` or `sns/Publish`.";
     CALLS_IN_FLIGHT = Gauge "ticketrail_calls_in_flight" ["method"]
         "Open calls.";
     REFUSALS = Counter "ticketrail_refusals_total" ["reason"]

@@ -155,6 +155,7 @@ impl Running {
             state_version: STATE_VERSION,
             voters: first_members.len(),
             first_admin: config.users.first_admin,
+            signing_key: config.sqs.signing_key.clone(),
             admission: config.overload.admission.clone(),
             wall_clock: machine.wall_clock,
             entropy: Arc::new(rand::random),

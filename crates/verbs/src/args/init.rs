@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::ChosenPorts;
+
 /// Write a configuration file for each new node, and print the commands that install them
 #[derive(Debug, Clone, Args)]
 #[command(
@@ -18,22 +20,16 @@ pub(crate) struct Init {
     #[arg(long)]
     pub(crate) join: bool,
     /// Require TLS and authentication. Creates a certificate authority (CA), puts a certificate and a private key into each node's file,
-    /// and writes the token of the first user to admin.token. With --join, uses the cluster's CA and users
+    /// writes the token of the first user to admin.token, and the key behind SQS's access keys to ticketrail-signing.key. With --join,
+    /// uses the cluster's CA, users and key
     #[arg(long)]
     pub(crate) secure: bool,
     /// The directory that contains ticketrail-ca.pem and ticketrail-ca.key. Defaults to the directory of --to. A new cluster uses an
     /// existing CA only if this names its directory
     #[arg(long, value_name = "DIR", requires = "secure")]
     pub(crate) ca_dir: Option<PathBuf>,
-    /// Serve RabbitMQ's clients (AMQP 0-9-1) on this port, usually 5672. Further nodes on one machine get the next ports
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
-    pub(crate) amqp: Option<u16>,
-    /// Likewise, serve the read-only part of RabbitMQ's HTTP API on this port, usually 15672
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
-    pub(crate) amqp_management: Option<u16>,
-    /// Likewise, serve Redis's lists and streams on this port, usually 6379
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..=65_500))]
-    pub(crate) redis: Option<u16>,
+    #[command(flatten)]
+    pub(crate) gateway_ports: ChosenPorts<false>,
     /// The directory to write the files to
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,

@@ -13,6 +13,7 @@ mod console;
 mod context;
 mod dead;
 mod exchange;
+mod gateway_ports;
 mod global;
 mod health;
 mod init;
@@ -59,6 +60,7 @@ pub(crate) use console::Console;
 pub(crate) use context::Contexts;
 pub(crate) use dead::{Dead, Edit, FailedBy, LetterFilter, OneLetter, Reason, Redrive};
 pub(crate) use exchange::Exchange;
+pub(crate) use gateway_ports::{ChosenPorts, PROTOCOLS, Protocol};
 #[cfg(test)]
 pub(crate) use global::Given;
 pub use global::Global;

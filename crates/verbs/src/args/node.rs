@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 
+use super::ChosenPorts;
+
 /// Run a whole cluster on this machine, to try things out.
 ///
 /// Each node is a separate process. Type `k 2` and Enter to kill node 2 (with SIGKILL), `r 2` to restart it, and `q` to stop everything. A
@@ -17,15 +19,8 @@ pub(crate) struct Dev {
     /// port + 200 + i - 1. The console is on this port + 90
     #[arg(long, default_value_t = Dev::BASE_PORT, value_parser = clap::value_parser!(u16).range(1024..=65_300))]
     pub(crate) base_port: u16,
-    /// Serve RabbitMQ's clients (AMQP 0-9-1). Node i uses this port + i - 1 [default: 5672, or off with another --base-port]
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
-    pub(crate) amqp: Option<u16>,
-    /// Serve the read-only part of RabbitMQ's HTTP API. Node i uses this port + i - 1 [default: 15672, or off with another --base-port]
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
-    pub(crate) amqp_management: Option<u16>,
-    /// Serve Redis's lists and streams, and allow FLUSHDB. Node i uses this port + i - 1 [default: 6379, or off with another --base-port]
-    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..=65_500))]
-    pub(crate) redis: Option<u16>,
+    #[command(flatten)]
+    pub(crate) gateway_ports: ChosenPorts<true>,
     /// The directory for the data and the logs of the nodes
     #[arg(long, value_name = "DIR", default_value = "./ticketrail-dev")]
     pub(crate) data_dir: PathBuf,
@@ -48,7 +43,7 @@ impl Dev {
 /// environment overrides the file.
 ///
 /// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
-/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[console]` and `[metrics]`. --log-format and --log-level are
+/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[sqs]`, `[console]` and `[metrics]`. --log-format and --log-level are
 /// `format` and `filter` in `[log]`.
 #[derive(Debug, Clone, Args)]
 pub struct Serve {
@@ -111,7 +106,7 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub reflection: Option<bool>,
     /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
-    /// `[amqp]`, `[redis]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
+    /// `[amqp]`, `[redis]`, `[sqs]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
@@ -156,6 +151,26 @@ pub struct Serve {
     /// Let FLUSHDB and FLUSHALL delete the lists and streams that Redis's clients created
     #[arg(long, env = "TICKETRAIL_REDIS_ALLOW_FLUSH", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub redis_allow_flush: Option<bool>,
+    /// The addresses to serve the clients of Amazon SQS and SNS on, separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_SQS_LISTEN", value_name = "LIST")]
+    pub sqs_listen: Option<String>,
+    /// The namespace of SQS's requests whose access key names none [default: default]
+    #[arg(long, env = "TICKETRAIL_SQS_NAMESPACE", value_name = "NAME")]
+    pub sqs_namespace: Option<String>,
+    /// The beginning of SQS's queue URLs, if a proxy changes the host or scheme [default: as in the request]
+    #[arg(long, env = "TICKETRAIL_SQS_URL", value_name = "URL")]
+    pub sqs_url: Option<String>,
+    /// The secret file from which SQS's access keys are derived. Give all nodes the same [default: no access keys]
+    #[arg(
+        long,
+        env = "TICKETRAIL_SQS_SIGNING_KEY_FILE",
+        value_name = "FILE",
+        hide_env_values = true
+    )]
+    pub sqs_signing_key_file: Option<PathBuf>,
+    /// Accept SQS's attributes for encryption and return them, although nothing is encrypted on disk
+    #[arg(long, env = "TICKETRAIL_SQS_KEEP_ENCRYPTION_ATTRIBUTES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub sqs_keep_encryption_attributes: Option<bool>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
     /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]

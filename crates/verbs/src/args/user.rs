@@ -40,7 +40,8 @@ const CREATE_EXAMPLES: &str = "\
 Examples:
   ticketrail user create billing --write-token billing.token
   ticketrail user create ada --password
-  ticketrail user create shipping --certificate shipping.example.com";
+  ticketrail user create shipping --certificate shipping.example.com
+  ticketrail user create resizer --access-key > resizer.env";
 
 const APPLY_EXAMPLE: &str = r#"Example:
   ticketrail user apply users.toml --dry-run
@@ -150,7 +151,7 @@ pub(crate) enum User {
         #[arg(value_name = "CERTNAME")]
         certificate_name: String,
     },
-    /// Revoke a credential: a token, a password or a certificate name. Subscriptions and other streaming calls that use it end too
+    /// Revoke a credential: a token, a password, an access key or a certificate name. Subscriptions and other streaming calls that use it end too
     #[command(
         after_help = "Example:\n  ticketrail user end-secret billing 5f0c2e9a41d7b368 --after 1d"
     )]
@@ -194,6 +195,9 @@ pub(crate) struct CreateUser {
     /// Let it authenticate with client certificates of this name instead
     #[arg(long, value_name = "CERTNAME", group = "secret")]
     pub(crate) certificate: Option<String>,
+    /// Issue an access key for the SQS port instead, and print it as environment variables. With --namespace, its requests go there
+    #[arg(long, group = "secret")]
+    pub(crate) access_key: bool,
     /// Create the user without credentials
     #[arg(long, group = "secret")]
     pub(crate) no_secret: bool,
@@ -207,7 +211,7 @@ pub(crate) struct CreateUser {
     pub(crate) settings: UserSettings,
 }
 
-/// Issue a new token for a user. Earlier tokens keep working until they expire or are revoked
+/// Issue a new token or access key for a user. Earlier ones keep working until they expire or are revoked
 #[derive(Debug, Args)]
 #[command(
     after_help = "Example:\n  ticketrail user rotate billing --write-token billing.token --end-old 7d"
@@ -215,6 +219,10 @@ pub(crate) struct CreateUser {
 pub(crate) struct Rotate {
     /// The user
     pub(crate) name: String,
+    /// Issue an access key for the SQS port instead. It has the namespace of the user's last one, unless --namespace is given. --end-old
+    /// and --valid-for then apply to access keys
+    #[arg(long, conflicts_with = "write_token")]
+    pub(crate) access_key: bool,
     /// Let the earlier tokens expire after this time, or immediately with 0s
     #[arg(long, value_parser = parse_duration, value_name = "DURATION")]
     pub(crate) end_old: Option<Duration>,

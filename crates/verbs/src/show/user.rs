@@ -178,11 +178,14 @@ pub(crate) fn secrets(user: &User, uses: &BTreeMap<&str, &SecretUse>, clock: Clo
     let rows = user.secrets.iter().map(|secret| {
         let used = uses.get(secret.id.as_str());
         let kind = text(&secret.session_of).map_or(kind(secret.kind()), |_| "session");
+        let which = match (&*secret.access_key_id, &*secret.namespace) {
+            ("", _) => name(&secret.certificate_name),
+            (id, "") => name(id),
+            (id, namespace) => format!("{} in {}", name(id), name(namespace)),
+        };
         [
             secret.id.clone(),
-            format!("{kind} {}", name(&secret.certificate_name))
-                .trim_end()
-                .to_owned(),
+            format!("{kind} {which}").trim_end().to_owned(),
             second(secret.created_at.as_ref()),
             match secret.ends_at {
                 None => String::new(),
@@ -203,6 +206,7 @@ pub(crate) fn kind(kind: SecretKind) -> &'static str {
         SecretKind::Token => "token",
         SecretKind::Password => "password",
         SecretKind::Certificate => "certificate",
+        SecretKind::AccessKey => "access key",
     }
 }
 
@@ -215,6 +219,8 @@ pub(crate) fn json(user: &User) -> Value {
             "ends_at": time_json(secret.ends_at.as_ref()),
             "certificate_name": text(&secret.certificate_name),
             "session_of": text(&secret.session_of),
+            "access_key_id": text(&secret.access_key_id),
+            "namespace": text(&secret.namespace),
         })
     });
     json!({

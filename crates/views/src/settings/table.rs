@@ -154,6 +154,24 @@ pub static SETTINGS: &[Setting] = &[
         ..BLANK
     },
     Setting {
+        name: "delivery_delay", flag: "--delivery-delay", owners: &[Queue], field: DurationOrNone(access!(delivery_delay)),
+        help: "Delay each published message for this long, unless it has a --delay or --at of its own: 1ms to 366d, or none [default \
+               for a new queue: none]",
+        shown: Some(("delay", "new messages are ready after {}")),
+        listed: Some("delay {}"),
+        form: form(16, "Delays new messages by", "no delay", "unless a message has its own delay"),
+        ..BLANK
+    },
+    Setting {
+        name: "no_isolation", flag: "--no-isolation", owners: &[Queue, Group], field: Switch(access!(no_isolation)),
+        help: "Never deliver a message alone, even if it may have crashed its consumers. A crash then uses up a delivery of all the \
+               consumer's messages",
+        off: Some(("--isolation", "Deliver a message alone if it may have crashed its consumers")),
+        shown: Some(("isolation", "off: no message is delivered alone")),
+        form: form(16, "No isolation", "", "never deliver a message alone, even after crashes"),
+        ..BLANK
+    },
+    Setting {
         name: "retry_backoff", flag: "--retry-backoff", owners: &[Queue, Group], field: Backoff,
         form: form(17, "Retry backoff", "", ""),
         ..BLANK

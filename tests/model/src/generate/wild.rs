@@ -147,6 +147,8 @@ pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
         max_priority: dice.maybe(10, wild_rabbitmq::max_priority),
         rabbitmq_rules: dice.one_in(4),
         keep_results_ms: dice.maybe(4, wild_statuses::seconds_or_any),
+        delivery_delay_ms: dice.maybe(10, number),
+        no_isolation: dice.one_in(10),
         ..QueueSettings::default()
     }
 }
@@ -183,6 +185,8 @@ fn changes(dice: &mut Dice) -> QueueChanges {
         max_priority: dice.maybe(8, |dice| dice.maybe(2, wild_rabbitmq::max_priority)),
         rabbitmq_rules: dice.maybe(8, coin),
         keep_results_ms: dice.maybe(6, |dice| dice.maybe(2, wild_statuses::seconds_or_any)),
+        delivery_delay_ms: dice.maybe(8, |dice| dice.maybe(2, number)),
+        no_isolation: dice.maybe(8, coin),
         ..QueueChanges::default()
     }
 }

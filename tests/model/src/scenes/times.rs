@@ -1,8 +1,8 @@
 //! More of what happens by itself than one entry may do.
 
-use ticketrail_core::command::{CancelDelayed, Command, Publish, PublishRun, Timing};
+use ticketrail_core::command::{CancelDelayed, Command, Publish, PublishRun, Timing, UpdateQueue};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{MessageId, Overflow, QueueSettings, limits};
+use ticketrail_core::{KeyHash, MessageId, Overflow, QueueChanges, QueueSettings, limits};
 
 use super::super::normal::invalid;
 use super::Played;
@@ -99,5 +99,41 @@ pub(super) fn many_queues() -> Played {
         Rejection::InvalidField { field, must: "" },
         invalid("queue")
     );
+    stage.end()
+}
+
+/// More messages of a key are due than one entry makes ready, and those published meanwhile still wait behind them.
+pub(super) fn removed_delay() -> Played {
+    let mut stage = Stage::new()?;
+    let settings = QueueSettings {
+        delivery_delay_ms: Some(1_000),
+        ..QueueSettings::default()
+    };
+    let id = stage.queue("orders", settings)?;
+    let keyed = |count: u32| {
+        let mut command = publish("orders", count, None);
+        if let Command::Publish(publish) = &mut command {
+            publish.keys = vec![Some(KeyHash::new(7)); count as usize];
+        }
+        command
+    };
+    stage.play(vec![
+        keyed(1_000);
+        limits::EXPIRIES_PER_ENTRY_MAX / 1_000 + 1
+    ])?;
+    stage.one(Command::UpdateQueue(UpdateQueue {
+        namespace: limits::DEFAULT_NAMESPACE.to_owned(),
+        queue: "orders".to_owned(),
+        changes: QueueChanges {
+            delivery_delay_ms: Some(None),
+            ..QueueChanges::default()
+        },
+        revision: None,
+    }))?;
+    stage.now += 1_000;
+    stage.one(keyed(1))?;
+    let newest = stage.pair.model.queues[&id].messages.last();
+    assert!(newest.is_some_and(|message| !message.is_ready()));
+    stage.one(keyed(1))?;
     stage.end()
 }

@@ -11,13 +11,17 @@ use tokio::time::timeout;
 
 /// Far above what it takes, for busy machines.
 const PATIENCE: Duration = Duration::from_secs(40);
-/// Ports of a cluster, from its first one: clients of three nodes, AMQP, RabbitMQ's HTTP API, Redis, the console, then peers and metrics.
-const PORTS: [u16; 19] = [
-    0, 1, 2, AMQP, 11, 12, MANAGEMENT, 21, 22, REDIS, 31, 32, CONSOLE, 100, 101, 102, 200, 201, 202,
+/// The ports of each node, from the cluster's first one: for clients, peers and metrics.
+const OWN_PORTS: [u16; 3] = [0, 100, 200];
+/// For each other protocol: its flag, its first port here, and that on the pages.
+const GATEWAYS: [(&str, u16, u16); 4] = [
+    ("--amqp", 10, 5672),
+    ("--amqp-management", 20, 15_672),
+    ("--redis", REDIS, 6379),
+    ("--sqs", SQS, 9324),
 ];
-const AMQP: u16 = 10;
-const MANAGEMENT: u16 = 20;
 const REDIS: u16 = 30;
+const SQS: u16 = 40;
 const CONSOLE: u16 = 90;
 
 /// A running `ticketrail dev`; it stops its nodes when this is dropped.
@@ -32,16 +36,14 @@ pub(crate) struct Dev {
 
 impl Dev {
     pub(crate) async fn start(folder: &Path, more: &[&str]) -> Self {
-        let base_port = ports::free_with(&PORTS);
+        let base_port = ports::free_with(&Vec::from_iter(on_the_pages().map(|(port, _)| port)));
         // It goes when the test does, however that ends, and its nodes with it.
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig", "TERM"])
             .arg(Program::Product.path())
             .args(["dev", "--base-port", &base_port.to_string()])
-            .args(["--amqp", &(base_port + AMQP).to_string()])
-            .args(["--amqp-management", &(base_port + MANAGEMENT).to_string()])
-            .args(["--redis", &(base_port + REDIS).to_string()])
+            .args(GATEWAYS.map(|(flag, port, _)| format!("{flag}={}", base_port + port)))
             .args(more)
             .env_remove(super::ONE_PAGE)
             .envs(test_environment())
@@ -86,6 +88,11 @@ impl Dev {
         self.base_port + REDIS
     }
 
+    /// Where its first node serves the clients of SQS and SNS.
+    pub(crate) fn sqs_address(&self) -> String {
+        local(self.base_port + SQS)
+    }
+
     /// Where its nodes serve their metrics.
     pub(crate) fn metrics_addresses(&self) -> [String; 3] {
         [200, 201, 202].map(|port| local(self.base_port + port))
@@ -106,23 +113,23 @@ impl Dev {
 
     /// With the addresses that the pages show.
     pub(crate) fn as_shown(&self, text: &str) -> String {
-        PORTS.iter().fold(text.to_owned(), |text, port| {
-            text.replace(&local(self.base_port + port), &on_the_pages(*port))
+        on_the_pages().fold(text.to_owned(), |text, (port, shown)| {
+            text.replace(&local(self.base_port + port), &shown)
         })
     }
 
     /// The same, as long as it was: what follows an address stays where it is.
     pub(crate) fn as_shown_in_place(&self, text: &str) -> String {
-        PORTS.iter().fold(text.to_owned(), |text, port| {
-            let (real, shown) = (local(self.base_port + port), on_the_pages(*port));
+        on_the_pages().fold(text.to_owned(), |text, (port, shown)| {
+            let real = local(self.base_port + port);
             text.replace(&real, &format!("{shown:<0$}", real.len()))
         })
     }
 
     /// With the addresses that it has.
     pub(crate) fn as_it_is(&self, text: &str) -> String {
-        PORTS.iter().fold(text.to_owned(), |text, port| {
-            text.replace(&on_the_pages(*port), &local(self.base_port + port))
+        on_the_pages().fold(text.to_owned(), |text, (port, shown)| {
+            text.replace(&shown, &local(self.base_port + port))
         })
     }
 
@@ -145,14 +152,14 @@ impl Dev {
     }
 }
 
-/// The address that the pages show for one of [`PORTS`].
-fn on_the_pages(port: u16) -> String {
-    local(match port {
-        AMQP..MANAGEMENT => 5672 + port - AMQP,
-        MANAGEMENT..REDIS => 15672 + port - MANAGEMENT,
-        REDIS..CONSOLE => 6379 + port - REDIS,
-        _ => 7400 + port,
-    })
+/// Each port of a cluster, from its first one, with the address that the pages show for it.
+fn on_the_pages() -> impl Iterator<Item = (u16, String)> {
+    let own = OWN_PORTS.map(|port| (port, 7400 + port));
+    let gateways = GATEWAYS.map(|(_, port, shown)| (port, shown));
+    let rows = own.into_iter().chain(gateways);
+    let of_nodes = rows.flat_map(|(port, shown)| (0..3).map(move |at| (port + at, shown + at)));
+    let all = of_nodes.chain([(CONSOLE, 7400 + CONSOLE)]);
+    all.map(|(port, shown)| (port, local(shown)))
 }
 
 fn local(port: u16) -> String {

@@ -21,6 +21,18 @@ use crate::{go, python};
 const COPIED: [&str; 3] = ["examples", "proto", "deploy"];
 /// The commands that a reader has from the virtual environment with the package.
 const OF_PYTHON: [&str; 4] = ["python", "pytest", "jupyter", "uvicorn"];
+/// Keeps Amazon's tools away from the keys, the settings and the machine's role of whoever runs the test.
+const AWS: [(&str, &str); 7] = [
+    ("AWS_ACCESS_KEY_ID", "any"),
+    ("AWS_SECRET_ACCESS_KEY", "any"),
+    ("AWS_SESSION_TOKEN", ""),
+    ("AWS_DEFAULT_REGION", "eu-central-1"),
+    ("AWS_CONFIG_FILE", "/dev/null"),
+    ("AWS_SHARED_CREDENTIALS_FILE", "/dev/null"),
+    ("AWS_EC2_METADATA_DISABLED", "true"),
+];
+/// How the output of a command begins if it fails: ours, and that of the AWS CLI.
+const FAILURES: [&str; 2] = ["error:", "An error occurred"];
 /// The network of the pages; the test has one of its own for it, on this machine alone.
 const SHOWN_NETWORK: &str = "10.0.0.";
 /// The data folder of the pages, which each node has on a machine of its own.
@@ -60,7 +72,9 @@ impl Session {
         std::os::unix::fs::symlink(Program::Product.path(), programs.join("ticketrail")).unwrap();
         let flags: &[&str] = if is_secure { &["--secure"] } else { &[] };
         let dev = Dev::start(folder.path(), flags).await;
-        redirect_redis_cli(&programs, dev.redis_port());
+        let scheme = if is_secure { "https" } else { "http" };
+        let aws_endpoint = format!("{scheme}://{}", dev.sqs_address());
+        redirect_tools(&programs, dev.redis_port(), &aws_endpoint);
         let mut path = std::env::var("PATH").unwrap_or_default();
         if let Some(python) = &python {
             path = format!("{}:{path}", python.parent().unwrap().display());
@@ -72,7 +86,9 @@ impl Session {
             ("PYTHONWARNINGS", "ignore:BlockingConnection".to_owned()),
             ("TICKETRAIL_ENDPOINTS", dev.endpoints()),
             ("TICKETRAIL_CONTEXTS_FILE", contexts.display().to_string()),
+            ("AWS_ENDPOINT_URL", aws_endpoint),
         ];
+        environment.extend(AWS.map(|(name, value)| (name, value.to_owned())));
         if is_secure {
             // Of two values for one variable the later one counts.
             environment.extend(dev.exports());
@@ -138,10 +154,8 @@ impl Session {
         let (endless, command) = self.command(&prompt.command, block);
         let (code, said) = self.shell.run(&command).await?;
         let said = self.as_shown(&said);
-        let fails = prompt
-            .output
-            .first()
-            .is_some_and(|line| line.starts_with("error:"));
+        let first = prompt.output.iter().find(|line| !line.is_empty());
+        let fails = first.is_some_and(|line| FAILURES.iter().any(|start| line.starts_with(start)));
         if !endless && fails != (code != 0) {
             return Err(format!("`{command}` ended with {code}: {said:#?}"));
         }
@@ -231,14 +245,18 @@ impl Session {
     }
 }
 
-/// Puts a `redis-cli` into `programs`, the first folder of `PATH`. It calls the real one with the page's cluster, since the default port
-/// may be somebody's Redis. It prints as it does at a terminal.
-fn redirect_redis_cli(programs: &Path, port: u16) {
-    let file = programs.join("redis-cli");
-    let script =
-        format!("#!/bin/sh\nPATH=${{PATH#*:}}\nexec redis-cli -p {port} --no-raw \"$@\"\n");
-    fs::write(&file, script).unwrap();
-    fs::set_permissions(file, fs::Permissions::from_mode(0o755)).unwrap();
+/// Puts scripts into `programs`, the first folder of `PATH`, which call the real tools with the page's cluster: their default addresses
+/// are somebody's Redis, and Amazon. `redis-cli` prints as it does at a terminal. `aws` is Debian's, which does not read `AWS_ENDPOINT_URL`.
+fn redirect_tools(programs: &Path, redis_port: u16, aws_endpoint: &str) {
+    for (name, real) in [
+        ("redis-cli", format!("redis-cli -p {redis_port} --no-raw")),
+        ("aws", format!("/usr/bin/aws --endpoint-url {aws_endpoint}")),
+    ] {
+        let file = programs.join(name);
+        let script = format!("#!/bin/sh\nPATH=${{PATH#*:}}\nexec {real} \"$@\"\n");
+        fs::write(&file, script).unwrap();
+        fs::set_permissions(file, fs::Permissions::from_mode(0o755)).unwrap();
+    }
 }
 
 /// The node whose file of `ticketrail init` a command names. That file has the data folder of a real machine.

@@ -28,6 +28,7 @@ impl Shell {
         let mut command = Command::new("setpriv");
         command
             .args(["--pdeathsig", "KILL", "bash", "--norc", "--noprofile"])
+            .args(["-O", "expand_aliases"])
             .current_dir(folder)
             .env_remove(super::ONE_PAGE)
             .envs(environment.iter().cloned())

@@ -758,7 +758,7 @@ class Client(google.protobuf.message.Message):
     user: builtins.str
     """The user of its last call. Since release 0.3.0."""
     protocol: builtins.str
-    """The protocol that it speaks: `grpc`, `amqp`, `amqp-management` or `redis`. Since release 0.4.0."""
+    """The protocol that it speaks: `grpc`, `amqp`, `amqp-management`, `redis` or `sqs`. Since release 0.4.0."""
     @property
     def connected_for(self) -> google.protobuf.duration_pb2.Duration:
         """The age of the connection."""

@@ -1696,7 +1696,7 @@ class QueueConsumer(google.protobuf.message.Message):
     prefetch: builtins.int
     """The credit of a subscription; 0 for a program that calls Receive."""
     protocol: builtins.str
-    """The protocol that it speaks: `grpc`, `amqp` or `redis`. Empty if its node did not report it. Since release 0.4.0."""
+    """The protocol that it speaks: `grpc`, `amqp`, `redis` or `sqs`. Empty if its node did not report it. Since release 0.4.0."""
     @property
     def since(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time at which it opened its subscription, or made its first call (replicated UTC)."""

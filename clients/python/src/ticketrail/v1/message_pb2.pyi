@@ -285,6 +285,7 @@ class Properties(google.protobuf.message.Message):
     def delay(self) -> google.protobuf.duration_pb2.Duration:
         """The message becomes ready this long after its commit, at its original place in the queue: 0..1 year. Cannot be combined with
         `deliver_at`. Until then, PublisherService.CancelDelayed can remove the message.
+        Without either, or with 0, the queue's `delivery_delay` applies.
         """
 
     @property
@@ -295,7 +296,7 @@ class Properties(google.protobuf.message.Message):
 
     @property
     def extra(self) -> global___ExtraProperties:
-        """Further properties, which mostly AMQP clients set. Since release 0.4.0."""
+        """Further properties, which mostly AMQP and SQS clients set. Since release 0.4.0."""
 
     def __init__(
         self,
@@ -331,6 +332,7 @@ class ExtraProperties(google.protobuf.message.Message):
     TIMESTAMP_FIELD_NUMBER: builtins.int
     TRANSIENT_FIELD_NUMBER: builtins.int
     AMQP_FIELD_NUMBER: builtins.int
+    AWS_FIELD_NUMBER: builtins.int
     content_encoding: builtins.str
     """The encoding of the body, such as `gzip`."""
     message_id: builtins.str
@@ -349,6 +351,8 @@ class ExtraProperties(google.protobuf.message.Message):
     """The AMQP properties that no other field holds exactly, such as an empty or binary `correlation_id`: opaque, up to 4 KiB.
     Copy it with the message. A property that you change takes precedence over it.
     """
+    aws: builtins.bytes
+    """What SQS and SNS know of a message and no other field holds: opaque, up to 8 KiB. Copy it with the message."""
     def __init__(
         self,
         *,
@@ -360,9 +364,10 @@ class ExtraProperties(google.protobuf.message.Message):
         timestamp: builtins.int | None = ...,
         transient: builtins.bool = ...,
         amqp: builtins.bytes = ...,
+        aws: builtins.bytes = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "timestamp", b"timestamp"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "amqp", b"amqp", "app_id", b"app_id", "content_encoding", b"content_encoding", "message_id", b"message_id", "timestamp", b"timestamp", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "amqp", b"amqp", "app_id", b"app_id", "aws", b"aws", "content_encoding", b"content_encoding", "message_id", b"message_id", "timestamp", b"timestamp", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_timestamp", b"_timestamp"]) -> typing.Literal["timestamp"] | None: ...
 
 global___ExtraProperties = ExtraProperties

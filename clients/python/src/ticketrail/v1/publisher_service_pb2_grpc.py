@@ -139,8 +139,8 @@ class PublisherServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def CancelDelayed(self, request, context):
-        """Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-        removed already. Repeat the call to remove the rest.
+        """Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+        of them may be removed already. Repeat the call to remove the rest.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND.
         """

@@ -111,8 +111,8 @@ class PublisherServiceStub:
         ticketrail.v1.publisher_service_pb2.CancelDelayedRequest,
         ticketrail.v1.publisher_service_pb2.CancelDelayedResponse,
     ]
-    """Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-    removed already. Repeat the call to remove the rest.
+    """Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+    of them may be removed already. Repeat the call to remove the rest.
 
     Errors: NOT_FOUND QUEUE_NOT_FOUND.
     """
@@ -210,8 +210,8 @@ class PublisherServiceAsyncStub:
         ticketrail.v1.publisher_service_pb2.CancelDelayedRequest,
         ticketrail.v1.publisher_service_pb2.CancelDelayedResponse,
     ]
-    """Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-    removed already. Repeat the call to remove the rest.
+    """Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+    of them may be removed already. Repeat the call to remove the rest.
 
     Errors: NOT_FOUND QUEUE_NOT_FOUND.
     """
@@ -321,8 +321,8 @@ class PublisherServiceServicer(metaclass=abc.ABCMeta):
         request: ticketrail.v1.publisher_service_pb2.CancelDelayedRequest,
         context: _ServicerContext,
     ) -> typing.Union[ticketrail.v1.publisher_service_pb2.CancelDelayedResponse, collections.abc.Awaitable[ticketrail.v1.publisher_service_pb2.CancelDelayedResponse]]:
-        """Removes messages that were published with `delay` or `deliver_at` and are not ready yet. After an error, some of them may be
-        removed already. Repeat the call to remove the rest.
+        """Removes messages that still wait for their `delay` or `deliver_at`, or for their queue's `delivery_delay`. After an error, some
+        of them may be removed already. Repeat the call to remove the rest.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND.
         """

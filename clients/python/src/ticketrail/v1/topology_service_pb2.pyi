@@ -478,6 +478,8 @@ class QueueSettings(google.protobuf.message.Message):
     MAX_PRIORITY_FIELD_NUMBER: builtins.int
     RABBITMQ_RULES_FIELD_NUMBER: builtins.int
     KEEP_RESULTS_FIELD_NUMBER: builtins.int
+    DELIVERY_DELAY_FIELD_NUMBER: builtins.int
+    NO_ISOLATION_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -489,7 +491,7 @@ class QueueSettings(google.protobuf.message.Message):
     answer, a message is delivered alone: its consumer has no other message meanwhile. A nack does
     not count towards that. A crash uses up the last delivery only of a message that was alone.
     With 1 there is no such protection: if a consumer crashes, all its unsettled messages run out
-    of retries. Use `prefetch` 1 then.
+    of retries. Use `prefetch` 1 then. `no_isolation` turns the protection off.
     """
     max_messages: builtins.int
     """The maximum number of messages: at least 1; by default no limit. Ready, delayed and in-flight messages count. Parked messages
@@ -539,6 +541,10 @@ class QueueSettings(google.protobuf.message.Message):
     * `max_messages` and `max_bytes` count only ready messages, and may be 0.
     * `message_ttl` and `idle_expiry` may be 1 ms..100 years.
     * Without `dead_letter.routing_key`, a dead letter keeps the key by which it came to this queue, also on the default exchange.
+    """
+    no_isolation: builtins.bool
+    """No message is delivered alone, and each unanswered delivery counts in full: see `max_deliveries`. Each queue that an SQS client
+    creates has it. For work queues and consumer groups. A declaration without it fits a queue that has it. Since release 0.4.0.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -595,6 +601,17 @@ class QueueSettings(google.protobuf.message.Message):
         StatusService. A change applies to messages that end afterwards. Only for work queues. Since release 0.4.0.
         """
 
+    @property
+    def delivery_delay(self) -> google.protobuf.duration_pb2.Duration:
+        """A published message becomes ready this long after its commit: 1 ms..1 year; by default at once. Only for work queues. Since
+        release 0.4.0.
+
+        * A message's own `delay` above 0, or its `deliver_at`, applies instead. Set a `deliver_at` in the past for no delay.
+        * Dead letters, and messages that are redriven, moved or replaced, do not wait.
+        * A change applies to messages that are published afterwards. But they wait at least as long as the newest message with an
+          ordering key that the queue still delays, so that a shorter delay does not break the order of a key.
+        """
+
     def __init__(
         self,
         *,
@@ -620,9 +637,11 @@ class QueueSettings(google.protobuf.message.Message):
         max_priority: builtins.int | None = ...,
         rabbitmq_rules: builtins.bool = ...,
         keep_results: google.protobuf.duration_pb2.Duration | None = ...,
+        delivery_delay: google.protobuf.duration_pb2.Duration | None = ...,
+        no_isolation: builtins.bool = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload

@@ -102,6 +102,10 @@ class _SecretKindEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._Enu
     """A password."""
     SECRET_KIND_CERTIFICATE: _SecretKind.ValueType  # 3
     """A client certificate with a certain name."""
+    SECRET_KIND_ACCESS_KEY: _SecretKind.ValueType  # 4
+    """A key with which AWS SDKs sign their requests to the SQS port. It works with no other protocol.
+    Since release 0.4.0.
+    """
 
 class SecretKind(_SecretKind, metaclass=_SecretKindEnumTypeWrapper):
     """A kind of credential."""
@@ -114,6 +118,10 @@ SECRET_KIND_PASSWORD: SecretKind.ValueType  # 2
 """A password."""
 SECRET_KIND_CERTIFICATE: SecretKind.ValueType  # 3
 """A client certificate with a certain name."""
+SECRET_KIND_ACCESS_KEY: SecretKind.ValueType  # 4
+"""A key with which AWS SDKs sign their requests to the SQS port. It works with no other protocol.
+Since release 0.4.0.
+"""
 global___SecretKind = SecretKind
 
 @typing.final
@@ -152,8 +160,8 @@ global___Permission = Permission
 
 @typing.final
 class Secret(google.protobuf.message.Message):
-    """A credential: a token, a password or the name of a client certificate. Its value cannot be read
-    back.
+    """A credential: a token, a password, an access key or the name of a client certificate. Its value
+    cannot be read back.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -164,6 +172,8 @@ class Secret(google.protobuf.message.Message):
     ENDS_AT_FIELD_NUMBER: builtins.int
     CERTIFICATE_NAME_FIELD_NUMBER: builtins.int
     SESSION_OF_FIELD_NUMBER: builtins.int
+    ACCESS_KEY_ID_FIELD_NUMBER: builtins.int
+    NAMESPACE_FIELD_NUMBER: builtins.int
     id: builtins.str
     """16 hexadecimal digits. A token contains its id."""
     kind: global___SecretKind.ValueType
@@ -172,6 +182,14 @@ class Secret(google.protobuf.message.Message):
     """For a certificate, the name that it must have."""
     session_of: builtins.str
     """For a session (see AddSecret), the id of its password. Since release 0.4.0."""
+    access_key_id: builtins.str
+    """For an access key, what AWS SDKs call its id: `TRAK`, then `id` in capitals. Since release
+    0.4.0.
+    """
+    namespace: builtins.str
+    """For an access key, the namespace of its requests. Empty means the setting `sqs.namespace` of
+    the node that receives them. Since release 0.4.0.
+    """
     @property
     def created_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """When it was added."""
@@ -189,9 +207,11 @@ class Secret(google.protobuf.message.Message):
         ends_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
         certificate_name: builtins.str = ...,
         session_of: builtins.str = ...,
+        access_key_id: builtins.str = ...,
+        namespace: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["created_at", b"created_at", "ends_at", b"ends_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind", "session_of", b"session_of"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["access_key_id", b"access_key_id", "certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind", "namespace", b"namespace", "session_of", b"session_of"]) -> None: ...
 
 global___Secret = Secret
 
@@ -204,6 +224,7 @@ class NewSecret(google.protobuf.message.Message):
     TOKEN_FIELD_NUMBER: builtins.int
     PASSWORD_FIELD_NUMBER: builtins.int
     CERTIFICATE_NAME_FIELD_NUMBER: builtins.int
+    ACCESS_KEY_FIELD_NUMBER: builtins.int
     VALID_FOR_FIELD_NUMBER: builtins.int
     token: builtins.bool
     """The cluster generates a token, and returns it once. Must be true."""
@@ -211,6 +232,10 @@ class NewSecret(google.protobuf.message.Message):
     """A password of 8 to 1,024 bytes."""
     certificate_name: builtins.str
     """The name in a client certificate: its common name, or one of its DNS or URI names. 1..255 bytes, and no other user's."""
+    @property
+    def access_key(self) -> global___NewAccessKey:
+        """The cluster generates an access key, and returns its secret once. Since release 0.4.0."""
+
     @property
     def valid_for(self) -> google.protobuf.duration_pb2.Duration:
         """How long it is valid. If absent, it never expires."""
@@ -221,13 +246,34 @@ class NewSecret(google.protobuf.message.Message):
         token: builtins.bool = ...,
         password: builtins.str = ...,
         certificate_name: builtins.str = ...,
+        access_key: global___NewAccessKey | None = ...,
         valid_for: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "token", b"token", "valid_for", b"valid_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "token", b"token", "valid_for", b"valid_for"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["kind", b"kind"]) -> typing.Literal["token", "password", "certificate_name"] | None: ...
+    def HasField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "token", b"token", "valid_for", b"valid_for"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "token", b"token", "valid_for", b"valid_for"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["kind", b"kind"]) -> typing.Literal["token", "password", "certificate_name", "access_key"] | None: ...
 
 global___NewSecret = NewSecret
+
+@typing.final
+class NewAccessKey(google.protobuf.message.Message):
+    """An access key to add. The node derives its secret from the file `sqs.signing_key_file`, which
+    must be the same on all nodes. A node without that file refuses with INVALID_FIELD.
+    """
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAMESPACE_FIELD_NUMBER: builtins.int
+    namespace: builtins.str
+    """See Secret. The namespace must exist."""
+    def __init__(
+        self,
+        *,
+        namespace: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["namespace", b"namespace"]) -> None: ...
+
+global___NewAccessKey = NewAccessKey
 
 @typing.final
 class User(google.protobuf.message.Message):
@@ -371,8 +417,13 @@ class CreateUserResponse(google.protobuf.message.Message):
     USER_FIELD_NUMBER: builtins.int
     TOKEN_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
+    SECRET_ACCESS_KEY_FIELD_NUMBER: builtins.int
     token: builtins.str
     """The token, if one was asked for. No call returns it again."""
+    secret_access_key: builtins.str
+    """The secret of the access key, if one was asked for. No call returns it again. Since release
+    0.4.0.
+    """
     @property
     def user(self) -> global___User:
         """The user."""
@@ -387,9 +438,10 @@ class CreateUserResponse(google.protobuf.message.Message):
         user: global___User | None = ...,
         token: builtins.str = ...,
         position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+        secret_access_key: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["position", b"position", "user", b"user"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["position", b"position", "token", b"token", "user", b"user"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["position", b"position", "secret_access_key", b"secret_access_key", "token", b"token", "user", b"user"]) -> None: ...
 
 global___CreateUserResponse = CreateUserResponse
 
@@ -648,10 +700,15 @@ class AddSecretResponse(google.protobuf.message.Message):
     SECRET_ID_FIELD_NUMBER: builtins.int
     TOKEN_FIELD_NUMBER: builtins.int
     POSITION_FIELD_NUMBER: builtins.int
+    SECRET_ACCESS_KEY_FIELD_NUMBER: builtins.int
     secret_id: builtins.str
     """The id of the new credential."""
     token: builtins.str
     """The token, if one was asked for. No call returns it again."""
+    secret_access_key: builtins.str
+    """The secret of the access key, if one was asked for. No call returns it again. Since release
+    0.4.0.
+    """
     @property
     def user(self) -> global___User:
         """The user, after the change."""
@@ -667,9 +724,10 @@ class AddSecretResponse(google.protobuf.message.Message):
         secret_id: builtins.str = ...,
         token: builtins.str = ...,
         position: ticketrail.v1.message_pb2.CommitPosition | None = ...,
+        secret_access_key: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["position", b"position", "user", b"user"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["position", b"position", "secret_id", b"secret_id", "token", b"token", "user", b"user"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["position", b"position", "secret_access_key", b"secret_access_key", "secret_id", b"secret_id", "token", b"token", "user", b"user"]) -> None: ...
 
 global___AddSecretResponse = AddSecretResponse
 

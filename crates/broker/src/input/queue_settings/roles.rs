@@ -45,6 +45,9 @@ fn advice(role: Role, name: &str) -> &'static str {
         (Role::Stream, "idle_expiry") => {
             "absent for a stream, which stays until it is deleted; its groups may have it"
         }
+        (Role::Stream | Role::Group, "delivery_delay") => {
+            "absent for a stream and its groups: give each message a `delay`"
+        }
         (Role::Stream, _) if !has(Role::Group, name) => "absent for a stream",
         (Role::Stream, _) => "absent for a stream: set it on each of its groups",
         (

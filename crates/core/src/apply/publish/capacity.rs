@@ -8,6 +8,7 @@ use crate::data::outcome::Rejection;
 use crate::data::row::share;
 use crate::data::settings::Overflow;
 use crate::queue::capacity::{Held, Load};
+use crate::queue::delay::Readiness;
 use crate::state::State;
 
 /// Which messages must fit into a queue at the same time. This decides whether a refusal says that they can never fit.
@@ -55,7 +56,7 @@ impl IncomingLoad {
         queues: &[QueueId],
         count: u32,
         bytes: u64,
-        is_delayed: bool,
+        readiness: Readiness,
         together: MustFit,
     ) -> (u32, Option<Rejection>) {
         let (mut fitting, mut refusal) = (count, None);
@@ -66,6 +67,7 @@ impl IncomingLoad {
             if !queue.settings.has_limit() {
                 continue;
             }
+            let is_delayed = queue.ready_at(readiness).is_some();
             let incoming = self.loads.get(&queue.id).copied().unwrap_or_default();
             let taken = self.taken.filter(|taken| taken.at().queue == queue.id);
             let store = &state.context.messages;

@@ -14,6 +14,7 @@ use crate::data::outcome::{RefusedItem, Rejection};
 use crate::data::row::share;
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES};
 use crate::queue::capacity::Load;
+use crate::queue::delay::Readiness;
 use crate::state::State;
 use crate::state::namespace::Namespace;
 use crate::state::producer::Producer;
@@ -89,7 +90,8 @@ pub(super) struct Judge<'a> {
     /// Each message's key and deduplication id. A slice is empty if that feature does not apply to this publish.
     pub(super) keys: &'a [Option<KeyHash>],
     pub(super) ids: &'a [Option<DeduplicationHash>],
-    pub(super) bounds_keys: bool,
+    /// Whether the publish takes the place of another message.
+    pub(super) replaces: bool,
     pub(super) pending_keys: PendingKeys,
     /// How many more copies (one per target queue) this publish may make of messages in runs with keys or deduplication ids.
     pub(super) copies_left: usize,
@@ -124,7 +126,7 @@ impl<'a> Judge<'a> {
             atomic: command.atomic,
             keys: state.keys_of(command),
             ids: state.deduplication_ids_of(command),
-            bounds_keys: command.takes.is_none(),
+            replaces: command.takes.is_some(),
             pending_keys: pending.pending_keys,
             copies_left: ROUTE_HOPS_MAX,
             new_messages: 0,
@@ -215,7 +217,7 @@ impl<'a> Judge<'a> {
         if self.room.is_none() && !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
             return (count, None);
         }
-        let is_delayed = run.timing.ready_at(self.state.wall_now()).is_some();
+        let readiness = self.readiness(run);
         let (incoming, state) = (&mut self.incoming, self.state);
         let together = match (self.atomic, run.count) {
             (true, _) => MustFit::All,
@@ -223,7 +225,7 @@ impl<'a> Judge<'a> {
             (false, _) => MustFit::Unknown,
         };
         let (mut fitting, mut refusal) =
-            incoming.judge(state, queues.ids(), count, bytes, is_delayed, together);
+            incoming.judge(state, queues.ids(), count, bytes, readiness, together);
         if let Some(room) = &mut self.room {
             let copies = queues.len();
             let neighbours = Neighbours {
@@ -243,6 +245,10 @@ impl<'a> Judge<'a> {
             incoming.add(state, queues.ids(), load);
         }
         (fitting, refusal)
+    }
+
+    pub(super) fn readiness(&self, run: &PublishRun) -> Readiness {
+        Readiness::of(&run.timing, self.replaces, self.state.wall_now())
     }
 
     /// Refuses a message that was next in sequence.

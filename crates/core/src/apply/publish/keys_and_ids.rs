@@ -67,7 +67,7 @@ impl Judge<'_> {
             self.pending_keys.check_id(state, queues.ids())?;
         }
         let key = self.keys.get(item as usize).copied().flatten();
-        let key = key.filter(|_| self.bounds_keys);
+        let key = key.filter(|_| !self.replaces);
         if let Some(key) = key {
             self.pending_keys.check_key(state, queues.ids(), key)?;
         }
@@ -80,8 +80,10 @@ impl Judge<'_> {
             let id = state.next_message_id.0.saturating_add(self.new_messages);
             self.pending_keys.add_id(queues.ids(), hash, MessageId(id));
         }
-        if let Some(key) = key.filter(|_| run.timing.ready_at(state.wall_now()).is_none()) {
-            self.pending_keys.add_key(state, queues.ids(), key);
+        if let Some(key) = key {
+            let readiness = self.readiness(run);
+            self.pending_keys
+                .add_key(state, queues.ids(), key, readiness);
         }
         self.left_out.extend(left_out);
         self.new_messages += 1;

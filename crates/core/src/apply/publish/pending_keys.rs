@@ -10,6 +10,7 @@ use crate::data::limits::{
 use crate::data::outcome::Rejection;
 use crate::delivery::preview::SettlementPreview;
 use crate::queue::Queue;
+use crate::queue::delay::Readiness;
 use crate::state::State;
 
 /// How the keys and deduplication ids will differ from the current state. All queues are in one namespace.
@@ -118,8 +119,16 @@ impl PendingKeys {
         }
     }
 
-    pub(super) fn add_key(&mut self, state: &State, queues: &[QueueId], key: KeyHash) {
-        for queue in near_their_bound(state, queues) {
+    /// Adds `key` to those of `queues` in which its message is ready at once.
+    pub(super) fn add_key(
+        &mut self,
+        state: &State,
+        queues: &[QueueId],
+        key: KeyHash,
+        readiness: Readiness,
+    ) {
+        let queues = near_their_bound(state, queues);
+        for queue in queues.filter(|queue| queue.ready_at(readiness).is_none()) {
             let changes = self.keys.entry(queue.id).or_default();
             if !changes.has(queue, key) {
                 changes.added.insert(key);

@@ -13,6 +13,7 @@ use crate::data::outcome::{AcceptedRange, RefusedItem};
 use crate::data::row::{Run, UntilDoneId, WindowId, share};
 use crate::data::status::Exit;
 use crate::data::version::{LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
+use crate::queue::delay::Readiness;
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
 use crate::state::producer::window;
@@ -22,6 +23,7 @@ use crate::state::producer::window;
 struct Piece<'a> {
     run: &'a PublishRun,
     row: Run,
+    readiness: Readiness,
     /// One key per message, or empty.
     keys: &'a [Option<KeyHash>],
     /// One deduplication id per message, or empty.
@@ -166,6 +168,7 @@ impl State {
         Piece {
             run,
             row,
+            readiness: Readiness::of(&run.timing, command.takes.is_some(), row.published_at),
             keys: keys.unwrap_or_default(),
             ids: ids.unwrap_or_default(),
             publisher: command.publisher,
@@ -225,9 +228,12 @@ impl State {
         };
         if context.has(TIMES_AND_LIMITS) {
             let now = context.wall_now;
-            arrival.ready_at = run.timing.ready_at(now);
+            arrival.ready_at = queue.ready_at(piece.readiness);
             let from = arrival.ready_at.unwrap_or(now);
             arrival.expires_at = queue.expires_at(run.timing.ttl_ms, from);
+        }
+        if let (Some(_), Readiness::ByQueue(_)) = (arrival.ready_at, piece.readiness) {
+            queue.note_delayed(context.messages[queue.source].next_offset, keys);
         }
         queue.remember_ids(piece, context);
         if queue.settings.keep_results_ms.is_some() {

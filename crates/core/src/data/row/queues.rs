@@ -53,6 +53,8 @@ pub struct QueueRow {
     pub entrance: Option<End>,
     /// Whether `unused_at` was set by an `Expire`, so that no use moves it.
     pub expires: bool,
+    /// The newest message with a key that the queue has delayed, and which may have left since: see [`QueueSettings::delivery_delay_ms`].
+    pub last_delayed_with_key: Option<Offset>,
     /// The range of retained messages, if the queue is a stream.
     pub stream: Option<StreamRow>,
     /// The read position, if the queue is a consumer group.
@@ -90,6 +92,7 @@ impl QueueRow {
             abandoned_at: None,
             entrance: None,
             expires: false,
+            last_delayed_with_key: None,
             cursor: None,
         }
     }

@@ -130,4 +130,20 @@ queue_settings! {
     KeepResults(keep_results_ms: Option<u64> = None),
     public_name: "keep_results", roles: [WorkQueue], since: version::STATUSES,
     form: Duration(within(limits::KEEP_RESULTS_MS_MIN, limits::DELAY_MS_MAX, "be 1 s to 1 year"));
+
+    /// How long after its commit a published message becomes ready, 1..=[`limits::DELAY_MS_MAX`] ms; `None` = at once.
+    ///
+    /// * The queue delays only messages whose [`crate::command::Timing`] has neither a `delay_ms` above 0 nor a `deliver_at`, and whose publish
+    ///   `takes` no place. In all other rules, such as capacity, keys and time to live, they count as published with a delay to this queue.
+    /// * A change applies to messages that are published afterwards. But while the newest message with a key that the queue has delayed still
+    ///   waits, even past its time, the queue delays those messages at least until that time or now, also if the setting is `None`.
+    DeliveryDelay(delivery_delay_ms: Option<u64> = None),
+    public_name: "delivery_delay", roles: [WorkQueue], since: version::DELIVERY_DELAY,
+    form: Duration(within(1, limits::DELAY_MS_MAX, "be 1 ms to 1 year"));
+
+    /// Whether no message is granted alone, and a last delivery counts even if it ends without an answer. A message that is already ready
+    /// to be granted alone stays so.
+    NoIsolation(no_isolation: bool = false),
+    public_name: "no_isolation", roles: [WorkQueue, Group], since: version::OPTIONAL_ISOLATION,
+    form: Flag;
 }

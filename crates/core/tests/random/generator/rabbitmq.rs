@@ -48,6 +48,8 @@ impl Generator {
         settings.auto_delete = self.random.one_in(4);
         settings.rabbitmq_rules = !self.random.one_in(4);
         settings.max_priority = self.random.one_in(3).then(|| self.from(4, 8));
+        settings.delivery_delay_ms = self.random.one_in(5).then(|| self.from(1, 3_000));
+        settings.no_isolation = self.random.one_in(5);
         if self.random.one_in(3) {
             settings.max_bytes = Some(self.number(20_000));
         }

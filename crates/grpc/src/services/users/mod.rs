@@ -46,7 +46,8 @@ impl UserService for Users {
         Ok(Response::new(v1::CreateUserResponse {
             user: Some(public::user(&committed.value.user)),
             position: position(&committed),
-            token: committed.value.token.unwrap_or_default(),
+            token: committed.value.issued.token,
+            secret_access_key: committed.value.issued.secret_access_key,
         }))
     }
 
@@ -122,7 +123,8 @@ impl UserService for Users {
                 .secret
                 .map(public::secret_id)
                 .unwrap_or_default(),
-            token: committed.value.token.unwrap_or_default(),
+            token: committed.value.issued.token,
+            secret_access_key: committed.value.issued.secret_access_key,
         }))
     }
 

@@ -325,6 +325,7 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22])
         abandoned_at: Some(LeaseTime(n[16])).filter(|time| time.0.is_multiple_of(3)),
         entrance: [None, Some(End::Left), Some(End::Right)][(n[3] % 3) as usize],
         expires: n[4].is_multiple_of(2),
+        last_delayed_with_key: n[5].is_multiple_of(2).then_some(Offset(n[6])),
         alone_next: n[1].is_multiple_of(2),
         is_handing_out: n[1].is_multiple_of(3),
         kept_free_until: Some(LeaseTime(n[2])).filter(|time| time.0.is_multiple_of(3)),

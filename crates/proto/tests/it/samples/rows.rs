@@ -367,6 +367,7 @@ pub(super) fn queue_row() -> QueueRow {
         abandoned_at: None,
         entrance: None,
         expires: false,
+        last_delayed_with_key: None,
     }
 }
 

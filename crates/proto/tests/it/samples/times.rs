@@ -174,6 +174,18 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             })),
         ),
         (
+            "queue_that_delays_keys",
+            RowKey::Queue(QueueId(queue.0 + 166)),
+            Row::Queue(Box::new(QueueRow {
+                settings: QueueSettings {
+                    delivery_delay_ms: Some(900_000),
+                    ..QueueSettings::default()
+                },
+                last_delayed_with_key: Some(Offset(9)),
+                ..queue_row()
+            })),
+        ),
+        (
             "queue_with_idle_expiry",
             RowKey::Queue(QueueId(queue.0 + 6)),
             Row::Queue(Box::new(QueueRow {

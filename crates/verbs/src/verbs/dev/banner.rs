@@ -87,7 +87,7 @@ fn other_protocols(plan: &Plan, running: &BTreeMap<u64, Process>) -> Vec<String>
     lines.extend(plan.secure().map(|files| {
         let ca = files.ca();
         format!(
-            "These need the CA in {}, the user `admin`, and its token as the password",
+            "These need the CA in {}, the user `admin`, and its token as the password (for SQS, as AWS_SESSION_TOKEN)",
             ca.display()
         )
     }));

@@ -4,51 +4,8 @@ use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 
 use super::plan::own_ports;
-use crate::args::Dev;
+use crate::args::{Dev, PROTOCOLS, Protocol};
 use crate::failure::{Failure, Result};
-
-/// A protocol that nodes can serve beside gRPC.
-#[derive(Debug)]
-pub(super) struct Protocol {
-    /// What the banner calls it.
-    title: &'static str,
-    /// Its URL scheme, which gains an `s` with TLS.
-    scheme: &'static str,
-    /// The port at which its clients look by default.
-    usual_port: u16,
-    /// The flag of `dev` that chooses its ports.
-    flag: &'static str,
-    chosen_port: fn(&Dev) -> Option<u16>,
-    /// The variable that gives a node its addresses.
-    pub(super) variable: &'static str,
-}
-
-pub(super) static PROTOCOLS: [Protocol; 3] = [
-    Protocol {
-        title: "RabbitMQ clients",
-        scheme: "amqp",
-        usual_port: 5672,
-        flag: "--amqp",
-        chosen_port: |args| args.amqp,
-        variable: "TICKETRAIL_AMQP_LISTEN",
-    },
-    Protocol {
-        title: "RabbitMQ's HTTP API",
-        scheme: "http",
-        usual_port: 15_672,
-        flag: "--amqp-management",
-        chosen_port: |args| args.amqp_management,
-        variable: "TICKETRAIL_AMQP_MANAGEMENT_LISTEN",
-    },
-    Protocol {
-        title: "Redis clients",
-        scheme: "redis",
-        usual_port: 6379,
-        flag: "--redis",
-        chosen_port: |args| args.redis,
-        variable: "TICKETRAIL_REDIS_LISTEN",
-    },
-];
 
 /// The ports of one protocol: one for each node, in a row.
 #[derive(Debug)]
@@ -72,7 +29,7 @@ impl GatewayPorts {
     pub(super) fn plan(args: &Dev) -> Result<Vec<Self>> {
         let (mut planned, mut used) = (Vec::new(), own_ports(args));
         for protocol in &PROTOCOLS {
-            let chosen = (protocol.chosen_port)(args);
+            let chosen = args.gateway_ports.of(protocol);
             let usual = (args.base_port == Dev::BASE_PORT).then_some(protocol.usual_port);
             let Some(first) = chosen.or(usual) else {
                 continue;
@@ -84,7 +41,7 @@ impl GatewayPorts {
             {
                 let Protocol { title, flag, .. } = protocol;
                 return Err(Failure::Local(format!(
-                    "port {} for {title} is this cluster's port for {purpose}: choose others with {flag} PORT",
+                    "port {} for {title} is this cluster's port for {purpose}: choose others with --{flag} PORT",
                     first.max(other.start)
                 )));
             }
@@ -113,8 +70,8 @@ impl GatewayPorts {
 
 impl GatewayPort {
     /// The variable and the value that open this port, if it is free.
-    pub(super) fn setting(&self) -> Option<(&str, &str)> {
-        Some((self.protocol.variable, self.addresses.as_deref().ok()?))
+    pub(super) fn setting(&self) -> Option<(String, &str)> {
+        Some((self.protocol.variable(), self.addresses.as_deref().ok()?))
     }
 
     pub(super) fn why_closed(&self) -> Option<String> {
@@ -125,7 +82,7 @@ impl GatewayPort {
         };
         let (number, Protocol { title, flag, .. }) = (self.number, self.protocol);
         Some(format!(
-            "port {number} for {title} {why}: choose others with {flag} PORT"
+            "port {number} for {title} {why}: choose others with --{flag} PORT"
         ))
     }
 }
@@ -164,14 +121,13 @@ fn free_addresses(port: u16) -> io::Result<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args::ChosenPorts;
 
     fn first_ports(base_port: u16, amqp: Option<u16>) -> Result<Vec<u16>> {
         let args = Dev {
             nodes: 1,
             base_port,
-            amqp,
-            amqp_management: None,
-            redis: None,
+            gateway_ports: ChosenPorts(Vec::from_iter(amqp.map(|port| (&PROTOCOLS[0], port)))),
             data_dir: "d".into(),
             demo: false,
             secure: false,
@@ -184,7 +140,7 @@ mod tests {
 
     #[test]
     fn only_the_default_cluster_gets_the_usual_ports() {
-        assert_eq!(first_ports(7400, None).unwrap(), [5672, 15_672, 6379]);
+        assert_eq!(first_ports(7400, None).unwrap(), [5672, 15_672, 6379, 9324]);
         assert!(first_ports(8400, None).unwrap().is_empty());
     }
 

@@ -39,7 +39,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 pub(super) async fn run(args: Dev, server: Server) -> Result {
     (server.create_data_folder)(&args.data_dir)
         .map_err(|error| Failure::local(args.data_dir.display(), error))?;
-    let plan = Plan::make(&args, server.new_token)?;
+    let plan = Plan::make(&args, server.new_token, server.new_signing_key)?;
     let probe = StatusProbe::new(&plan)?;
     let (exits, exited) = mpsc::channel(16);
     let mut cluster = Cluster {

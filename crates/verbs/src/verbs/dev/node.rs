@@ -9,8 +9,9 @@ use rustix::process::{Signal, kill_process};
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 
-use super::gateway_ports::{GatewayPort, PROTOCOLS};
+use super::gateway_ports::GatewayPort;
 use super::plan::Plan;
+use crate::args::PROTOCOLS;
 use crate::failure::{Failure, Result};
 use crate::process::child::{pid, stop_with_parent};
 
@@ -83,6 +84,10 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .args(["--cluster-id", plan.cluster_id()])
         // Test suites begin with `FLUSHDB`.
         .arg("--redis-allow-flush")
+        // Scripts that were written for Amazon ask for encryption.
+        .arg("--sqs-keep-encryption-attributes")
+        .arg("--sqs-signing-key-file")
+        .arg(plan.signing_key_file())
         .env_remove("TICKETRAIL_CONFIG")
         .env_remove("TICKETRAIL_TLS_CERTIFICATE")
         .env_remove("TICKETRAIL_TLS_KEY")
@@ -98,7 +103,7 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         command.arg("--config").arg(files.settings(id));
     }
     for protocol in &PROTOCOLS {
-        command.env_remove(protocol.variable);
+        command.env_remove(protocol.variable());
     }
     let gateway_ports = plan.probe_gateway_ports(id);
     command.envs(gateway_ports.iter().filter_map(GatewayPort::setting));

@@ -12,8 +12,10 @@ use ticketrail_client::{ClientOptions, Login};
 use super::gateway_ports::{GatewayPort, GatewayPorts};
 use crate::args::Dev;
 use crate::failure::{Failure, Result};
-use crate::server::NewToken;
+use crate::file_set::FileSet;
+use crate::server::{NewSigningKey, NewToken};
 use crate::verbs::init::local::SecureFiles;
+use crate::verbs::init::signing_key::SigningKeyFile;
 
 /// The offset from a client port to its peer port.
 const PEER_PORTS: u16 = 100;
@@ -43,19 +45,23 @@ pub(super) struct Plan {
     gateway_ports: Vec<GatewayPorts>,
     data_dir: PathBuf,
     cluster_id: String,
+    signing_key_file: PathBuf,
     /// The certificate and token files; set only with `--secure`.
     secure: Option<SecureFiles>,
 }
 
 impl Plan {
     /// Plans a new cluster, or goes on with the one in the data directory; checks that the ports are free.
-    pub(super) fn make(args: &Dev, new_token: NewToken) -> Result<Self> {
+    pub(super) fn make(args: &Dev, new_token: NewToken, new_key: NewSigningKey) -> Result<Self> {
+        let mut files = FileSet::default();
+        let signing_key = SigningKeyFile::keep_or_create(&args.data_dir, new_key, &mut files);
         let mut plan = Self {
             nodes: args.nodes,
             base_port: args.base_port,
             gateway_ports: Vec::new(),
             data_dir: args.data_dir.clone(),
             cluster_id: String::new(),
+            signing_key_file: signing_key.0,
             secure: None,
         };
         let remembered = plan.remembered_id(args.secure)?;
@@ -70,6 +76,7 @@ impl Plan {
             Some(id) => id,
             None => plan.new_id(args.secure)?,
         };
+        files.write()?;
         if args.secure {
             plan.secure = Some(SecureFiles::in_folder(
                 &plan.data_dir,
@@ -94,6 +101,10 @@ impl Plan {
 
     pub(super) fn node_dir(&self, id: u64) -> PathBuf {
         self.data_dir.join(format!("node-{id}"))
+    }
+
+    pub(super) fn signing_key_file(&self) -> &Path {
+        &self.signing_key_file
     }
 
     pub(super) fn log_file(&self, id: u64) -> PathBuf {
@@ -262,18 +273,17 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::args::ChosenPorts;
 
     fn make(args: &Dev) -> Result<Plan> {
-        Plan::make(args, Default::default)
+        Plan::make(args, Default::default, || rand::random::<u64>().to_string())
     }
 
     fn args(data_dir: &Path, nodes: u16, base_port: u16) -> Dev {
         Dev {
             nodes,
             base_port,
-            amqp: None,
-            amqp_management: None,
-            redis: None,
+            gateway_ports: ChosenPorts::default(),
             data_dir: data_dir.to_owned(),
             demo: false,
             secure: false,
@@ -294,7 +304,9 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let port = free_port(6_100);
         let first = make(&args(folder.path(), 3, port)).unwrap();
+        let key = fs::read(first.signing_key_file()).unwrap();
         let second = make(&args(folder.path(), 3, port)).unwrap();
+        assert_eq!(fs::read(second.signing_key_file()).unwrap(), key);
         assert_eq!(first.cluster_id(), second.cluster_id());
         assert_eq!(first.cluster_id().len(), 32);
         let other = make(&args(folder.path(), 5, port)).unwrap_err();
@@ -327,6 +339,7 @@ mod tests {
             gateway_ports: Vec::new(),
             data_dir: PathBuf::from("d"),
             cluster_id: String::new(),
+            signing_key_file: PathBuf::new(),
             secure: None,
         };
         let expected = "1=127.0.0.1:7500@127.0.0.1:7400,2=127.0.0.1:7501@127.0.0.1:7401";

@@ -6,6 +6,7 @@ mod gateway_ports;
 pub(super) mod local;
 mod secure;
 mod service;
+pub(super) mod signing_key;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -15,6 +16,7 @@ use serde_json::json;
 use self::cluster::{Cluster, Member};
 use self::first_admin::FirstAdmin;
 use self::secure::Secure;
+use self::signing_key::SigningKeyFile;
 use super::certificate::{Advised, time_for_programs, to_use_context, with_commands};
 use super::host::{host_and_port, is_here, quoted_address};
 use crate::args::Init;
@@ -80,15 +82,21 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     };
     let admin = (args.secure && !args.join)
         .then(|| FirstAdmin::create(&args.to, server.new_token, &mut files));
+    let signing_key = SigningKeyFile::for_nodes(args, server.new_signing_key, &mut files);
     for (place, node) in nodes.iter().enumerate() {
-        let mut plain = text(node, &entrance) + &gateway_ports::text(args, node);
-        plain.extend(admin.as_ref().map(FirstAdmin::text));
-        let (text, readers) = match &secure {
-            Some(secure) => (plain + &secure.text(place, node), Readers::Owner),
-            None => (plain, Readers::Anybody),
+        let settings = |signing_key| {
+            let mut all = text(node, &entrance) + &gateway_ports::text(args, node, signing_key);
+            all.extend(admin.as_ref().map(FirstAdmin::text));
+            all.extend(secure.as_ref().map(|secure| secure.text(place, node)));
+            all
         };
-        (server.check_config)(&text)?;
-        files.create(&node.file, text, readers);
+        // The key is not yet where the node will look for it.
+        (server.check_config)(&settings(None))?;
+        let readers = match args.secure {
+            true => Readers::Owner,
+            false => Readers::Anybody,
+        };
+        files.create(&node.file, settings(signing_key.as_ref()), readers);
     }
     files.write()?;
     if let Some(secure) = &secure {
@@ -96,10 +104,12 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     }
     if let Some(admin) = &admin {
         admin.tell();
+        SigningKeyFile::tell(args);
     }
     for (place, node) in nodes.iter().enumerate() {
         let file = quoted_path(&node.file);
-        let next = next(node, &file, args.secure);
+        let copy = signing_key.as_ref().and_then(|key| key.command(node));
+        let next = Vec::from_iter(copy.into_iter().chain(next(node, &file, args.secure)));
         let instead = node.replaces.map(|lost| {
             format!(", instead of node {lost}, which does not answer: only if its disk is lost")
         });
@@ -316,6 +326,7 @@ mod tests {
 
     use super::super::certificate::InUse;
     use super::*;
+    use crate::args::ChosenPorts;
 
     fn beside(members: &[&str], nodes: &[&str]) -> Result<Vec<Node>, String> {
         let args = Init {
@@ -325,9 +336,7 @@ mod tests {
             join: !members.is_empty(),
             secure: false,
             ca_dir: None,
-            amqp: None,
-            amqp_management: None,
-            redis: None,
+            gateway_ports: ChosenPorts::default(),
         };
         let member = |(id, &address): (u64, &&str)| Member {
             id,

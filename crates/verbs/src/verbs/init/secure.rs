@@ -209,6 +209,7 @@ mod tests {
 
     use super::super::cluster::Member;
     use super::*;
+    use crate::args::ChosenPorts;
 
     /// Makes a CA in a folder, and returns its name.
     fn ca_in(folder: &Path) -> String {
@@ -255,9 +256,7 @@ mod tests {
             secure: true,
             to: folder.to_owned(),
             ca_dir: None,
-            amqp: None,
-            amqp_management: None,
-            redis: None,
+            gateway_ports: ChosenPorts::default(),
             data_dir: "/data".into(),
         };
         let nodes = super::super::nodes(&args, Some(cluster)).unwrap();

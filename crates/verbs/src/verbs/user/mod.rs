@@ -1,5 +1,6 @@
 //! `ticketrail user ...`: who may log in, and what each may do.
 
+mod access_keys;
 mod allow;
 mod anonymous;
 mod apply;
@@ -61,6 +62,7 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
             update(context, request, ["enabled", "is enabled already"]).await
         }
         User::Delete { name, yes } => delete(context, &name, yes).await,
+        User::Rotate(args) if args.access_key => access_keys::rotate(context, args).await,
         User::Rotate(args) => secrets::rotate(context, args).await,
         User::Password { name } => secrets::password(context, name).await,
         User::Certificate {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use ticketrail_client::proto::new_secret::Kind;
 use ticketrail_client::proto::{
-    AddSecretRequest, CreateUserRequest, EndSecretRequest, SecretKind, User,
+    AddSecretRequest, CreateUserRequest, EndSecretRequest, Secret, SecretKind, User,
 };
 use ticketrail_client::{Login, Reason};
 use ticketrail_views::text::units::plural;
 
-use super::named;
+use super::{access_keys, named};
 use crate::args::{CreateUser, Origin, Rotate};
 use crate::contexts::Token;
 use crate::failure::{Failure, Result};
@@ -54,6 +54,8 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     } else if let Some(certificate) = args.certificate {
         let with = format!(", for certificates with the name `{}`", name(&certificate));
         (Some(Kind::CertificateName(certificate)), with)
+    } else if args.access_key {
+        (Some(access_keys::kind(context, None)), String::new())
     } else if args.no_secret {
         (None, ", without a secret".to_owned())
     } else {
@@ -70,7 +72,10 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
     let user = created.user.unwrap_or_default();
     let object = with_secret(&user, user.secrets.first().map(|secret| &*secret.id));
     let done = format!("{} created{with}", named(&user.name));
-    if created.token.is_empty() {
+    if args.access_key {
+        let done = format!("{done}, with the access key above");
+        access_keys::hand_over(context, &user, &created.secret_access_key, &done)?;
+    } else if created.token.is_empty() {
         context.done(&done, &object)?;
     } else {
         let words = [
@@ -129,24 +134,26 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
         .secrets
         .iter()
         .filter(|one| one.kind() == SecretKind::Token);
-    let ends_now = args.end_old.is_some_and(|time| time.is_zero());
     for old in tokens.filter(|one| one.id != added.secret_id) {
-        let (id, user) = (&old.id, quoted(&user.name));
-        let text = match old.ends_at {
-            _ if ends_now => format!("the earlier token {id} is no longer valid"),
-            Some(end) => format!("the earlier token {id} works until {}", second(Some(&end))),
-            None => format!(
-                "the earlier token {id} still works; to revoke it: ticketrail user end-secret {user} {id}"
-            ),
-        };
-        context.advise(&text);
-        if old.ends_at.is_some() && is_in_context(context, id) {
+        context.advise(&fate_of_earlier(old, &user, args.end_old));
+        if old.ends_at.is_some() && is_in_context(context, &old.id) {
             show::remark(
                 "warning: your context has that token; give it the new one: ticketrail login --token",
             );
         }
     }
     Ok(())
+}
+
+/// Says how long a secret still works after a rotation with this --end-old.
+pub(super) fn fate_of_earlier(old: &Secret, user: &User, end_old: Option<Duration>) -> String {
+    let (id, user) = (&old.id, quoted(&user.name));
+    let fate = match old.ends_at {
+        _ if end_old.is_some_and(|time| time.is_zero()) => "is no longer valid".to_owned(),
+        Some(end) => format!("works until {}", second(Some(&end))),
+        None => format!("still works; to revoke it: ticketrail user end-secret {user} {id}"),
+    };
+    format!("the earlier {} {id} {fate}", shown::kind(old.kind()))
 }
 
 /// Makes all tokens but the newest expire sooner. Returns the user with the new expiry times.
@@ -297,7 +304,7 @@ pub(super) async fn end(
             .chars()
             .take(16)
             .collect(),
-        false => id,
+        false => access_keys::secret_id(id),
     };
     let request = EndSecretRequest {
         user,
@@ -318,7 +325,7 @@ pub(super) async fn end(
     context.done(&sentence, &with_secret(&user, Some(&id)))
 }
 
-fn with_secret(user: &User, secret_id: Option<&str>) -> Value {
+pub(super) fn with_secret(user: &User, secret_id: Option<&str>) -> Value {
     let mut object = shown::json(user);
     object["secret_id"] = json!(secret_id);
     object

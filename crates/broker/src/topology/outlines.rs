@@ -1,0 +1,147 @@
+//! Calls for a protocol that keeps the attributes of a queue in its settings and labels, and needs them in every request.
+
+use ticketrail_core::command::UpdateLabels;
+use ticketrail_core::limits::ROWS_PER_HOLD;
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::{Command, Labelled, Labels, QueueSettings, Right, State, WallTime};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::required_rights::RequiredRights;
+use crate::broker::state::done;
+use crate::input::labels::check_removed_labels;
+use crate::input::names::{Name, Namespace};
+use crate::input::queue_settings::Update;
+use crate::input::valid::Valid;
+
+/// A queue without its counts. Reading it copies no label.
+#[derive(Clone, Debug)]
+pub struct QueueOutline {
+    /// Its settings.
+    pub settings: QueueSettings,
+    /// Its labels.
+    pub labels: Labels,
+    /// When it was created, if that was recorded.
+    pub created_at: Option<WallTime>,
+}
+
+impl AuthorizedBroker {
+    /// Reads a queue from this node's local state. The read is linearizable only if the queue seems to be missing, or if the answer
+    /// `must_be_fresh`.
+    ///
+    /// # Errors
+    /// The caller may not watch it; no leader in time.
+    pub async fn queue_outline(
+        &self,
+        queue: Name<'_>,
+        must_be_fresh: bool,
+        deadline: Instant,
+    ) -> Result<Option<QueueOutline>, Problem> {
+        let (namespace, name) = queue.parts();
+        self.require(Right::Watch, namespace, name).await?;
+        let look = |state: &State| {
+            let view = state.queue(namespace, name)?;
+            Some(QueueOutline {
+                settings: view.settings.clone(),
+                labels: state.labels(&LabelsOf::Queue(view.id)),
+                created_at: view.created_at,
+            })
+        };
+        if !must_be_fresh && let Some(known) = self.replica().with_state(look) {
+            return Ok(Some(known));
+        }
+        self.broker().read(deadline, look).await
+    }
+
+    /// The first `count` names after `after` that begin with `prefix`, of the shared work queues whose settings `fit`.
+    ///
+    /// # Errors
+    /// The caller has no right there; no such namespace; no leader in time.
+    pub async fn queue_names(
+        &self,
+        Namespace(namespace): Namespace<'_>,
+        prefix: &str,
+        after: Option<String>,
+        count: usize,
+        fit: impl Fn(&QueueSettings) -> bool,
+        deadline: Instant,
+    ) -> Result<Vec<String>, Problem> {
+        self.read_namespace(namespace, deadline, |_, _| ()).await?;
+        let (visibility, mut names) = (self.visibility(), Vec::new());
+        let mut after = after.max(just_before(prefix));
+        loop {
+            // Few queues may fit, so the state is unlocked between parts of the search.
+            let go_on_after = self.replica().with_state(|state| {
+                let queues = visibility.queues(state, namespace, after.as_deref());
+                for (place, view) in queues.enumerate() {
+                    let has_prefix = view.name.starts_with(prefix);
+                    if names.len() == count || !has_prefix && view.name > prefix {
+                        break;
+                    }
+                    if has_prefix && view.stream.is_none() && !view.exclusive && fit(view.settings)
+                    {
+                        names.push(view.name.to_owned());
+                    }
+                    if place == ROWS_PER_HOLD {
+                        return Some(view.name.to_owned());
+                    }
+                }
+                None
+            });
+            if go_on_after.is_none() {
+                return Ok(names);
+            }
+            after = go_on_after;
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Changes a queue's settings, and then its labels. The right to configure the queue is enough for both.
+    ///
+    /// # Errors
+    /// Those of [`Self::change_queue`] and [`Self::update_labels`]. The settings may have changed; repeat the call to change the labels.
+    pub async fn configure_queue(
+        &self,
+        queue: Name<'_>,
+        update: Option<&Update>,
+        Valid(set): Valid<Labels>,
+        remove: Vec<String>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (namespace, name) = queue.parts();
+        check_removed_labels(&remove, &set)?;
+        self.require_all(&RequiredRights::to_manage(namespace, name))
+            .await?;
+        if let Some(update) = update {
+            // Refuse labels that do not fit before anything changes.
+            if let Some(there) = self.queue_outline(queue, true, deadline).await?
+                && let Some(must) = there.labels.changed(&set, &remove).wrong()
+            {
+                return Err(Problem::field_must("labels", must));
+            }
+            let change = |now: &QueueSettings| Valid::changes(update, queue.into(), now);
+            self.change_queue(queue.into(), change, None, deadline)
+                .await?;
+        }
+        let command = Command::UpdateLabels(UpdateLabels {
+            namespace: namespace.to_owned(),
+            subject: Labelled::Queue(name.to_owned()),
+            set,
+            remove,
+        });
+        self.write_checked(namespace, self.act_of(&command), &command, deadline, done)
+            .await
+            .map(drop)
+    }
+}
+
+/// A text that sorts closely before all names with this prefix.
+fn just_before(prefix: &str) -> Option<String> {
+    let mut text = prefix.to_owned();
+    let last = text.pop()?;
+    if let Some(lower) = u32::from(last).checked_sub(1).and_then(char::from_u32) {
+        text.extend([lower, char::MAX]);
+    }
+    Some(text)
+}

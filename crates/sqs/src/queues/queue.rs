@@ -1,0 +1,97 @@
+//! The queue that a request names.
+
+use std::time::Duration;
+
+use ticketrail_broker::{Name, QueueOutline, Resource};
+use ticketrail_core::Right;
+use ticketrail_proto::public::duration_to_proto;
+
+use crate::context::{Context, name_in_url};
+use crate::error::{Error, Result};
+use crate::wire::Params;
+
+/// What the keys of the labels of SQS begin with.
+pub(super) const LABEL_PREFIX: &str = "tr.sqs.";
+
+pub(crate) struct Queue {
+    pub(crate) name: String,
+    pub(crate) outline: QueueOutline,
+}
+
+/// The name alone decides, so that it also holds for a queue that another protocol has made.
+pub(crate) fn is_fifo(name: &str) -> bool {
+    name.ends_with(".fifo")
+}
+
+impl Queue {
+    /// Looks for a queue on behalf of a request that `needs` a right. Requests about messages take what this node knows, which saves a
+    /// round trip to the leader. All others see each change that was confirmed before.
+    pub(crate) async fn find(
+        context: &Context<'_>,
+        name: &str,
+        needs: Right,
+    ) -> Result<Option<Self>> {
+        let Ok(valid) = Name::new(context.namespace, name, "QueueName") else {
+            return Ok(None);
+        };
+        match needs {
+            // Before its receipts are judged, so that a user who lacks the right is told so.
+            Right::Consume => {
+                context
+                    .broker
+                    .caller()
+                    .require(needs, Resource::name(context.namespace, name))
+                    .await?
+            }
+            _ => context.broker.require_any_right(valid, needs).await?,
+        }
+        let must_be_fresh = !matches!(needs, Right::Publish | Right::Consume);
+        let outline = context
+            .broker
+            .queue_outline(valid, must_be_fresh, context.deadline)
+            .await?;
+        Ok(outline.map(|outline| Self {
+            name: name.to_owned(),
+            outline,
+        }))
+    }
+
+    /// The queue of `QueueUrl`. Older clients send their request to that URL instead.
+    pub(super) async fn of(
+        context: &Context<'_>,
+        params: Params<'_>,
+        needs: Right,
+    ) -> Result<Self> {
+        let url = match context.head.uri.path() {
+            path if path != "/" && !params.has("QueueUrl") => path,
+            _ => params.required("QueueUrl")?,
+        };
+        Self::find(context, &name_in_url(url), needs)
+            .await?
+            .ok_or_else(Error::no_queue)
+    }
+
+    pub(super) fn valid_name<'a>(&'a self, context: &Context<'a>) -> Result<Name<'a>> {
+        Ok(Name::new(context.namespace, &self.name, "QueueName")?)
+    }
+
+    pub(super) fn is_fifo(&self) -> bool {
+        is_fifo(&self.name)
+    }
+
+    /// The text of an attribute, as a client of SQS last set it.
+    pub(super) fn label(&self, attribute: &str) -> Option<&str> {
+        let mut labels = self.outline.labels.iter();
+        let (_, text) =
+            labels.find(|(key, _)| key.strip_prefix(LABEL_PREFIX) == Some(attribute))?;
+        Some(text)
+    }
+
+    pub(super) fn number(&self, attribute: &str) -> Option<u32> {
+        self.label(attribute)?.parse().ok()
+    }
+}
+
+pub(super) fn seconds(seconds: u32) -> prost_types::Duration {
+    duration_to_proto(Duration::from_secs(seconds.into()))
+}
