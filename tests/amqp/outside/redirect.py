@@ -10,7 +10,8 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from inside_suite import HOST, PORT, redirect_connections
+from inside_suite import PORT
+from loopback import HOST, redirect_connections
 from yarl import URL
 
 # A node serves plain connections and TLS on one port.

@@ -1,6 +1,6 @@
-"""The brokers that `tests/amqp` and `tests/redis` start, and ways to wait for them. `fixtures.py` makes fixtures."""
+"""The brokers that the tests of AMQP, Redis and SQS start, and ways to wait for them. `fixtures.py` makes fixtures."""
 
-from support.cluster import Cluster, Node, objects
+from support.cluster import Cluster, Node, empty_namespace, objects
 from support.process import Process
 from support.rabbitmq import RabbitMQ
 from support.server import Server
@@ -16,6 +16,7 @@ __all__ = [
     "RabbitMQ",
     "Server",
     "Site",
+    "empty_namespace",
     "get",
     "objects",
     "ready",

@@ -13,6 +13,7 @@ from typing import Any
 import grpc
 import ticketrail
 from ticketrail.errors import is_passing
+from ticketrail.v1 import topology_service_pb2
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
 
@@ -39,6 +40,27 @@ def objects(cli: Callable[..., subprocess.CompletedProcess[str]], *arguments: st
     return [json.loads(line) for line in cli("--output=json", *arguments).stdout.splitlines()]
 
 
+def empty_namespace(channel: grpc.Channel, namespace: str = "default") -> None:
+    """Deletes its queues and its exchanges, which includes the topics of SNS."""
+    stub = TopologyServiceStub(channel)
+
+    def call(method: str, **fields: object) -> Any:
+        request = getattr(topology_service_pb2, f"{method}Request")(namespace=namespace, **fields)
+        try:
+            return getattr(stub, method)(request, timeout=PATIENCE_S)
+        except grpc.RpcError as error:
+            # Some queues end by themselves.
+            if not (method.startswith("Delete") and error.code() == grpc.StatusCode.NOT_FOUND):
+                raise
+
+    while queues := call("ListQueues").queues:
+        for queue in queues:
+            call("DeleteQueue", name=queue.name)
+    while exchanges := call("ListExchanges").exchanges:
+        for exchange in exchanges:
+            call("DeleteExchange", name=exchange.name, with_bindings=True)
+
+
 class Node(Server):
     """One node. A change of `config`, `flags` or `env` applies from its next start."""
 
@@ -46,7 +68,8 @@ class Node(Server):
         super().__init__(folder)
         self.id, self.config, self.env = node_id, config, {**NODE_ENV, **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
-        self.redis_port = self.reserve_port()
+        self.redis_port, self.sqs_port = self.reserve_port(), self.reserve_port()
+        self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
         self.flags = [
             f"--node-id={node_id}",
@@ -119,7 +142,7 @@ class Node(Server):
 class Cluster:
     """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`.
 
-    It runs inside a `with`, which fails if a node panics. With `redis`, the nodes also open their `redis_port`.
+    It runs inside a `with`, which fails if a node panics. `redis` and `sqs` open the nodes' ports of those names.
     """
 
     def __init__(
@@ -130,6 +153,7 @@ class Cluster:
         flags: Sequence[str] = (),
         env: Mapping[str, str] | None = None,
         redis: bool = False,
+        sqs: bool = False,
     ) -> None:
         self.folder = folder
         self.nodes = [Node(folder / str(number), number, config, flags, env or {}) for number in range(1, nodes + 1)]
@@ -138,7 +162,9 @@ class Cluster:
         for node in self.nodes:
             node.flags.append(f"--bootstrap={members}")
             if redis:
-                node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{config}'
+                node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{node.config}'
+            if sqs:
+                node.config = f'sqs.listen = "{HOST}:{node.sqs_port}"\n{node.config}'
 
     def __enter__(self) -> "Cluster":
         with contextlib.ExitStack() as unless_started:
@@ -178,11 +204,8 @@ class Cluster:
     def delete_namespace(self, name: str) -> None:
         """Deletes it with its queues, if it exists."""
         with self.client(name) as client, grpc.insecure_channel(self.leader().endpoint) as channel:
-            request = ticketrail.ListQueuesRequest(namespace=name)
             try:
-                while queues := TopologyServiceStub(channel).ListQueues(request, timeout=PATIENCE_S).queues:
-                    for queue in queues:
-                        client.delete_queue(queue.name, missing_ok=True)
+                empty_namespace(channel, name)
             except grpc.RpcError as error:
                 if error.code() != grpc.StatusCode.NOT_FOUND:
                     raise

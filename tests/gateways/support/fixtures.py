@@ -10,12 +10,15 @@ import pytest
 from support.cluster import Cluster
 from support.outside import Judge
 
+OPTIONAL_PORTS = ("redis", "sqs")
+
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     about = "start Debian's build of the server whose protocol this is, and run the tests against it"
     parser.addoption("--rabbitmq", "--redis", dest="original", action="store_true", help=about)
     parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
-    parser.addini("redis_port", "whether the nodes open their Redis port", type="bool", default=False)
+    for protocol in OPTIONAL_PORTS:
+        parser.addini(f"{protocol}_port", "whether the nodes open this port", type="bool", default=False)
 
 
 def pytest_collection_finish() -> None:
@@ -31,10 +34,14 @@ def pytest_runtest_setup(item: pytest.Function) -> None:
         pytest.skip("only for Ticketrail")
 
 
+def ports(config: pytest.Config) -> dict[str, Any]:
+    return {protocol: config.getini(f"{protocol}_port") for protocol in OPTIONAL_PORTS}
+
+
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory, pytestconfig: pytest.Config) -> Iterator[Cluster]:
     """The shared cluster. A test that stops nodes or creates users takes `new_cluster`."""
-    with Cluster(tmp_path_factory.mktemp("shared"), redis=pytestconfig.getini("redis_port")) as cluster:
+    with Cluster(tmp_path_factory.mktemp("shared"), **ports(pytestconfig)) as cluster:
         yield cluster
 
 
@@ -47,7 +54,7 @@ def new_cluster(
 
         def start(nodes: int = 1, **settings: Any) -> Cluster:
             folder = tmp_path_factory.mktemp("own")
-            return started.enter_context(Cluster(folder, nodes, redis=pytestconfig.getini("redis_port"), **settings))
+            return started.enter_context(Cluster(folder, nodes, **ports(pytestconfig) | settings))
 
         yield start
 

@@ -27,13 +27,15 @@ REPEATS_MAX = 2
 Run = Callable[[Sequence[str]], dict[str, str]]
 
 
-def unpack(package: str, folder: Path) -> Path:
-    """The source of the installed version. Wheels have no tests."""
+def unpack(package: str, folder: Path, *paths: str) -> Path:
+    """The source of the installed version, or only these paths of it. Wheels have no tests."""
     wanted = f"{package}=={importlib.metadata.version(package)}"
     kept = Path(sys.prefix, "sources", wanted)
     if not any(kept.glob("*.tar.gz")):
         output(sys.executable, "-m", "pip", "download", "--no-deps", "--no-binary", package, "--dest", kept, wanted)
-    output("tar", "--extract", "--strip-components=1", "--file", *kept.glob("*.tar.gz"), cwd=folder)
+    (archive,) = kept.glob("*.tar.gz")
+    members = (f"{archive.name.removesuffix('.tar.gz')}/{path}" for path in paths)
+    output("tar", "--extract", "--strip-components=1", "--file", archive, *members, cwd=folder)
     return folder
 
 

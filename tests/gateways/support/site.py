@@ -14,10 +14,10 @@ PASSWORD = "correct horse battery"
 class Site:
     """One node with a certificate. It treats plain connections on loopback like those from another host."""
 
-    def __init__(self, folder: Path, config: str = "", redis: bool = False) -> None:
+    def __init__(self, folder: Path, config: str = "", **ports: bool) -> None:
         self.folder, self.ca = folder, folder / "ticketrail-ca.pem"
         tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\nplain_loopback = false\n"
-        self.cluster = Cluster(folder, 1, f"{config}\n{tls}", redis=redis)
+        self.cluster = Cluster(folder, 1, f"{config}\n{tls}", **ports)
         (self.node,) = self.cluster.nodes
         self.cluster.cli("certificate", "create", "--nodes", self.node.host)
         self.env = {"TICKETRAIL_CA": str(self.ca)}

@@ -6,7 +6,8 @@ As they ship, these tests flush whatever listens on this machine: redis-py on 63
 import re
 
 import pytest
-from inside_suite import PORT, redirect_connections
+from inside_suite import PORT
+from loopback import redirect_connections
 
 # redis-py has all commands in one file.
 ON_LISTS_OR_STREAMS = re.compile(r"test_(x|b?[lr]p(ush|op)|b?lm(ove|pop)|l(index|insert|len|pos|range|rem|set|trim))")
