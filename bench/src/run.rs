@@ -80,7 +80,8 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                 | System::TicketrailBefore
                 | System::TicketrailTls
                 | System::TicketrailTlsClients
-                | System::TicketrailUser => session.measure::<Ticketrail>(&loads).await?,
+                | System::TicketrailUser
+                | System::TicketrailSqs => session.measure::<Ticketrail>(&loads).await?,
                 System::Rabbitmq | System::TicketrailAmqp => {
                     session.measure::<Rabbitmq>(&loads).await?;
                 }

@@ -25,6 +25,8 @@ pub(crate) enum System {
     TicketrailRedis,
     /// The same with lists. Only when asked for by name.
     TicketrailRedisLists,
+    /// Ticketrail through its SQS port. Only when asked for by name.
+    TicketrailSqs,
     Rabbitmq,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
@@ -41,7 +43,7 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::Ticketrail,
         Self::TicketrailBefore,
         Self::TicketrailTls,
@@ -50,6 +52,7 @@ impl System {
         Self::TicketrailAmqp,
         Self::TicketrailRedis,
         Self::TicketrailRedisLists,
+        Self::TicketrailSqs,
         Self::Rabbitmq,
         Self::NatsSync,
         Self::Nats,
@@ -76,6 +79,7 @@ impl System {
             Self::TicketrailAmqp => "Ticketrail, AMQP",
             Self::TicketrailRedis => "Ticketrail, XADD",
             Self::TicketrailRedisLists => "Ticketrail, LPUSH",
+            Self::TicketrailSqs => "Ticketrail, SQS",
             Self::Rabbitmq => "RabbitMQ",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
@@ -105,6 +109,7 @@ impl System {
                 "the same nodes through the leader's Redis port, with the client and the calls that Redis gets."
             }
             Self::TicketrailRedisLists => "the same port, with a list instead of a stream.",
+            Self::TicketrailSqs => "the same nodes through the leader's SQS port, in JSON.",
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
                  RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
@@ -157,7 +162,7 @@ impl System {
         !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.is_variant()
     }
 
-    /// Whether it is Ticketrail through the port for another broker's clients.
+    /// Whether it is Ticketrail through the port for another broker's clients, with that broker's driver.
     pub(crate) fn is_gateway(self) -> bool {
         matches!(
             self,
@@ -173,6 +178,7 @@ impl System {
                 Self::TicketrailTls
                     | Self::TicketrailTlsClients
                     | Self::TicketrailUser
+                    | Self::TicketrailSqs
                     | Self::RedisLists
             )
     }
@@ -180,10 +186,11 @@ impl System {
     /// Whether it can be put under this load.
     pub(crate) fn does(self, load: Load) -> bool {
         match self {
-            Self::Ticketrail
-            | Self::TicketrailBefore
-            | Self::TicketrailTls
-            | Self::TicketrailTlsClients => true,
+            Self::Ticketrail | Self::TicketrailBefore => true,
+            // The bare drivers have no TLS.
+            Self::TicketrailTls | Self::TicketrailTlsClients => {
+                !matches!(load, Load::Unary1 | Load::Unary10)
+            }
             // The user has rights on the queues of these alone. They also show what a protocol costs.
             Self::TicketrailUser | Self::TicketrailAmqp => matches!(
                 load,
@@ -193,6 +200,7 @@ impl System {
             Self::TicketrailRedisLists | Self::RedisLists => {
                 matches!(load, Load::Publish | Load::Sync64 | Load::Sync1)
             }
+            Self::TicketrailSqs => matches!(load, Load::Unary1 | Load::Unary10),
             _ if load.is_only_for_ticketrail() => false,
             _ if load == Load::Ids => matches!(self, Self::NatsSync | Self::Nats),
             // It delays nothing without a plugin, and its streams have no groups.

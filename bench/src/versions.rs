@@ -25,7 +25,8 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
             | System::TicketrailUser
             | System::TicketrailAmqp
             | System::TicketrailRedis
-            | System::TicketrailRedisLists => {
+            | System::TicketrailRedisLists
+            | System::TicketrailSqs => {
                 add(
                     "ticketrail",
                     says(Command::new(&programs.ticketrail).arg("--version")),

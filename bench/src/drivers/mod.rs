@@ -7,7 +7,9 @@ mod nats;
 mod rabbitmq;
 mod redis;
 mod slots;
+mod sqs;
 mod ticketrail;
+mod unary;
 
 use std::future::{Future, ready};
 use std::time::Duration;
@@ -21,7 +23,9 @@ pub(crate) use floor::Floor;
 pub(crate) use nats::Nats;
 pub(crate) use rabbitmq::Rabbitmq;
 pub(crate) use redis::{REDIS_COUNT, Redis, RedisLists, RedisWait};
+pub(crate) use sqs::Sqs;
 pub(crate) use ticketrail::Ticketrail;
+pub(crate) use unary::{Grpc, Unary};
 
 /// Becomes ready when the messages of one call of [`Publisher::publish`] are confirmed.
 pub(crate) type Confirm = BoxFuture<'static, Result<()>>;

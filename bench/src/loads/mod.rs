@@ -18,6 +18,7 @@ mod queued;
 mod stream;
 mod sync;
 mod syscalls;
+mod unary;
 mod workers;
 
 use std::time::Duration;
@@ -133,10 +134,18 @@ pub(crate) enum Load {
     Workers,
     /// 64 workers that acknowledge and publish in one transaction.
     Transactions,
+    /// 32 connections that send, receive and delete one message with each call. Only when asked for by name.
+    #[value(name = "unary-1")]
+    #[serde(rename = "unary-1")]
+    Unary1,
+    /// The same with ten messages. Only when asked for by name.
+    #[value(name = "unary-10")]
+    #[serde(rename = "unary-10")]
+    Unary10,
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 30] = [
+    pub(crate) const ALL: [Self; 32] = [
         Self::EndToEnd,
         Self::Publish,
         Self::Sync64,
@@ -167,12 +176,15 @@ impl Load {
         Self::IdsSteady,
         Self::Workers,
         Self::Transactions,
+        Self::Unary1,
+        Self::Unary10,
     ];
 
     /// The loads of a run that names none.
     pub(crate) fn usual() -> Vec<Self> {
         let all = Self::ALL.into_iter();
-        all.filter(|load| *load != Self::IdsSteady).collect()
+        all.filter(|load| !matches!(load, Self::IdsSteady | Self::Unary1 | Self::Unary10))
+            .collect()
     }
 
     /// The time for which it is measured, warm-up included.
@@ -194,6 +206,8 @@ impl Load {
                 | Self::IdsSteady
                 | Self::Workers
                 | Self::Transactions
+                | Self::Unary1
+                | Self::Unary10
         )
     }
 
@@ -269,6 +283,8 @@ impl Load {
             Self::IdsSteady => "10,000 deduplication ids a second for six minutes",
             Self::Workers => "64 workers that receive and acknowledge",
             Self::Transactions => "Transactions of 64 workers",
+            Self::Unary1 => "Send, receive and delete one by one",
+            Self::Unary10 => "Send, receive and delete in batches of ten",
         }
     }
 
@@ -418,6 +434,12 @@ impl Load {
                 workers::WORKERS,
                 number(workers::MESSAGES as f64, 0)
             ),
+            Self::Unary1 => format!(
+                "{} connections to the leader each send a text of {BODY_BYTES} B, receive a message and delete it, by three unary \
+                 calls. No client library or SDK is used. Latency covers all three calls.",
+                unary::CONNECTIONS
+            ),
+            Self::Unary10 => "The same with ten messages in each call.".to_owned(),
         }
     }
 }
@@ -458,6 +480,8 @@ pub(crate) async fn measure<B: Broker>(
         Load::IdsSteady => ids::steady(servers).await,
         Load::Transactions => workers::measure(servers, span, Settlement::Transaction).await,
         Load::Workers => workers::measure(servers, span, Settlement::Ack).await,
+        Load::Unary1 => unary::measure(servers, span, 1).await,
+        Load::Unary10 => unary::measure(servers, span, 10).await,
         Load::Failover => return failover::measure::<B>(servers).await,
     };
     Ok(vec![one?])

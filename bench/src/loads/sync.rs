@@ -79,11 +79,15 @@ impl SyncLoad {
     }
 
     pub(super) fn of(publishers: Vec<impl Publisher>) -> Self {
+        Self::of_batches(publishers, vec![producing::body(BODY_BYTES)])
+    }
+
+    /// Each call publishes these bodies.
+    pub(super) fn of_batches(publishers: Vec<impl Publisher>, bodies: Vec<Bytes>) -> Self {
         let shared = Arc::<Shared>::default();
-        let body = producing::body(BODY_BYTES);
         let mut tasks = JoinSet::new();
         for publisher in publishers {
-            tasks.spawn(run(publisher, body.clone(), Arc::clone(&shared)));
+            tasks.spawn(run(publisher, bodies.clone(), Arc::clone(&shared)));
         }
         Self { shared, tasks }
     }
@@ -115,12 +119,16 @@ impl SyncLoad {
     }
 }
 
-async fn run(mut publisher: impl Publisher, body: Bytes, shared: Arc<Shared>) -> Result<Latencies> {
+async fn run(
+    mut publisher: impl Publisher,
+    bodies: Vec<Bytes>,
+    shared: Arc<Shared>,
+) -> Result<Latencies> {
     let mut latencies = Latencies::new();
     while !shared.stop.load(Relaxed) {
         let begun = Instant::now();
-        publisher.publish(vec![body.clone()]).await?.await?;
-        shared.confirmed.fetch_add(1, Relaxed);
+        publisher.publish(bodies.clone()).await?.await?;
+        shared.confirmed.fetch_add(bodies.len() as u64, Relaxed);
         if shared.measuring.load(Relaxed) {
             latencies.record(begun.elapsed());
         }

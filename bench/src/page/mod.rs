@@ -101,6 +101,8 @@ fn section(results: &Results, load: Load) -> String {
         | Load::Sync1000
         | Load::Sync1
         | Load::Workers
+        | Load::Unary1
+        | Load::Unary10
         | Load::ReplayBeside
         | Load::BacklogBeside
         | Load::Transactions => rates::with_latencies(results, load),

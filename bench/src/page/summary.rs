@@ -17,7 +17,7 @@ pub(super) const MEMORY: Column<'_> = Column {
     better: Some(Better::Lower),
     figure: rates::resident,
 };
-const ROWS: [(&str, Load, Column<'_>); 28] = [
+const ROWS: [(&str, Load, Column<'_>); 32] = [
     (
         "publish, deliver, acknowledge: messages/s",
         Load::EndToEnd,
@@ -106,6 +106,18 @@ const ROWS: [(&str, Load, Column<'_>); 28] = [
         Load::Ids,
         RATE,
     ),
+    (
+        "send, receive, delete one by one: messages/s",
+        Load::Unary1,
+        RATE,
+    ),
+    ("the same: server CPU, µs per message", Load::Unary1, CPU),
+    (
+        "send, receive, delete in batches of ten: messages/s",
+        Load::Unary10,
+        RATE,
+    ),
+    ("the same: server CPU, µs per message", Load::Unary10, CPU),
 ];
 
 pub(super) fn table(results: &Results) -> String {

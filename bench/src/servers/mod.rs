@@ -16,7 +16,7 @@ use anyhow::{Context, Result};
 use crate::system::System;
 use launch::{Launch, Process};
 use ticketrail::Tls;
-pub(crate) use ticketrail::grpc_endpoints;
+pub(crate) use ticketrail::{grpc_endpoints, sqs_address};
 
 /// Where the servers' programs are; those of Debian are where Debian puts them.
 #[derive(Debug, Clone)]
@@ -71,6 +71,7 @@ impl Servers {
             System::TicketrailRedis | System::TicketrailRedisLists => {
                 ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--redis-listen")?
             }
+            System::TicketrailSqs => ticketrail::plan_with_sqs(&folder, &programs.ticketrail)?,
             System::Rabbitmq => rabbitmq::plan(&folder)?,
             System::NatsSync => nats::plan(&folder, &programs.nats, nats::Sync::Always)?,
             System::Nats => nats::plan(&folder, &programs.nats, nats::Sync::Default)?,

@@ -67,6 +67,20 @@ pub(super) fn plan_with_gateway(folder: &Path, program: &Path, flag: &str) -> Re
     })
 }
 
+/// The same nodes with their SQS ports. Their endpoints stay those of gRPC, by which a load finds the leader.
+pub(super) fn plan_with_sqs(folder: &Path, program: &Path) -> Result<Plan> {
+    let mut plan = plan_with_gateway(folder, program, "--sqs-listen")?;
+    for (node, endpoint) in plan.nodes.iter_mut().zip(grpc_endpoints()) {
+        node.endpoint = Some(endpoint);
+    }
+    Ok(plan)
+}
+
+/// The SQS port of the node at this place in the plan.
+pub(crate) fn sqs_address(place: usize) -> String {
+    format!("127.0.0.1:{}", usize::from(GATEWAY) + 1 + place)
+}
+
 /// Where nodes without TLS serve gRPC, in the order of their plan.
 pub(crate) fn grpc_endpoints() -> Vec<String> {
     let endpoint = |id: u16| format!("http://127.0.0.1:{}", CLIENTS + id);
