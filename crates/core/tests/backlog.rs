@@ -177,6 +177,7 @@ impl Bench {
                 queue: name(0),
                 include_delayed: true,
                 include_parked: false,
+                include_leased: false,
                 rest,
             })]);
             slowest = slowest.max(self.took);

@@ -90,8 +90,6 @@ pub(crate) const AFTER_WAIT_MAX: Duration = Duration::from_secs(8);
 /// keep an idle connection, so that they close it first.
 pub(crate) const QUIET_MAX: Duration = SLOW_READER_MAX.saturating_add(Duration::from_secs(5));
 
-/// How often a purge takes messages back from their receivers. A long poll may get them again before they are removed.
-pub(crate) const PURGE_ROUNDS_MAX: usize = 3;
 /// A long poll with an attempt id ends after this many turns in vain: the cluster may remember that the attempt got nothing.
 pub(crate) const VAIN_TURNS_MAX: u32 = 3;
 

@@ -134,7 +134,7 @@ names! {
 }
 
 /// Rare ways through the model.
-const PLACES: [&str; 84] = [
+const PLACES: [&str; 85] = [
     "labels gone with what had them",
     "a delivery that its rate allows again",
     "a job that waits for a full queue",
@@ -199,6 +199,7 @@ const PLACES: [&str; 84] = [
     "producers forgotten with their namespace",
     "published in place of a dead letter",
     "published to many queues",
+    "purges of messages in flight",
     "purges that leave a rest",
     "queue made for one consumer",
     "queue that ended with its consumer",

@@ -409,6 +409,7 @@ impl Generator {
                     queue,
                     include_delayed: self.dice.one_in(2),
                     include_parked: self.dice.one_in(4),
+                    include_leased: false,
                     rest: self.dice.maybe(3, purge_rest),
                 })
             }
@@ -458,6 +459,7 @@ impl Generator {
             queue,
             include_delayed: true,
             include_parked: self.dice.one_in(2),
+            include_leased: false,
             rest: None,
         })
     }

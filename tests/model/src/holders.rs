@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::{EndLeases, Holder};
 use ticketrail_core::outcome::Outcome;
-use ticketrail_core::{HolderView, LeaseTime, Offset, limits};
+use ticketrail_core::{HolderView, LeaseTime, Offset, QueueId, limits};
 
 use super::Answer;
 use super::state::{Attempt, Message, Model, Phase, Queue};
@@ -11,12 +11,16 @@ impl Model {
     pub(super) fn end_leases(&mut self, c: &EndLeases) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
         queue.refuse_stream()?;
-        let id = queue.id;
         let held = queue.messages.iter().filter(|m| {
             let is_held = matches!(m.phase, Phase::Leased { .. });
             is_held && (c.holder.is_none() || queue.who_holds(m) == c.holder)
         });
-        let held: Vec<Offset> = held.map(|m| m.offset).collect();
+        let (messages, more) = self.take_from_holders(queue.id, held.map(|m| m.offset).collect());
+        Ok(Outcome::LeasesEnded { messages, more })
+    }
+
+    /// Ends as many of these leases as one command may. Returns how many, and whether some remain.
+    pub(super) fn take_from_holders(&mut self, id: QueueId, held: Vec<Offset>) -> (u64, bool) {
         let (mut ended, mut more) = (0, false);
         for offset in held {
             let Some(message) = self.queues[&id].message(offset).filter(|m| m.is_leased()) else {
@@ -41,8 +45,7 @@ impl Model {
                 self.hand_over(id, session);
             }
         }
-        let messages = ended as u64;
-        Ok(Outcome::LeasesEnded { messages, more })
+        (ended as u64, more)
     }
 
     /// Version 1 forgets an attempt after its time even while something is held that it got.

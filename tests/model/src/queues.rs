@@ -9,6 +9,7 @@ use ticketrail_core::command::{
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::row::Counters;
+use ticketrail_core::version::PURGED_LEASES;
 use ticketrail_core::{Exit, Offset, QueueId, QueueKind, QueueSettings, limits, split_group};
 
 use super::settings::{
@@ -374,17 +375,37 @@ impl Model {
             wanted.retain(|m| m.offset < rest.below);
         }
         let first = queue.first_to_purge(&wanted);
-        let all = first.len() == wanted.len();
+        let mut all = first.len() == wanted.len();
         if !all {
             self.reached("purges that leave a rest");
         }
-        self.withdraw_ids(id, &first);
-        self.record_exits(id, &first, Exit::Deleted);
-        let queue = self.queue_mut(id);
-        queue.take_all(&first);
-        queue.tally.purged += first.len() as u64;
-        let (messages, rest) = (kept + first.len() as u64, (!all).then_some(rest));
+        let mut messages = kept + self.remove_purged(id, &first);
+        if all && rest.queue == id && c.include_leased && self.version >= PURGED_LEASES {
+            let offsets = |model: &Self, is_wanted: fn(&Message) -> bool| -> Vec<Offset> {
+                let wanted = model.queues[&id].messages.iter().filter(|m| is_wanted(m));
+                wanted
+                    .map(|m| m.offset)
+                    .filter(|at| *at < rest.below)
+                    .collect()
+            };
+            let (ended, more) = self.take_from_holders(id, offsets(self, Message::is_leased));
+            if ended > 0 {
+                self.reached("purges of messages in flight");
+            }
+            messages += self.remove_purged(id, &offsets(self, |m| m.phase == Phase::Ready));
+            all = !more;
+        }
+        let rest = (!all).then_some(rest);
         Ok(Outcome::Purged { messages, rest })
+    }
+
+    fn remove_purged(&mut self, id: QueueId, offsets: &[Offset]) -> u64 {
+        self.withdraw_ids(id, offsets);
+        self.record_exits(id, offsets, Exit::Deleted);
+        let queue = self.queue_mut(id);
+        queue.take_all(offsets);
+        queue.tally.purged += offsets.len() as u64;
+        offsets.len() as u64
     }
 }
 

@@ -86,6 +86,15 @@ def test_a_purge_makes_no_dead_letters_of_hidden_messages(jobs, dead):
     assert jobs.counts() == dead.counts() == (0, 0, 0)
 
 
+def test_a_message_whose_dead_letter_queue_is_gone_counts_as_hidden_and_is_purged(jobs, dead):
+    dead.delete_queue()
+    jobs.send()
+    jobs.hide(jobs.one(), 0)
+    assert jobs.counts() == (0, 1, 0)
+    jobs.purge_queue()
+    assert jobs.counts() == (0, 0, 0)
+
+
 def test_a_dead_letter_frees_its_group(create):
     dead = create("dead.fifo")
     jobs = create("jobs.fifo", ContentBasedDeduplication=True, RedrivePolicy=redrive(dead))

@@ -92,6 +92,15 @@ def test_a_purge_deletes_visible_hidden_and_delayed_messages(queue):
     assert bodies(queue.receive()) == ["d"]
 
 
+def test_a_purge_hands_no_hidden_message_to_a_waiting_worker(queue, poll):
+    queue.send("old")
+    queue.one()
+    waiter = poll(queue)
+    queue.purge_queue()
+    queue.send("new")
+    assert bodies(waiter.answer().json()["Messages"]) == ["new"]
+
+
 def test_a_queue_that_is_created_again_has_nothing_of_the_old_one(create):
     old = create(VisibilityTimeout=45)
     old.tag_queue(Tags={"a": "b"})

@@ -7,8 +7,8 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
     ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PRIORITIES, RABBITMQ_RULES, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
-    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    LETTERS_BY_OFFSET, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, SCHEDULES, SESSION_MODES,
+    SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -57,7 +57,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
 
         Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _, if_unused, ignores_leased }) => of_name(queue).and(since(RABBITMQ_RULES, "deleting a queue on RabbitMQ's conditions").when(*if_unused || *ignores_leased)),
         // `include_parked` needs no check: version 1 ignores it, and leaves parked messages in place.
-        Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, rest: _ }) => of_name(queue),
+        Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, include_leased, rest: _ }) => of_name(queue).and(since(PURGED_LEASES, "purging messages in flight").when(*include_leased)),
         // Older nodes may ignore `client`, which version 1 does not store, and `consumer_name`, which no version reads.
         Command::Receive(Receive { namespace: _, queue, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _, key_prefetch }) => of_name(queue).and(KEY_PREFETCH.when(*key_prefetch != 1)),
 

@@ -278,6 +278,7 @@ impl AuthorizedBroker {
                             queue: delete.queue.clone(),
                             include_delayed: false,
                             include_parked: false,
+                            include_leased: false,
                             rest: None,
                         });
                     }

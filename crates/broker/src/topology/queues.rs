@@ -204,7 +204,7 @@ impl AuthorizedBroker {
         if waiting <= PURGE_SPANS_MAX as u64 {
             return Ok(0);
         }
-        let all = |rest| purge(namespace, queue, true, true, rest);
+        let all = |rest| purge(namespace, queue, UpTo::Parked, rest);
         Ok(self
             .purge(namespace, act.take(), all, deadline)
             .await?
@@ -222,12 +222,38 @@ impl AuthorizedBroker {
         include_delayed: bool,
         deadline: Instant,
     ) -> Result<Committed<u64>, Problem> {
+        let scope = if include_delayed {
+            UpTo::Delayed
+        } else {
+            UpTo::Ready
+        };
+        self.purge_up_to(queue, scope, deadline).await
+    }
+
+    /// Like [`Self::purge_queue`], for the messages in every state: also those that are parked or in flight.
+    ///
+    /// # Errors
+    /// As [`Self::purge_queue`].
+    pub async fn purge_all(
+        &self,
+        queue: Name<'_>,
+        deadline: Instant,
+    ) -> Result<Committed<u64>, Problem> {
+        self.purge_up_to(queue, UpTo::Leased, deadline).await
+    }
+
+    async fn purge_up_to(
+        &self,
+        queue: Name<'_>,
+        scope: UpTo,
+        deadline: Instant,
+    ) -> Result<Committed<u64>, Problem> {
         let (namespace, queue) = queue.parts();
-        let unparked = |rest| purge(namespace, queue, include_delayed, false, rest);
-        let first = unparked(None);
+        let part = |rest| purge(namespace, queue, scope, rest);
+        let first = part(None);
         self.require_all(&self.rights_for(&first)).await?;
         let mut line = self.removal_log("purged a queue", namespace, queue);
-        let purging = self.purge(namespace, self.act_of(&first), unparked, deadline);
+        let purging = self.purge(namespace, self.act_of(&first), part, deadline);
         let committed = line.outcome(purging).await?;
         line.done(Some(committed.value));
         Ok(committed)
@@ -269,18 +295,22 @@ fn update(namespace: &str, queue: &str, changes: QueueChanges, revision: Option<
     })
 }
 
-fn purge(
-    namespace: &str,
-    queue: &str,
-    include_delayed: bool,
-    include_parked: bool,
-    rest: Option<PurgeRest>,
-) -> Command {
+/// The messages that a purge removes. Each kind includes those before it.
+#[derive(Clone, Copy, PartialEq, PartialOrd)]
+enum UpTo {
+    Ready,
+    Delayed,
+    Parked,
+    Leased,
+}
+
+fn purge(namespace: &str, queue: &str, scope: UpTo, rest: Option<PurgeRest>) -> Command {
     Command::PurgeQueue(PurgeQueue {
         namespace: namespace.to_owned(),
         queue: queue.to_owned(),
-        include_delayed,
-        include_parked,
+        include_delayed: scope >= UpTo::Delayed,
+        include_parked: scope >= UpTo::Parked,
+        include_leased: scope >= UpTo::Leased,
         rest,
     })
 }

@@ -15,18 +15,32 @@ use crate::state::State;
 impl State {
     pub(super) fn end_leases_of(&mut self, command: &EndLeases) -> Answer {
         let id = self.find_consumed(&command.namespace, &command.queue)?;
-        let (queue, holder) = (self.queues.get(&id), command.holder.as_ref());
-        let held = queue.map_or_else(Vec::new, |queue| queue.held_by(holder, &self.context));
+        let (messages, more) = self.end_leases_below(id, command.holder.as_ref(), Offset(u64::MAX));
+        Ok(Outcome::LeasesEnded { messages, more })
+    }
+
+    /// Ends the leases of `holder` (or of everyone) below an offset, up to one command's limit. Returns how many, and whether some remain.
+    pub(super) fn end_leases_below(
+        &mut self,
+        id: QueueId,
+        holder: Option<&Holder>,
+        below: Offset,
+    ) -> (u64, bool) {
+        let held = |state: &Self| {
+            let queue = state.queues.get(&id);
+            let mut held =
+                queue.map_or_else(Vec::new, |queue| queue.held_by(holder, &state.context));
+            held.retain(|(first, _)| *first < below);
+            held
+        };
         let mut messages = 0;
-        for (first, count) in held {
+        for (first, count) in held(self) {
             let left = (limits::LEASES_ENDED_MAX as u64).saturating_sub(messages);
-            let end = first.plus(left.min(count.into()));
+            let end = first.plus(left.min(count.into())).min(below);
             messages += self.take_from_holder(id, first, end, left) as u64;
         }
-        // List the leases afresh to see if any remain. `held` cannot tell, since ending a lease also ends the later leases of its key.
-        let has_more = |queue: &Queue| !queue.held_by(holder, &self.context).is_empty();
-        let more = self.queues.get(&id).is_some_and(|queue| has_more(queue));
-        Ok(Outcome::LeasesEnded { messages, more })
+        // List the leases afresh to see if any remain, since ending a lease also ends the later leases of its key.
+        (messages, !held(self).is_empty())
     }
 
     /// Ends the leases in `first..end`, and the later leases of their keys, until `enough` have ended. Returns how many ended.

@@ -3,8 +3,9 @@
 use super::{Answer, check};
 use crate::command::PurgeQueue;
 use crate::data::group_name::split_group;
+use crate::data::id::{Offset, QueueId};
 use crate::data::outcome::{Outcome, PurgeRest};
-use crate::data::version::DEAD_LETTERS;
+use crate::data::version::{DEAD_LETTERS, PURGED_LEASES};
 use crate::queue::purge::PurgeScope;
 use crate::state::State;
 
@@ -34,14 +35,31 @@ impl State {
             parked: command.include_parked && context.has(DEAD_LETTERS),
             ids: true,
         };
-        let (messages, all) = queue.purge(below, wanted, context);
-        queue.counters.purged = queue.counters.purged.saturating_add(messages);
+        let (mut messages, mut all) = self.purge_below(id, below, wanted);
+        if all && command.include_leased && self.has(PURGED_LEASES) {
+            let (_, more) = self.end_leases_below(id, None, below);
+            all = !more;
+            // With the later leases of their keys, these may be more spans than one step removes.
+            while let (released @ 1.., _) = self.purge_below(id, below, wanted) {
+                messages += released;
+            }
+        }
         let rest = PurgeRest { queue: id, below };
         self.recheck_parked(id);
         Ok(Outcome::Purged {
             messages: messages.saturating_add(kept),
             rest: (!all).then_some(rest),
         })
+    }
+
+    /// Removes and counts messages that are not in flight. Returns how many, and whether that was all.
+    fn purge_below(&mut self, id: QueueId, below: Offset, wanted: PurgeScope) -> (u64, bool) {
+        let Some((queue, context)) = self.change(id) else {
+            return (0, true);
+        };
+        let (messages, all) = queue.purge(below, wanted, context);
+        queue.counters.purged = queue.counters.purged.saturating_add(messages);
+        (messages, all)
     }
 }
 
@@ -58,6 +76,7 @@ mod tests {
             queue: "q".into(),
             include_delayed,
             include_parked: false,
+            include_leased: false,
             rest,
         })
     }
@@ -84,6 +103,37 @@ mod tests {
         assert_eq!(script.queue("q").counters.purged, 8);
         assert_eq!(script.queue("q").bytes, 20);
         assert_eq!(script.run(purge(true, None)), purged(0));
+    }
+
+    #[test]
+    fn leased_messages_are_removed_in_steps_and_never_delivered_again() {
+        let with_leased = |rest| {
+            Command::PurgeQueue(PurgeQueue {
+                namespace: "default".into(),
+                queue: "q".into(),
+                include_delayed: false,
+                include_parked: false,
+                include_leased: true,
+                rest,
+            })
+        };
+        let mut script = Script::newest_with(QueueSettings::default());
+        for attempt in ["a", "b"] {
+            script.run(publish("q", 700));
+            script.receive("q", 700, attempt);
+        }
+        script.run(attach("q", 1, 10));
+        let Outcome::Purged {
+            messages: 1_000,
+            rest,
+        } = script.run(with_leased(None))
+        else {
+            panic!("one command ends 1,000 leases");
+        };
+        assert_eq!(script.counts("q"), [0, 0, 400, 0]);
+        script.run(publish("q", 1));
+        assert_eq!(script.run(with_leased(rest)), purged(400));
+        assert_eq!(script.counts("q"), [0, 0, 1, 0]);
     }
 
     /// Repeats the purge until it is complete, publishing one message after each command. Returns how many messages each command removed.

@@ -90,7 +90,7 @@ pub struct DeleteQueue {
     pub ignores_leased: bool,
 }
 
-/// Removes ready messages, and optionally delayed and parked ones, but never messages in flight. To keep `apply` fast, one command removes at
+/// Removes ready messages, and optionally delayed, parked and leased ones. To keep `apply` fast, one command removes at
 /// most [`crate::data::limits::PURGE_SPANS_MAX`] spans and [`crate::data::limits::PURGE_MESSAGES_MAX`] messages. The order is: ready, waiting
 /// for a retry, published with a delay, parked; each kind by offset.
 /// Answer: `Purged`, with the count and the remainder to pass to the next command as `rest`.
@@ -106,8 +106,11 @@ pub struct PurgeQueue {
     pub queue: String,
     /// Also remove delayed messages.
     pub include_delayed: bool,
-    /// Also remove parked messages. Used when the queue is about to be deleted. Requires state version 2.
+    /// Also remove parked messages. Requires state version 2.
     pub include_parked: bool,
+    /// Also remove messages in flight, once no others are left. The command ends as many of their leases as [`super::EndLeases`] would, and
+    /// removes all those messages before anybody can get them again. Ignored before state version 4.
+    pub include_leased: bool,
     /// The remainder that an earlier `PurgeQueue` returned. `None` starts a new purge of the queue's current messages.
     pub rest: Option<PurgeRest>,
 }

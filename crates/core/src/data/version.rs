@@ -157,3 +157,6 @@ pub const DELIVERY_DELAY: u32 = RELEASE_0_4_0;
 
 /// A queue can choose to grant no message alone.
 pub const OPTIONAL_ISOLATION: u32 = RELEASE_0_4_0;
+
+/// A purge can remove messages in flight.
+pub const PURGED_LEASES: u32 = RELEASE_0_4_0;

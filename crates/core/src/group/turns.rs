@@ -370,6 +370,7 @@ mod tests {
             queue: "q".into(),
             include_delayed: false,
             include_parked: false,
+            include_leased: false,
             rest: None,
         }));
         script.run(publish("q", 1));

@@ -129,6 +129,7 @@ fn purge() -> Command {
         queue: "q".into(),
         include_delayed: true,
         include_parked: true,
+        include_leased: false,
         rest: None,
     })
 }

@@ -64,6 +64,7 @@ pub(super) fn purge(queue: &str, include_delayed: bool) -> Command {
         queue: queue.into(),
         include_delayed,
         include_parked: false,
+        include_leased: false,
         rest: None,
     })
 }

@@ -312,6 +312,7 @@ fn a_purge_removes_what_waits_for_its_time_if_asked() {
             queue: "q".into(),
             include_delayed,
             include_parked: false,
+            include_leased: false,
             rest: None,
         })
     };

@@ -58,6 +58,7 @@ pub(crate) fn purge(name: &str) -> Command {
         queue: name.into(),
         include_delayed: true,
         include_parked: true,
+        include_leased: false,
         rest: None,
     })
 }

@@ -233,6 +233,7 @@ impl Generator {
                 queue: self.queue(),
                 include_delayed: self.random.one_in(2),
                 include_parked: self.random.one_in(3),
+                include_leased: self.random.one_in(3),
                 rest: self.random.one_in(3).then(|| PurgeRest {
                     queue: QueueId(self.number(6)),
                     below: Offset(self.number(60)),

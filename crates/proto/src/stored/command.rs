@@ -244,6 +244,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             queue: c.queue.clone(),
             include_delayed: c.include_delayed,
             include_parked: c.include_parked,
+            include_leased: c.include_leased,
             rest: c.rest.map(|rest| store::PurgeRest {
                 queue_id: rest.queue.0,
                 below: rest.below.0,
@@ -404,6 +405,7 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             queue: c.queue,
             include_delayed: c.include_delayed,
             include_parked: c.include_parked,
+            include_leased: c.include_leased,
             rest: c.rest.map(|rest| PurgeRest {
                 queue: QueueId(rest.queue_id),
                 below: Offset(rest.below),

@@ -313,8 +313,8 @@ fn topology() -> impl Strategy<Value = Command> {
                 })
             }
         ),
-        (names(), any::<(bool, bool)>(), of(any::<(u64, u64)>())).prop_map(
-            |((namespace, queue), (include_delayed, include_parked), rest)| {
+        (names(), any::<[bool; 3]>(), of(any::<(u64, u64)>())).prop_map(
+            |((namespace, queue), [include_delayed, include_parked, include_leased], rest)| {
                 let rest = rest.map(|(queue, below)| PurgeRest {
                     queue: QueueId(queue),
                     below: Offset(below),
@@ -324,6 +324,7 @@ fn topology() -> impl Strategy<Value = Command> {
                     queue,
                     include_delayed,
                     include_parked,
+                    include_leased,
                     rest,
                 })
             }

@@ -131,6 +131,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         queue: "orders".to_owned(),
         include_delayed: true,
         include_parked: false,
+        include_leased: false,
         rest: Some(PurgeRest {
             queue: QueueId(7),
             below: Offset(1_000),

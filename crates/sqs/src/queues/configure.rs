@@ -11,7 +11,7 @@ use super::queue::{LABEL_PREFIX, Queue, is_fifo, seconds};
 use super::tags;
 use crate::context::Context;
 use crate::error::{Error, Kind, Result};
-use crate::limits::{NAME_BYTES_MAX, PURGE_ROUNDS_MAX};
+use crate::limits::NAME_BYTES_MAX;
 use crate::wire::{Params, Writer, is_plain_name};
 
 const MODIFIED: &str = "LastModifiedTimestamp";
@@ -135,7 +135,7 @@ pub(crate) async fn get_attributes(
         ("ApproximateNumberOfMessages", stats.ready.to_string()),
         (
             "ApproximateNumberOfMessagesNotVisible",
-            stats.in_flight.to_string(),
+            (stats.in_flight + stats.parked).to_string(),
         ),
         (
             "ApproximateNumberOfMessagesDelayed",
@@ -196,21 +196,10 @@ pub(crate) async fn set_attributes(context: &Context<'_>, params: Params<'_>) ->
         .await?)
 }
 
-/// Unlike the broker's purge, Amazon's also removes the messages in flight.
 pub(crate) async fn purge(context: &Context<'_>, params: Params<'_>) -> Result<()> {
     let queue = Queue::of(context, params, Right::Operate).await?;
-    let (broker, name, deadline) = (
-        &context.broker,
-        queue.valid_name(context)?,
-        context.deadline,
-    );
-    broker.purge_queue(name, true, deadline).await?;
-    for _ in 0..PURGE_ROUNDS_MAX {
-        if broker.end_leases(name.into(), None, deadline).await?.value == 0 {
-            break;
-        }
-        broker.purge_queue(name, true, deadline).await?;
-    }
+    let name = queue.valid_name(context)?;
+    context.broker.purge_all(name, context.deadline).await?;
     Ok(())
 }
 

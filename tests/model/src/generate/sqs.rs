@@ -1,4 +1,4 @@
-//! What clients of SQS need: queues that delay their messages, and queues that grant none alone.
+//! What clients of SQS need: queues that delay their messages or grant none alone, and purges of messages in flight.
 
 use ticketrail_core::command::Command;
 use ticketrail_core::version::DELIVERY_DELAY;
@@ -26,6 +26,7 @@ impl Generator {
                 c.changes.delivery_delay_ms = Some(self.delivery_delay_ms());
             }
             Command::UpdateQueue(c) => c.changes.no_isolation = Some(self.dice.one_in(2)),
+            Command::PurgeQueue(c) => c.include_leased = !self.dice.one_in(3),
             _ => {}
         }
         command

@@ -319,6 +319,7 @@ fn command(dice: &mut Dice) -> Command {
             queue: name(dice),
             include_delayed: coin(dice),
             include_parked: coin(dice),
+            include_leased: dice.one_in(4),
             rest: dice.maybe(2, |dice| PurgeRest {
                 queue: QueueId(number(dice)),
                 below: Offset(number(dice)),

@@ -122,6 +122,7 @@ impl Stage {
                 queue: queue.to_owned(),
                 include_delayed: true,
                 include_parked: true,
+                include_leased: false,
                 rest,
             });
             match self.one(command)? {

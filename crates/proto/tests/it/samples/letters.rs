@@ -74,6 +74,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         queue: "late".to_owned(),
         include_delayed: true,
         include_parked: true,
+        include_leased: false,
         rest: None,
     };
     let message = encode_message(&message());
@@ -97,6 +98,13 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         publisher: UserId::ANONYMOUS,
     };
     let plain = [
+        (
+            "purge_queue_with_leased",
+            Command::PurgeQueue(PurgeQueue {
+                include_leased: true,
+                ..purge.clone()
+            }),
+        ),
         ("forward_dead_letters", forward),
         ("start_job", start(redrive(), Some(Rate(100_000)))),
         (

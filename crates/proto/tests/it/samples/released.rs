@@ -156,6 +156,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 queue: queue(),
                 include_delayed: true,
                 include_parked: false,
+                include_leased: false,
                 rest: None,
             }),
         ),
