@@ -75,6 +75,10 @@ impl Bound {
         self.newest.as_ref().map(|(_, subscription)| subscription)
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
     /// Makes the bindings those of `wanted`. Writes nothing if they are.
     pub(super) async fn change_to(
         self,
@@ -112,20 +116,48 @@ impl Bound {
         wanted: &Subscription,
         version: Version,
     ) -> Result<()> {
+        let mut read_again = None;
+        // An `Unsubscribe` may delete bindings meanwhile, and a part of a filter would silently miss messages.
+        loop {
+            let now = read_again.as_ref().unwrap_or(self);
+            let is_replaced = now
+                .newest
+                .as_ref()
+                .is_some_and(|(newest, _)| *newest > version);
+            if is_replaced || !now.add_missing(context, wanted, version).await? {
+                return now.remove_outdated(context).await;
+            }
+            read_again = Some(Self::read(context, &wanted.topic, &wanted.queue).await?);
+        }
+    }
+
+    /// Returns whether any binding of this version was missing.
+    async fn add_missing(
+        &self,
+        context: &Context<'_>,
+        wanted: &Subscription,
+        version: Version,
+    ) -> Result<bool> {
         let labels = Valid::labels(&wanted.labels(), "Attributes")?;
         let (main, mut others) = bindings_of(wanted, version)?;
         let is_missing =
             |binding: &Valid<Binding>| self.all.iter().all(|(.., there)| *there != **binding);
         others.retain(is_missing);
         if others.is_empty() && !is_missing(&main) {
-            return self.remove_outdated(context).await;
+            return Ok(false);
         }
         let unlabelled = |binding| create(context, binding, Valid::no_labels());
-        let creations: Vec<_> = others.into_iter().map(unlabelled).collect();
-        together(creations).await?;
-        create(context, main, labels).await?;
-        let now = Self::read(context, &wanted.topic, &wanted.queue).await?;
-        now.remove_outdated(context).await
+        let others = together(others.into_iter().map(unlabelled).collect());
+        let main = create(context, main, labels);
+        // Without any main binding, what the others route would lack its envelope.
+        if self.newest.is_none() {
+            main.await?;
+            others.await?;
+        } else {
+            others.await?;
+            main.await?;
+        }
+        Ok(true)
     }
 
     async fn remove_outdated(&self, context: &Context<'_>) -> Result<()> {

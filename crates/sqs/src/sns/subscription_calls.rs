@@ -85,10 +85,23 @@ pub(super) async fn unsubscribe(
     let (topic, id) = named_by(params)?.ok_or_else(|| {
         invalid("SubscriptionArn Reason: it must be an ARN that Subscribe returned")
     })?;
-    Bound::with_id(context, topic, id)
-        .await?
-        .remove(context)
-        .await
+    let mut bound = Bound::with_id(context, topic, id).await?;
+    // Success would be a lie if the subscription is only hidden from this user.
+    let sees_all = context
+        .broker
+        .caller()
+        .require_everywhere(Right::Watch, context.namespace);
+    if bound.is_empty() && sees_all.await.is_err() {
+        let message =
+            "Subscription does not exist, or this user may not watch its topic and its queue";
+        return Err(Error::new(NOT_FOUND, message));
+    }
+    // A repeated `Subscribe` may restore some of the bindings meanwhile.
+    while !bound.is_empty() {
+        bound.remove(context).await?;
+        bound = Bound::with_id(context, topic, id).await?;
+    }
+    Ok(())
 }
 
 pub(super) async fn get_attributes(
