@@ -65,6 +65,16 @@ def test_a_dead_letter_keeps_its_envelope(topic, create):
     assert dead.one()["Body"] == message["Body"] != "poison"
 
 
+def test_each_copy_has_its_own_id_and_keeps_it_as_a_dead_letter(topic, create):
+    dead = create("dead")
+    queues = [create(name, RedrivePolicy={"deadLetterTargetArn": dead.arn, "maxReceiveCount": 1}) for name in "ab"]
+    for queue in queues:
+        topic.subscribe(queue)
+    topic.publish()
+    ids = {queue.one(VisibilityTimeout=0)["MessageId"] for queue in queues}
+    assert len(ids) == 2 and {dead.one()["MessageId"] for _ in queues} == ids
+
+
 def test_other_protocols_get_the_raw_message_and_can_publish(topic, queue, client, cli):
     topic.subscribe(queue, FilterPolicy={"cups": [2]})
     topic.publish("from SNS", MessageAttributes={"cups": attribute("2", "Number")})

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use http::uri::Authority;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use ticketrail_gateway::tls::Protection;
+use xxhash_rust::xxh3::xxh3_128;
 
 use super::Context;
 use crate::wire::uuid;
@@ -66,6 +67,11 @@ impl Context<'_> {
 
     pub(crate) fn message_id(&self, id: u64) -> String {
         uuid(self.gateway.cluster_id, id)
+    }
+
+    /// Each queue's copy of a routed message has its own id, as at Amazon: copies meet in one program, or in one dead-letter queue.
+    pub(crate) fn id_of_copy(&self, id: u64, queue: &str) -> String {
+        uuid(self.gateway.cluster_id ^ xxh3_128(queue.as_bytes()), id)
     }
 }
 

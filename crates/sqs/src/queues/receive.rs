@@ -20,7 +20,7 @@ use crate::limits::{
 use crate::message::{Content, group_id_of, id_of, md5_of};
 use crate::wire::{Params, Writer};
 
-/// Changes what a receiver gets of a message that came through a topic.
+/// Changes what a receiver gets of a message that a topic has routed to this queue.
 pub(crate) type Wrap = fn(&Context<'_>, &str, &v1::Delivery, &mut Content);
 
 pub(crate) async fn receive(
@@ -77,8 +77,13 @@ pub(crate) async fn receive(
             let none = v1::Message::default();
             let message = delivery.message.as_ref().unwrap_or(&none);
             let mut content = Content::of(message);
-            wrap(context, &queue.name, delivery, &mut content);
-            answer.text("MessageId", &context.message_id(delivery.message_id));
+            let first_queue = first_queue(delivery, &queue);
+            wrap(context, first_queue, delivery, &mut content);
+            let id = match delivery.exchange.is_empty() {
+                true => context.message_id(delivery.message_id),
+                false => context.id_of_copy(delivery.message_id, first_queue),
+            };
+            answer.text("MessageId", &id);
             answer.text("ReceiptHandle", &handle_of(&delivery.receipt));
             answer.text("MD5OfBody", &md5_of(&content.body));
             answer.text("Body", &content.body);
@@ -105,6 +110,13 @@ pub(crate) async fn receive(
         answer.hold(share);
     }
     Ok(())
+}
+
+/// The queue that a message was routed to, before it became a dead letter.
+fn first_queue<'a>(delivery: &'a v1::Delivery, queue: &'a Queue) -> &'a str {
+    let deaths = delivery.deaths.iter();
+    let first = deaths.min_by_key(|death| milliseconds(death.first_time));
+    first.map_or(&queue.name, |death| &death.queue)
 }
 
 /// Leases messages, and waits for them until a time. It waits in this node's line, so that one message does not send every long poll

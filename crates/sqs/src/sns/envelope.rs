@@ -64,10 +64,10 @@ impl Notification {
     }
 }
 
-/// Puts a message that `queue` delivers into the envelope, if its subscription asks for that.
+/// Puts a message into the envelope, if the queue `subscriber` has asked for that.
 pub(crate) fn wrap(
     context: &Context<'_>,
-    queue: &str,
+    subscriber: &str,
     delivery: &v1::Delivery,
     content: &mut Content,
 ) {
@@ -79,10 +79,6 @@ pub(crate) fn wrap(
         |found: &Notification| topic::is_name(&found.topic) && is_allowed_text(&found.subject);
     let notification = Notification::decode(content.stored.sns.clone()).ok();
     let notification = notification.filter(is_valid).unwrap_or_default();
-    let subscriber = delivery
-        .deaths
-        .first()
-        .map_or(queue, |death| death.queue.as_str());
     let hash = xxh3_64(subscriber.as_bytes());
     let topic = if notification.wrapped_for.contains(&hash) {
         &notification.topic
