@@ -162,3 +162,11 @@ def test_a_fifo_topic_can_deduplicate_in_each_group(create_topic, create):
     topic.subscribe(queue, RawMessageDelivery=True)
     topic.publish_batch(entries(*({"Message": g, "MessageGroupId": g, "MessageDeduplicationId": "1"} for g in "aba")))
     assert bodies(queue.receive()) == ["a", "b"]
+
+
+def test_two_fifo_topics_do_not_share_their_deduplication_ids(create_topic, queue):
+    for name in ("created", "paid"):
+        topic = create_topic(f"{name}.fifo")
+        topic.subscribe(queue)
+        topic.publish(name, MessageGroupId="a", MessageDeduplicationId="order-7")
+    assert queue.counts() == (2, 0, 0)

@@ -17,6 +17,8 @@ pub(crate) struct Draft<'a> {
     pub(crate) attributes: Attributes,
     pub(crate) group_id: Option<&'a str>,
     pub(crate) deduplication_id: Option<&'a str>,
+    /// The topic that it is published to, if any.
+    pub(crate) topic: &'a str,
     pub(crate) stored: Stored,
 }
 
@@ -44,6 +46,7 @@ impl<'a> Draft<'a> {
             attributes: Attributes::read(attributes)?,
             group_id: id_of(params, "MessageGroupId")?,
             deduplication_id: id_of(params, "MessageDeduplicationId")?,
+            topic: "",
             stored: Stored::default(),
         })
     }
@@ -77,9 +80,11 @@ impl<'a> Draft<'a> {
                 self.check_fifo(fifo)?;
                 let group = group.unwrap_or_default();
                 let mut id = id.map_or_else(|| hex(&Sha256::digest(self.body)), str::to_owned);
-                if fifo.per_group {
-                    // Neither id has a space.
-                    let scoped = hex(&Sha256::digest(format!("{group} {id}")));
+                // The ids of two topics must not meet in a queue that subscribes to both.
+                if fifo.per_group || !self.topic.is_empty() {
+                    let scope = if fifo.per_group { group } else { "" };
+                    // None of these has a space.
+                    let scoped = hex(&Sha256::digest(format!("{} {scope} {id}", self.topic)));
                     self.stored.deduplication_id = std::mem::replace(&mut id, scoped);
                 }
                 (properties.group_key, properties.deduplication_id) = (group.to_owned(), id);

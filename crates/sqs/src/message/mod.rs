@@ -24,7 +24,7 @@ pub(crate) struct Stored {
     /// `AWSTraceHeader`.
     #[prost(string, tag = "1")]
     pub(crate) trace_header: String,
-    /// The sender's deduplication id, if the property has a hash of it and its group.
+    /// The sender's deduplication id, if the property has a hash of it and its topic or group.
     #[prost(string, tag = "2")]
     pub(crate) deduplication_id: String,
     /// The user who sent it; empty for `anonymous`.

@@ -154,6 +154,7 @@ fn messages(
             .transpose()?;
         let mut draft = Draft {
             body: chosen.as_deref().unwrap_or(draft.body),
+            topic: &topic.name,
             ..draft
         };
         draft.stored.sns = notification.encoded_with(subject);
