@@ -129,3 +129,20 @@ def test_an_arn_has_the_region_of_the_signature_and_all_regions_share_the_queues
     assert elsewhere.attributes("QueueArn") == {"QueueArn": "arn:aws:sqs:eu-central-1:000000000000:jobs"}
     unsigned = http.json("GetQueueAttributes", {"QueueUrl": queue.url, "AttributeNames": ["QueueArn"]})
     assert unsigned.json() == {"Attributes": {"QueueArn": "arn:aws:sqs:us-east-1:000000000000:jobs"}}
+
+
+def test_a_form_may_leave_out_the_number_of_a_single_item_or_use_the_plural(http, queue):
+    def call(action, fields):
+        return http.form({"Action": action, "QueueUrl": queue.url, **fields})
+
+    call("SetQueueAttributes", {"Attribute.Name": "VisibilityTimeout", "Attribute.Value": 35})
+    assert queue.attributes()["VisibilityTimeout"] == "35"
+    city = {"Name": "city", "Value.DataType": "String", "Value.StringValue": "Bern"}
+    call("SendMessage", {"MessageBody": "a"} | {f"MessageAttributes.1.{key}": text for key, text in city.items()})
+    assert call("ReceiveMessage", {"MessageAttributeNames.1": "All"}).xml("Value/StringValue") == "Bern"
+
+
+def test_the_trace_header_of_a_request_reaches_the_receiver(http, queue):
+    trace = "Root=1-5759e988-bd862e3fe1be46a994272793;Sampled=1"
+    http.json("SendMessage", {"QueueUrl": queue.url, "MessageBody": "a"}, {"X-Amzn-Trace-Id": trace})
+    assert queue.one()["Attributes"]["AWSTraceHeader"] == trace

@@ -9,7 +9,7 @@ use super::attributes::{Attribute, Attributes};
 use super::{GROUP_HEADER, Stored, headers};
 use crate::context::Context;
 use crate::error::{Error, Kind, Result};
-use crate::limits::ID_BYTES_MAX;
+use crate::limits::{ID_BYTES_MAX, TRACE_HEADER_BYTES_MAX};
 use crate::wire::{Params, hex, is_allowed_text};
 
 pub(crate) struct Draft<'a> {
@@ -95,6 +95,13 @@ impl<'a> Draft<'a> {
             }
             (None, Some(group), None) => self.attributes.add(Attribute::text(GROUP_HEADER, group)),
             (None, None, None) => {}
+        }
+        // X-Ray passes a trace on in this header.
+        if self.stored.trace_header.is_empty()
+            && let Some(trace) = context.header("x-amzn-trace-id")
+            && trace.len() <= TRACE_HEADER_BYTES_MAX
+        {
+            self.stored.trace_header = trace.to_owned();
         }
         let caller = context.broker.caller();
         if !caller.is_anonymous() {

@@ -60,12 +60,22 @@ impl<'a> Params<'a> {
     /// An absent list is empty.
     pub(crate) fn list(self, json: &str, form: &str) -> Result<Vec<Self>> {
         let name = self.choose(json, form);
-        match (self.get(name).map(|list| list.node), self.format) {
+        // Some clients of SQS, such as kombu, write the name of JSON into their forms. SNS's names contain it already.
+        let list = self
+            .get(name)
+            .or_else(|| self.get(json).filter(|_| !form.contains('.')));
+        let is_number = |key: &str| key.starts_with(|letter: char| letter.is_ascii_digit());
+        match (list.map(|list| list.node), self.format) {
             (None, _) => Ok(Vec::new()),
             (Some(Node::List(items)), _) => Ok(items.iter().map(|item| self.at(item)).collect()),
             (Some(Node::Text(text)), Format::Query) if text.is_empty() => Ok(Vec::new()),
             // Amazon's examples write a single item without its number.
             (Some(item @ Node::Text(_)), Format::Query) => Ok(vec![self.at(item)]),
+            (Some(item @ Node::Fields(fields)), Format::Query)
+                if !fields.keys().any(|key| is_number(key)) =>
+            {
+                Ok(vec![self.at(item)])
+            }
             (Some(Node::Fields(fields)), Format::Query) => {
                 let mut items = Vec::with_capacity(fields.len());
                 for (number, item) in fields {
