@@ -3,6 +3,7 @@
 //! A binding compares the bytes of one header value. That misses the elements of a `String.Array`, and a number that is spelled `5.0`
 //! or `05`. For such a message the publishing node asks [`Filter::matches`].
 
+use std::collections::HashSet;
 use std::fmt::Display;
 
 use serde_json::Value as Json;
@@ -80,19 +81,21 @@ impl Filter {
     pub(super) fn matches(&self, message: &Offered<'_>) -> bool {
         self.0.iter().all(|(name, wanted)| {
             let attribute = message.0.iter().find(|(key, _)| key == name);
-            attribute.is_some_and(|(_, values)| values.iter().any(|value| wanted.contains(value)))
+            attribute.is_some_and(|(_, values)| {
+                wanted.iter().any(|value| values.contains(&encoded(value)))
+            })
         })
     }
 }
 
-/// The values of each attribute of a message, as a policy means them.
-pub(super) struct Offered<'a>(Vec<(&'a str, Vec<Exact>)>);
+/// The values of each attribute of a message, as a policy means them. They are sets, since an array may be long.
+pub(super) struct Offered<'a>(Vec<(&'a str, HashSet<Vec<u8>>)>);
 
 impl<'a> Offered<'a> {
     pub(super) fn of(headers: &'a [v1::Header]) -> Self {
         let offered = |header: &'a v1::Header| {
             let values = respelled(header).unwrap_or_else(|| vec![value_of(header).cloned()]);
-            (header.key.as_str(), values)
+            (header.key.as_str(), values.iter().map(encoded).collect())
         };
         Self(headers.iter().map(offered).collect())
     }
@@ -101,6 +104,15 @@ impl<'a> Offered<'a> {
 /// Whether a message may match a policy, and yet none of its [`Filter::combinations`].
 pub(super) fn escapes_bindings(headers: &[v1::Header]) -> bool {
     headers.iter().any(|header| respelled(header).is_some())
+}
+
+/// The bytes that a binding would compare.
+fn encoded(value: &Exact) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    if let Some(value) = value {
+        value.encode(&mut bytes);
+    }
+    bytes
 }
 
 fn value_of(header: &v1::Header) -> Option<&Value> {
