@@ -146,3 +146,10 @@ def test_the_trace_header_of_a_request_reaches_the_receiver(http, queue):
     trace = "Root=1-5759e988-bd862e3fe1be46a994272793;Sampled=1"
     http.json("SendMessage", {"QueueUrl": queue.url, "MessageBody": "a"}, {"X-Amzn-Trace-Id": trace})
     assert queue.one()["Attributes"]["AWSTraceHeader"] == trace
+
+
+@pytest.mark.parametrize("headers", [{"Origin": "https://site.example.test"}, {"Sec-Fetch-Site": "cross-site"}])
+def test_a_web_page_can_do_nothing_without_a_login(http, queue, headers):
+    queue.send()
+    answer = http.form({"Action": "PurgeQueue", "QueueUrl": queue.url}, headers=headers)
+    assert (answer.status, answer.xml("Error/Code"), queue.counts()) == (403, "AccessDenied", (1, 0, 0))

@@ -1,10 +1,10 @@
 //! The steps of a request: read it, find its operation, admit it, run it, and count it.
 
-use http::header::{CONTENT_TYPE, USER_AGENT};
+use http::header::{CONTENT_TYPE, ORIGIN, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method};
 use hyper::body::Incoming;
-use ticketrail_broker::CallKind;
+use ticketrail_broker::{CallKind, Credentials};
 use ticketrail_gateway::Call;
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::metrics::OpenCall;
@@ -126,6 +126,11 @@ impl Request<'_> {
         };
         let stopping = &peer.port.gateway.stopping;
         let login = peer.signatures.check(&peer.port.gateway, head, &body);
+        if matches!(login.credentials(), Credentials::None) && is_from_web_page(head) {
+            let message =
+                "A request from a web page needs an access key or a token of this cluster.";
+            return Err(Error::new(Kind::ACCESS_DENIED, message));
+        }
         loop {
             match self.run(operation, params, &login, arrived).await {
                 // The step that failed has had no effect.
@@ -187,6 +192,12 @@ impl Request<'_> {
         (operation.run)(&context, params, &mut answer).await?;
         Ok(answer)
     }
+}
+
+/// Any site can make its visitor's browser send a form, also to a cluster on the visitor's own machine.
+fn is_from_web_page(head: &Parts) -> bool {
+    let site = head.headers.get("sec-fetch-site");
+    head.headers.contains_key(ORIGIN) || site.is_some_and(|site| site != "none")
 }
 
 fn no_action() -> Error {
