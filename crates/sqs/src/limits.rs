@@ -90,6 +90,8 @@ pub(crate) const AFTER_WAIT_MAX: Duration = Duration::from_secs(8);
 /// keep an idle connection, so that they close it first.
 pub(crate) const QUIET_MAX: Duration = SLOW_READER_MAX.saturating_add(Duration::from_secs(5));
 
+/// The lease of a receive with a visibility of 0. It runs out only if the node fails before it has ended it.
+pub(crate) const BRIEF_LEASE_SECONDS: u32 = 5;
 /// A long poll with an attempt id ends after this many turns in vain: the cluster may remember that the attempt got nothing.
 pub(crate) const VAIN_TURNS_MAX: u32 = 3;
 

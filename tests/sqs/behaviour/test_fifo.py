@@ -54,6 +54,13 @@ def test_messages_that_return_keep_their_place(fifo):
     assert bodies(fifo.receive(VisibilityTimeout=0)) == bodies(fifo.receive()) == ["a1", "a2", "a3"]
 
 
+def test_a_batch_of_one_group_can_be_returned_in_its_order(fifo):
+    send(fifo, "a1", "a2", "a3")
+    returns = ({"ReceiptHandle": message["ReceiptHandle"], "VisibilityTimeout": 0} for message in fifo.receive())
+    assert outcomes(fifo.change_message_visibility_batch(Entries=entries(*returns))) == ["ok"] * 3
+    assert bodies(fifo.receive()) == ["a1", "a2", "a3"]
+
+
 @pytest.mark.slow
 def test_messages_that_time_out_keep_their_place(fifo):
     send(fifo, "a1", "a2", "a3")

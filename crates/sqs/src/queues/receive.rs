@@ -15,7 +15,8 @@ use super::settle::{handle_of, hiding, settle};
 use crate::context::{ACCOUNT, Context, sequence_number};
 use crate::error::Result;
 use crate::limits::{
-    AFTER_WAIT_MAX, BATCH_ENTRIES_MAX, VAIN_TURNS_MAX, VISIBILITY_SECONDS, WAIT_SECONDS,
+    AFTER_WAIT_MAX, BATCH_ENTRIES_MAX, BRIEF_LEASE_SECONDS, VAIN_TURNS_MAX, VISIBILITY_SECONDS,
+    WAIT_SECONDS,
 };
 use crate::message::{Content, group_id_of, id_of, md5_of};
 use crate::wire::{Params, Writer};
@@ -41,12 +42,16 @@ pub(crate) async fn receive(
         .unwrap_or(0);
     let until = context.arrived + Duration::from_secs(wait.min(*WAIT_SECONDS.end()).into());
     let deadline = context.deadline.max(until + AFTER_WAIT_MAX);
+    let time = visibility.unwrap_or_else(|| visibility_ms(&queue).div_ceil(1_000) as u32);
     let request = v1::ReceiveRequest {
         namespace: context.namespace.to_owned(),
         queue: queue.name.clone(),
         max_messages: count,
         key_prefetch: count.filter(|_| queue.is_fifo()),
-        lease_duration: visibility.filter(|time| *time > 0).map(seconds),
+        lease_duration: (time == 0)
+            .then_some(BRIEF_LEASE_SECONDS)
+            .or(visibility)
+            .map(seconds),
         receive_attempt_id: attempt
             .filter(|_| queue.is_fifo())
             .unwrap_or_default()
@@ -54,12 +59,13 @@ pub(crate) async fn receive(
         ..Default::default()
     };
     let Received {
-        deliveries, share, ..
+        mut deliveries,
+        share,
+        ..
     } = poll(context, &request, until, deadline).await?;
     let _ = context.gateway.spans.deliver(&queue.name, &deliveries);
 
     // No lease lasts 0 s, so such a one is ended now. A repeated attempt finds its leases partly used, and begins them anew.
-    let time = visibility.unwrap_or_else(|| visibility_ms(&queue).div_ceil(1_000) as u32);
     let is_used = |delivery: &v1::Delivery| {
         delivery.lease_remaining.unwrap_or_default().seconds + 1 < time.into()
     };
@@ -68,7 +74,10 @@ pub(crate) async fn receive(
             .iter()
             .map(|delivery| hiding(delivery.receipt.clone(), time))
             .collect();
-        settle(context, &queue, items, deadline).await?;
+        let results = settle(context, &queue, items, deadline).await?;
+        // Another worker may have a message whose lease ended in between.
+        let mut outcomes = results.iter().map(v1::SettleResult::outcome);
+        deliveries.retain(|_| time == 0 || outcomes.next() == Some(v1::SettleOutcome::Ok));
     }
 
     // Programs written for Amazon test whether the field is there.

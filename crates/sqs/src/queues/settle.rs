@@ -164,6 +164,13 @@ fn judge(
             "The receipt handle has expired"
         }
         (Settling::Delete, _) => return Ok(()),
+        // It has already returned, with an earlier message of its group.
+        (Settling::ChangeVisibility, SettleOutcome::LeaseLost)
+            if queue.is_fifo()
+                && params.integer("VisibilityTimeout", VISIBILITY_SECONDS)? == Some(0) =>
+        {
+            return Ok(());
+        }
         (Settling::ChangeVisibility, SettleOutcome::LeaseLost) => {
             let message = "The message is not in flight under this receipt handle: its visibility timeout has ended.";
             return Err(Error::new(Kind::NOT_IN_FLIGHT, message));
