@@ -103,9 +103,12 @@ fn description(command: &Command) -> Option<Description> {
             Description::new("DeleteGroup", &c.namespace, &c.queue)
         }
         Command::DeleteQueue(c) => Description::new("DeleteQueue", &c.namespace, &c.queue),
-        Command::PurgeQueue(c) => Description::new("PurgeQueue", &c.namespace, &c.queue)
-            .with(c.include_delayed.then(|| "with delayed messages".into()))
-            .with(c.include_leased.then(|| "with messages in flight".into())),
+        Command::PurgeQueue(c) => {
+            Description::new("PurgeQueue", &c.namespace, &c.queue).with(match c.include_leased {
+                true => Some("with messages in every state".into()),
+                false => c.include_delayed.then(|| "with delayed messages".into()),
+            })
+        }
         Command::SeekGroup(c) => Description::new("SeekGroup", &c.namespace, &c.name)
             .with([format!("to {}", position(c.to))]),
         Command::CreateExchange(c) => Description::new("CreateExchange", &c.namespace, &c.exchange)
