@@ -145,6 +145,11 @@ fn messages(
     let notification = Notification::new(&topic.name, &subscriptions);
     let message = |(draft, entry): (Result<Draft<'_>>, &Params<'_>)| {
         let draft = draft?;
+        if fifo.is_none() && draft.deduplication_id.is_some() {
+            return Err(invalid(
+                "MessageDeduplicationId Reason: The request includes MessageDeduplicationId parameter that is not valid for this topic type",
+            ));
+        }
         let subject = entry.text("Subject")?.unwrap_or_default();
         topic_attributes::check_line(subject)
             .map_err(|why| invalid(format_args!("Subject Reason: {why}")))?;
