@@ -52,7 +52,7 @@ fn running_nodes_take_each_step_and_trust_those_that_have_not() {
         assert!(!accepts(&operator.settings(file), old), "{file}");
     }
     let files = operator.files();
-    assert_eq!(files.len(), 5);
+    assert_eq!(files.len(), 6);
     assert!(files["ticketrail-ca.key"] != old_key);
     assert_eq!(operator.mode("ticketrail-ca.key"), 0o600);
     assert_eq!(
