@@ -155,7 +155,7 @@ pub static SETTINGS: &[Setting] = &[
     },
     Setting {
         name: "delivery_delay", flag: "--delivery-delay", owners: &[Queue], field: DurationOrNone(access!(delivery_delay)),
-        help: "Delay each published message for this long, unless it has a --delay or --at of its own: 1ms to 366d, or none [default \
+        help: "Delay each published message for this long, unless it has a delay or a delivery time of its own: 1ms to 366d, or none [default \
                for a new queue: none]",
         shown: Some(("delay", "new messages are ready after {}")),
         listed: Some("delay {}"),
