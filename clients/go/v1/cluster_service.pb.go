@@ -1763,7 +1763,7 @@ type ClientConsumer struct {
 	Namespace string `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	// The queue.
 	Queue string `protobuf:"bytes,2,opt,name=queue,proto3" json:"queue,omitempty"`
-	// 16 bytes: the session, as in LeaseHolder.
+	// 16 bytes: the session, as in LeaseHolder. An SQS client has none, and its numbers are 0.
 	SessionId []byte `protobuf:"bytes,3,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// Its maximum number of unsettled messages.
 	Prefetch uint32 `protobuf:"varint,4,opt,name=prefetch,proto3" json:"prefetch,omitempty"`

@@ -1,5 +1,6 @@
 """What operators see of programs for SQS: metrics, the lists of clients, workers and leases, and the audit log."""
 
+import boto3
 import pytest
 from aws import Http, refused
 from support import objects, wait_for
@@ -17,6 +18,12 @@ def test_the_list_of_clients_shows_protocol_program_and_work(create, http, cli):
     assert (client["protocol"], client["user"]) == ("sqs", "anonymous")
     assert client["program"].startswith("mailer")
     assert [(one["queue"], one["messages"]) for one in client["destinations"]] == [("listed", 1)]
+
+
+def test_the_list_of_clients_shows_who_polls_a_queue(create, cli):
+    create("polled").receive()
+    (client,) = objects(cli, "cluster", "clients", "--queue", "polled")
+    assert (client["protocol"], client["program"]) == ("sqs", f"Boto3/{boto3.__version__}")
 
 
 def test_a_program_that_polls_is_a_worker_and_holds_leases(queue, cli):

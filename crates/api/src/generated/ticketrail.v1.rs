@@ -369,7 +369,7 @@ pub struct ClientConsumer {
     /// The queue.
     #[prost(string, tag = "2")]
     pub queue: ::prost::alloc::string::String,
-    /// 16 bytes: the session, as in LeaseHolder.
+    /// 16 bytes: the session, as in LeaseHolder. An SQS client has none, and its numbers are 0.
     #[prost(bytes = "bytes", tag = "3")]
     pub session_id: ::prost::bytes::Bytes,
     /// Its maximum number of unsettled messages.

@@ -17,7 +17,7 @@ use destinations::Destinations;
 pub(crate) use plain::PlainCall;
 use plain::PlainClients;
 
-use crate::limits::PROGRAM_CHARS_MAX;
+use crate::limits::{CONSUMERS_TOLD_MAX, PROGRAM_CHARS_MAX};
 use crate::tls::Protection;
 
 /// The connections that are open, by the order in which they came.
@@ -43,6 +43,8 @@ pub struct Client {
     program: OnceLock<Mutex<String>>,
     user: Mutex<String>,
     destinations: Mutex<Destinations>,
+    /// The namespaces and queues that it has polled, the newest last.
+    polled: Mutex<Vec<(String, String)>>,
     protection: OnceLock<Protection>,
     as_plain: Mutex<AsPlain>,
 }
@@ -78,6 +80,7 @@ impl Clients {
             program: OnceLock::new(),
             user: Mutex::default(),
             destinations: Mutex::default(),
+            polled: Mutex::default(),
             protection: OnceLock::new(),
             as_plain: Mutex::default(),
         });
@@ -204,6 +207,24 @@ impl Client {
         let namespace = namespace_or_default(namespace);
         self.lock()
             .note_run(namespace, ("", queue), messages, Instant::now());
+    }
+
+    /// Records that the client receives from a queue, for a protocol whose consumers have no session.
+    pub fn polls(&self, namespace: &str, queue: &str) {
+        let mut polled = self.polled();
+        if !polled
+            .iter()
+            .any(|known| known.0 == namespace && known.1 == queue)
+        {
+            if polled.len() == CONSUMERS_TOLD_MAX {
+                polled.remove(0);
+            }
+            polled.push((namespace.to_owned(), queue.to_owned()));
+        }
+    }
+
+    pub(crate) fn polled(&self) -> MutexGuard<'_, Vec<(String, String)>> {
+        self.polled.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The queues and exchanges that the client published to, most recent first.

@@ -40,7 +40,9 @@ fn list(gateway: &Gateway) -> v1::ListClientsResponse {
         program: client.program(),
         calls: client.call_count(),
         publishes: client.publishes(),
-        consumers: consumers.remove(&client.address).unwrap_or_default(),
+        consumers: consumers
+            .remove(&client.address)
+            .unwrap_or_else(|| client.polled().iter().map(poller).collect()),
         destinations: destinations(client.destinations()),
         encrypted: client.is_encrypted(),
         user: client.user(),
@@ -61,6 +63,14 @@ fn destination(destination: Destination) -> v1::ClientDestination {
         queue: destination.queue,
         messages: destination.messages,
         idle_for: destination.last.elapsed().try_into().ok(),
+    }
+}
+
+fn poller((namespace, queue): &(String, String)) -> v1::ClientConsumer {
+    v1::ClientConsumer {
+        namespace: namespace.clone(),
+        queue: queue.clone(),
+        ..Default::default()
     }
 }
 

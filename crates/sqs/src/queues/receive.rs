@@ -36,6 +36,9 @@ pub(crate) async fn receive(
     let attempt = id_of(params, "ReceiveRequestAttemptId")?;
     let asked = Asked::read(params)?;
     let queue = Queue::of(context, params, Right::Consume).await?;
+    if let Some(client) = &context.connection.client {
+        client.polls(context.namespace, &queue.name);
+    }
 
     let wait = wait
         .or_else(|| queue.number("ReceiveMessageWaitTimeSeconds"))

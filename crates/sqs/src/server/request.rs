@@ -33,12 +33,7 @@ pub(super) async fn answer(peer: &Peer, request: http::Request<Incoming>) -> Res
         return response::health(gateway);
     }
     if let Some(client) = &peer.connection.client {
-        client.introduce(|| {
-            head.headers
-                .get(USER_AGENT)
-                .map(HeaderValue::as_bytes)
-                .unwrap_or_default()
-        });
+        client.introduce(|| program(&head).as_bytes());
     }
     let is_json = |content_type: &HeaderValue| {
         content_type
@@ -192,6 +187,14 @@ impl Request<'_> {
         (operation.run)(&context, params, &mut answer).await?;
         Ok(answer)
     }
+}
+
+/// The user agent, without the long list of metadata that SDKs append to their name.
+fn program(head: &Parts) -> &str {
+    let agent = head.headers.get(USER_AGENT).and_then(|it| it.to_str().ok());
+    let agent = agent.unwrap_or_default();
+    let metadata = [" md/", " ua/"].into_iter().filter_map(|it| agent.find(it));
+    &agent[..metadata.min().unwrap_or(agent.len())]
 }
 
 /// Any site can make its visitor's browser send a form, also to a cluster on the visitor's own machine.

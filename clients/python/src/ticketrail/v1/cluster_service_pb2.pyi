@@ -847,7 +847,7 @@ class ClientConsumer(google.protobuf.message.Message):
     queue: builtins.str
     """The queue."""
     session_id: builtins.bytes
-    """16 bytes: the session, as in LeaseHolder."""
+    """16 bytes: the session, as in LeaseHolder. An SQS client has none, and its numbers are 0."""
     prefetch: builtins.int
     """Its maximum number of unsettled messages."""
     messages: builtins.int
