@@ -95,6 +95,13 @@ def test_a_message_whose_dead_letter_queue_is_gone_counts_as_hidden_and_is_purge
     assert jobs.counts() == (0, 0, 0)
 
 
+def test_the_command_line_finds_a_dead_letter_by_its_message_id(jobs, dead, cli):
+    sent = jobs.send("poison")
+    jobs.hide(jobs.one(), 0)
+    wait_for(lambda: dead.counts() == (1, 0, 0))
+    assert "poison" in cli("dead", "show", dead.name, sent["MessageId"]).stdout
+
+
 def test_a_dead_letter_frees_its_group(create):
     dead = create("dead.fifo")
     jobs = create("jobs.fifo", ContentBasedDeduplication=True, RedrivePolicy=redrive(dead))

@@ -58,8 +58,27 @@ impl fmt::Display for Ids {
 }
 
 pub(super) fn parse_ids(text: &str) -> Result<Ids, String> {
-    let ids = range(text).filter(|ids| ids.first > 0);
+    let one = in_sqs_id(text).map(|id| Ids {
+        first: id,
+        last: id,
+    });
+    let ids = one.or_else(|| range(text)).filter(|ids| ids.first > 0);
     ids.ok_or_else(|| format!("`{text}` is not an id: write 17, or 20-29 for 20 to 29"))
+}
+
+pub(super) fn parse_id(text: &str) -> Result<u64, String> {
+    let id = in_sqs_id(text).or_else(|| text.parse().ok());
+    id.filter(|id| *id > 0).ok_or_else(|| {
+        format!("`{text}` is not an id: write a number from 1, or a MessageId of SQS")
+    })
+}
+
+/// The id at the end of a `MessageId` of the SQS port, which is all that the logs of its clients have.
+fn in_sqs_id(text: &str) -> Option<u64> {
+    let (_, number) = text
+        .rsplit_once("-8000-")
+        .filter(|(start, number)| (start.len(), number.len()) == (18, 12))?;
+    u64::from_str_radix(number, 16).ok()
 }
 
 pub(super) fn parse_offsets(text: &str) -> Result<Ids, String> {

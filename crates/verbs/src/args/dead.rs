@@ -182,7 +182,7 @@ pub(crate) struct Edit {
 #[derive(Debug, Clone, Args)]
 pub(crate) struct OneLetter {
     /// The id of the dead letter, as `dead list` shows it
-    #[arg(required_unless_present = "offset")]
+    #[arg(required_unless_present = "offset", value_parser = super::cancel::parse_id)]
     pub(crate) id: Option<u64>,
     /// The offset of the dead letter, as `dead list` shows it. Required if several dead letters have the same id
     #[arg(long, value_name = "OFFSET")]

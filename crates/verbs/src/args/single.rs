@@ -24,7 +24,7 @@ pub(crate) enum Message {
     #[command(after_help = "Example:\n  ticketrail message events 17")]
     Events {
         /// The id of the message. The events of all its copies are shown
-        #[arg(value_parser = clap::value_parser!(u64).range(1..))]
+        #[arg(value_parser = super::cancel::parse_id)]
         id: u64,
     },
     /// Delete messages that are ready, delayed or parked, permanently

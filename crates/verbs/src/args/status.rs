@@ -30,7 +30,7 @@ pub(crate) struct OneMessage {
     /// The queue that the message was published or routed to
     pub(crate) queue: String,
     /// The id that `publish` printed
-    #[arg(required_unless_present = "deduplication_id", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(required_unless_present = "deduplication_id", value_parser = super::cancel::parse_id)]
     pub(crate) id: Option<u64>,
     /// The deduplication id of the message, instead of its id. If several messages had it, the newest is meant
     #[arg(long, value_name = "TEXT", conflicts_with = "id", value_parser = NonEmptyStringValueParser::new())]
