@@ -237,6 +237,12 @@ def test_a_key_keeps_its_namespace_through_a_rotation(site, log_in):
     assert f"access key {key['aws_access_key_id']} in eu" in site.cli("user", "show", "eu")
 
 
+def test_the_rotation_of_a_token_says_that_access_keys_stay(site):
+    site.user("robbed", "--access-key")
+    done = site.cluster.cli("user", "rotate", "robbed", "--end-old=0s", env=site.env)
+    assert "ticketrail user rotate robbed --access-key" in done.stderr
+
+
 def test_a_key_stops_with_its_user_or_its_time(site, endpoint, send):
     key = key_of(site.user("brief", "--access-key"))
     request = signed(endpoint + "/", key, action="ListQueues", QueueNamePrefix="brief")

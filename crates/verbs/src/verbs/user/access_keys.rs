@@ -67,7 +67,7 @@ pub(super) fn secret_id(text: String) -> String {
 }
 
 /// The user's access keys, the oldest first.
-fn keys(user: &User) -> impl DoubleEndedIterator<Item = &Secret> {
+pub(super) fn keys(user: &User) -> impl DoubleEndedIterator<Item = &Secret> {
     let secrets = user.secrets.iter();
     secrets.filter(|one| one.kind() == SecretKind::AccessKey)
 }

@@ -142,6 +142,12 @@ pub(super) async fn rotate(context: &Context, args: Rotate) -> Result {
             );
         }
     }
+    if access_keys::keys(&user).next().is_some() {
+        show::remark(&format!(
+            "warning: its access keys are unchanged; to replace them: ticketrail user rotate {} --access-key",
+            quoted(&user.name)
+        ));
+    }
     Ok(())
 }
 
