@@ -82,10 +82,13 @@ def test_other_protocols_get_the_raw_message_and_can_publish(topic, queue, clien
     assert (message.text(), message.headers) == ("from SNS", {"cups": 2})
     message.ack()
 
-    client.publish("", "from gRPC", exchange="orders", headers={"cups": 2})
+    client.publish_to_exchange("orders", "from gRPC", headers={"cups": 2})
     fields = envelope(queue)
     assert (fields["Message"], fields["TopicArn"]) == ("from gRPC", topic.arn)
-    assert fields["MessageAttributes"] == {"cups": {"Type": "Number", "Value": "2"}}
+    assert fields["MessageAttributes"] == {
+        "cups": {"Type": "Number", "Value": "2"},
+        "content_type": {"Type": "String", "Value": "text/plain; charset=utf-8"},
+    }
 
 
 def test_each_entry_of_a_batch_has_its_own_answer(topic, queue):

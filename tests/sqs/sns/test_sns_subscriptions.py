@@ -13,14 +13,22 @@ from topics import Topic, envelope
 
 def test_attributes_read_back_as_they_were_set(sns, topic, queue):
     endpoint = "arn:aws:sqs:eu-west-1:123456789012:jobs"
-    given = texts({
-        "RawMessageDelivery": True,
-        "FilterPolicy": '{ "kind": ["paid", 1.50] }',
-        "FilterPolicyScope": "MessageAttributes",
-        "RedrivePolicy": {"deadLetterTargetArn": aws.arn("dead")},
-    })
+    given = texts(
+        {
+            "RawMessageDelivery": True,
+            "FilterPolicy": '{ "kind": ["paid", 1.50] }',
+            "FilterPolicyScope": "MessageAttributes",
+            "RedrivePolicy": {"deadLetterTargetArn": aws.arn("dead")},
+        }
+    )
     arn = sns.subscribe(TopicArn=topic.arn, Protocol="sqs", Endpoint=endpoint, Attributes=given)["SubscriptionArn"]
-    listed = {"SubscriptionArn": arn, "TopicArn": topic.arn, "Owner": aws.ACCOUNT, "Protocol": "sqs", "Endpoint": endpoint}
+    listed = {
+        "SubscriptionArn": arn,
+        "TopicArn": topic.arn,
+        "Owner": aws.ACCOUNT,
+        "Protocol": "sqs",
+        "Endpoint": endpoint,
+    }
     fixed = listed | {"PendingConfirmation": "false", "ConfirmationWasAuthenticated": "true"}
     subscription = topic.subscribe(queue)
     assert subscription.attributes() == fixed | given
@@ -41,7 +49,7 @@ def test_subscribing_again_compares_what_it_gives(topic, queue):
 
 def test_unsubscribing_removes_only_its_own_bindings(topic, queue, cli):
     subscription = topic.subscribe(queue, FilterPolicy={"kind": ["paid", "sent"]})
-    cli("binding", "create", "orders", "--queue=jobs", "--header=kind=lost")
+    cli("binding", "create", "orders", "jobs", "--header=kind=lost")
     subscription.end()
     subscription.end()
     with refused("NotFound", "Subscription does not exist", status=404):
@@ -76,11 +84,11 @@ def test_only_queues_subscribe(sns, topic, queue, create):
 def test_an_interrupted_change_is_cleaned_up_and_a_lost_binding_is_restored(topic, queue, cli):
     subscription = topic.subscribe(queue, FilterPolicy={"kind": ["paid"]})
     before = objects(cli, "binding", "list")
-    cli("binding", "delete", "orders", "--queue=jobs", f"--key={before[0]['routing_key']}", "--header=kind=paid")
+    cli("binding", "delete", "orders", "jobs", f"--key={before[0]['routing_key']}", "--header=kind=paid")
     topic.subscribe(queue)
     assert len(objects(cli, "binding", "list")) == len(before)
 
-    cli("binding", "create", "orders", "--queue=jobs", "--key=sns.7.00000000", "--header=kind=sent")
+    cli("binding", "create", "orders", "jobs", "--key=sns.7.00000000", "--header=kind=sent")
     subscription.set(FilterPolicy={"kind": ["paid"]})
     for kind in ("sent", "paid"):
         topic.publish(kind, MessageAttributes={"kind": attribute(kind)})
