@@ -31,7 +31,11 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 42] = [
+pub const SCENES: [(&str, Scene); 43] = [
+    (
+        "a settle that cuts what it settles late",
+        streams::cut_within_a_settle,
+    ),
     ("all namespaces", all_namespaces),
     (
         "a producer that goes far, and rests",

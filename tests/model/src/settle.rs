@@ -25,6 +25,7 @@ impl Model {
         }
         let mut heard_of: Vec<SessionId> = session.into_iter().collect();
         let mut exceptions = Vec::new();
+        self.cut_meanwhile = Some(Vec::new());
         for (place, range) in (0..).zip(&c.ranges) {
             let mut except = |first_offset, count, status| {
                 exceptions.push(SettleException {
@@ -61,6 +62,9 @@ impl Model {
                     except(offset, 1, status);
                 }
             }
+        }
+        for (group, offset) in self.cut_meanwhile.take().unwrap_or_default() {
+            self.lose_to_cut(group, offset);
         }
         // Whatever they let end, they work.
         for session in heard_of {

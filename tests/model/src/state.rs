@@ -67,6 +67,8 @@ pub struct Model {
     pub schedules: BTreeMap<ScheduleName, ScheduleRow>,
     /// The result or traceback of the settlement that is being applied.
     pub(super) output: Option<Output>,
+    /// During a `Settle`: the cut messages that their groups drop after it. Until then, a late settlement still finds them.
+    pub(super) cut_meanwhile: Option<Vec<(QueueId, Offset)>>,
     /// The commands that changed the TLS policy, oldest first.
     pub(super) tls_changes: Vec<SetTlsPolicy>,
     pub(super) users: Users,

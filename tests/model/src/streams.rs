@@ -322,7 +322,13 @@ impl Model {
         stream.deleted.remove(&oldest.offset);
         stream.last_cut = Some(oldest.published_at);
         for group in self.groups_of(id) {
-            self.lose_to_cut(group, oldest.offset);
+            let was_granted = self.queues[&group]
+                .message(oldest.offset)
+                .is_some_and(|m| m.fence.is_some());
+            match &mut self.cut_meanwhile {
+                Some(later) if was_granted => later.push((group, oldest.offset)),
+                _ => self.lose_to_cut(group, oldest.offset),
+            }
         }
     }
 }

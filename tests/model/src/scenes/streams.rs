@@ -1,13 +1,14 @@
 //! Streams and groups: dead letters on their long ways back, and what takes several entries.
 
 use ticketrail_core::command::{
-    CreateGroup, CreateQueue, DeleteQueue, MessageAt, SeekGroup, SettleKind, Taken,
+    CreateGroup, CreateQueue, DeleteQueue, MessageAt, SeekGroup, Settle, SettleKind, SettleRange,
+    Taken,
 };
 use ticketrail_core::limits::{
     AGED_STREAMS_PER_ENTRY_MAX, DEFAULT_NAMESPACE, DELETED_PER_COMMAND_MAX,
 };
 use ticketrail_core::{
-    Command, DeadLetter, JobTask, MessageId, Offset, OnReject, Outcome, QueueId, QueueKind,
+    Command, DeadLetter, Fence, JobTask, MessageId, Offset, OnReject, Outcome, QueueId, QueueKind,
     QueueSettings, StreamPosition, join_group,
 };
 
@@ -33,6 +34,38 @@ pub(super) fn letters_go_back() -> Played {
     assert_eq!(offsets(&stage, dead), [0, 1, 5]);
     stage.job("dead", JobTask::Undo { job })?;
     assert_eq!(offsets(&stage, id), [5, 6, 7]);
+    stage.end()
+}
+
+/// A dead letter makes a full stream cut a message, and the same command settles that message late.
+pub(super) fn cut_within_a_settle() -> Played {
+    let mut stage = with_stream(Some(1))?;
+    let jobs = stage.queue("jobs", dead_letters_to(STREAM, 1))?;
+    let (id, audit) = group(&mut stage, "audit", QueueSettings::default())?;
+    let release = SettleKind::Release { delay_ms: 0 };
+    stage.publish(STREAM, 1)?;
+    stage.publish("jobs", 3)?;
+    stage.receive("jobs", 3, 0)?;
+    for (round, late) in (0..).zip([release, SettleKind::Ack, SettleKind::Reject]) {
+        stage.receive(&audit, 1, round)?;
+        stage.settle_all(id, release)?;
+        let range = |queue, kind| SettleRange {
+            queue,
+            first_offset: Offset(round),
+            count: 1,
+            first_fence: Fence(round + 1),
+            kind,
+            reason: None,
+        };
+        let outcome = stage.one(Command::Settle(Settle {
+            session: None,
+            owner: None,
+            ranges: vec![range(jobs, SettleKind::Reject), range(id, late)],
+            reasons: Vec::new(),
+        }))?;
+        assert!(matches!(outcome, Outcome::Settled { exceptions, .. } if exceptions.is_empty()));
+    }
+    assert_eq!(offsets(&stage, id), [3]);
     stage.end()
 }
 
