@@ -1,7 +1,7 @@
 //! The core against the naive model, on random commands.
 //!
 //! `TICKETRAIL_MODEL_COMMANDS=10000000 cargo test --release -p ticketrail-tests --test model --
-//! --nocapture` is the long form; `TICKETRAIL_MODEL_SEED` starts it elsewhere. A failure prints
+//! --include-ignored --nocapture` is the long form; `TICKETRAIL_MODEL_SEED` starts it elsewhere. A failure prints
 //! the seed of its episode and the shortest script found.
 #![allow(clippy::unwrap_used)]
 
@@ -83,6 +83,7 @@ fn episodes(mut seed: u64, workers: u64, wanted: u64) -> (u64, Coverage) {
 }
 
 #[test]
+#[ignore = "long: `.ci/run` runs it"]
 fn core_agrees_with_the_naive_model() {
     let wanted = number("TICKETRAIL_MODEL_COMMANDS", 300_000);
     let first = number("TICKETRAIL_MODEL_SEED", 1);
