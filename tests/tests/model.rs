@@ -7,6 +7,8 @@
 
 #[path = "model/decisions.rs"]
 mod decisions;
+#[path = "model/key_order.rs"]
+mod key_order;
 #[path = "model/versions.rs"]
 mod versions;
 

@@ -20,7 +20,8 @@ use ticketrail_core::command::{
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Offset, QueueChanges, QueueSettings, SessionId, limits};
 
-use self::stage::{Stage, attach, dead_letters_to, owner, publish, receive};
+use self::stage::{Stage, attach, dead_letters_to, owner};
+pub use self::stage::{publish, receive};
 use super::compare::{Difference, Script};
 use super::coverage::Coverage;
 

@@ -184,7 +184,8 @@ impl Stage {
     }
 }
 
-pub(crate) fn publish(queue: &str, count: u32, producer: Option<ProducerSequence>) -> Command {
+/// A publish to a queue of the default namespace.
+pub fn publish(queue: &str, count: u32, producer: Option<ProducerSequence>) -> Command {
     Command::Publish(Publish {
         namespace: limits::DEFAULT_NAMESPACE.to_owned(),
         producer,
@@ -249,7 +250,8 @@ pub(super) fn owner(connection: u64) -> Owner {
     }
 }
 
-pub(crate) fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
+/// A receive from a queue of the default namespace.
+pub fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
     Command::Receive(Receive {
         namespace: limits::DEFAULT_NAMESPACE.to_owned(),
         queue: queue.to_owned(),
