@@ -120,6 +120,19 @@ def test_concurrent_changes_lose_and_double_no_message_and_leave_one_filter(clus
 
 
 @pytest.mark.slow
+def test_subscribing_beside_unsubscribing_leaves_all_bindings_or_none(topic, queue, cli):
+    def subscribe():
+        return topic.subscribe(queue, FilterPolicy={"floor": list(range(150))})
+
+    with ThreadPoolExecutor() as pool:
+        for _ in range(10):
+            ending = pool.submit(subscribe().end)
+            subscribe()
+            ending.result()
+            assert len(objects(cli, "binding", "list")) in (0, 151)
+
+
+@pytest.mark.slow
 def test_publishers_and_consumers_need_no_rights_on_each_others_names(new_cluster, tmp_path):
     (tmp_path / "signing.key").write_text(secrets.token_hex(32))
     cluster = new_cluster(config=f"sqs.signing_key_file = '{tmp_path}/signing.key'")
@@ -141,7 +154,10 @@ def test_publishers_and_consumers_need_no_rights_on_each_others_names(new_cluste
         publisher.subscribe(queue)
     with refused("AuthorizationError", "publish", status=403):
         subscriber.publish()
-    subscriber.subscribe(queue).set(FilterPolicy={"kinds": ["paid"]})
+    subscription = subscriber.subscribe(queue)
+    subscription.set(FilterPolicy={"kinds": ["paid"]})
+    with refused("NotFound", "may not watch", status=404):
+        publisher.sns.unsubscribe(SubscriptionArn=subscription.arn)
     assert Topic.create(publisher.sns, "orders").arn == topic.arn
     assert publisher.sns.list_subscriptions()["Subscriptions"] == []
     publisher.publish("paid", MessageAttributes={"kinds": attribute('["paid"]', "String.Array")})

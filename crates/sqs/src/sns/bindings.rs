@@ -79,73 +79,25 @@ impl Bound {
         self.all.is_empty()
     }
 
-    /// Makes the bindings those of `wanted`. Writes nothing if they are.
+    /// Makes the bindings those of `wanted`. Adds none if they are.
     pub(super) async fn change_to(
-        self,
+        &self,
         context: &Context<'_>,
         wanted: &Subscription,
     ) -> Result<()> {
         let highest = self.all.iter().map(|(version, ..)| *version).max();
-        let version = match &self.newest {
-            Some((version, same)) if same == wanted && highest == Some(*version) => *version,
-            _ => Version {
-                number: highest.map_or(1, |highest| highest.number.saturating_add(1)),
-                hash: xxh3_64(format!("{:?}", wanted.attributes).as_bytes()) as u32,
-            },
+        let is_same = |(version, there): &(Version, Subscription)| {
+            there == wanted && highest == Some(*version)
         };
-        self.write(context, wanted, version).await
-    }
-
-    /// Restores bindings that somebody has deleted. It makes no new version, which would undo a change that is under way.
-    pub(super) async fn repair(&self, context: &Context<'_>) -> Result<()> {
-        match &self.newest {
-            Some((version, subscription)) => self.write(context, subscription, *version).await,
-            None => Ok(()),
+        if self.newest.as_ref().is_some_and(is_same) && self.is_whole()? {
+            return self.remove_outdated(context).await;
         }
-    }
-
-    /// Removes the main bindings last, so that the subscription is listed for as long as it delivers.
-    pub(super) async fn remove(self, context: &Context<'_>) -> Result<()> {
-        self.remove_where(context, |_, is_main| !is_main).await?;
-        self.remove_where(context, |_, is_main| is_main).await
-    }
-
-    async fn write(
-        &self,
-        context: &Context<'_>,
-        wanted: &Subscription,
-        version: Version,
-    ) -> Result<()> {
-        let mut read_again = None;
-        // An `Unsubscribe` may delete bindings meanwhile, and a part of a filter would silently miss messages.
-        loop {
-            let now = read_again.as_ref().unwrap_or(self);
-            let is_replaced = now
-                .newest
-                .as_ref()
-                .is_some_and(|(newest, _)| *newest > version);
-            if is_replaced || !now.add_missing(context, wanted, version).await? {
-                return now.remove_outdated(context).await;
-            }
-            read_again = Some(Self::read(context, &wanted.topic, &wanted.queue).await?);
-        }
-    }
-
-    /// Returns whether any binding of this version was missing.
-    async fn add_missing(
-        &self,
-        context: &Context<'_>,
-        wanted: &Subscription,
-        version: Version,
-    ) -> Result<bool> {
+        let version = Version {
+            number: highest.map_or(1, |highest| highest.number.saturating_add(1)),
+            hash: xxh3_64(format!("{:?}", wanted.attributes).as_bytes()) as u32,
+        };
         let labels = Valid::labels(&wanted.labels(), "Attributes")?;
-        let (main, mut others) = bindings_of(wanted, version)?;
-        let is_missing =
-            |binding: &Valid<Binding>| self.all.iter().all(|(.., there)| *there != **binding);
-        others.retain(is_missing);
-        if others.is_empty() && !is_missing(&main) {
-            return Ok(false);
-        }
+        let (main, others) = bindings_of(wanted, version)?;
         let unlabelled = |binding| create(context, binding, Valid::no_labels());
         let others = together(others.into_iter().map(unlabelled).collect());
         let main = create(context, main, labels);
@@ -157,7 +109,32 @@ impl Bound {
             others.await?;
             main.await?;
         }
-        Ok(true)
+        let now = Self::read(context, &wanted.topic, &wanted.queue).await?;
+        now.remove_outdated(context).await
+    }
+
+    /// Replaces a version that has lost bindings. Adding only those would not do: an `Unsubscribe` may be about to delete the rest.
+    pub(super) async fn repair(&self, context: &Context<'_>) -> Result<()> {
+        match self.subscription() {
+            Some(there) if !self.is_whole()? => self.change_to(context, there).await,
+            _ => self.remove_outdated(context).await,
+        }
+    }
+
+    /// Removes the main bindings last, so that the subscription is listed for as long as it delivers.
+    pub(super) async fn remove(self, context: &Context<'_>) -> Result<()> {
+        self.remove_where(context, |_, is_main| !is_main).await?;
+        self.remove_where(context, |_, is_main| is_main).await
+    }
+
+    /// Whether the newest version has all its bindings.
+    fn is_whole(&self) -> Result<bool> {
+        let Some((version, subscription)) = &self.newest else {
+            return Ok(false);
+        };
+        let (_, others) = bindings_of(subscription, *version)?;
+        let is_there = |one: &Valid<Binding>| self.all.iter().any(|(.., there)| *there == **one);
+        Ok(others.iter().all(is_there))
     }
 
     async fn remove_outdated(&self, context: &Context<'_>) -> Result<()> {

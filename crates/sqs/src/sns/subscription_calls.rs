@@ -85,7 +85,7 @@ pub(super) async fn unsubscribe(
     let (topic, id) = named_by(params)?.ok_or_else(|| {
         invalid("SubscriptionArn Reason: it must be an ARN that Subscribe returned")
     })?;
-    let mut bound = Bound::with_id(context, topic, id).await?;
+    let bound = Bound::with_id(context, topic, id).await?;
     // Success would be a lie if the subscription is only hidden from this user.
     let sees_all = context
         .broker
@@ -96,12 +96,7 @@ pub(super) async fn unsubscribe(
             "Subscription does not exist, or this user may not watch its topic and its queue";
         return Err(Error::new(NOT_FOUND, message));
     }
-    // A repeated `Subscribe` may restore some of the bindings meanwhile.
-    while !bound.is_empty() {
-        bound.remove(context).await?;
-        bound = Bound::with_id(context, topic, id).await?;
-    }
-    Ok(())
+    bound.remove(context).await
 }
 
 pub(super) async fn get_attributes(
