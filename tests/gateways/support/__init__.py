@@ -1,4 +1,4 @@
-"""The brokers that the tests of AMQP, Redis and SQS start, and ways to wait for them. `fixtures.py` makes fixtures."""
+"""The brokers that the tests of all gateways start, and ways to wait for them. `fixtures.py` makes fixtures."""
 
 from support.cluster import Cluster, Node, empty_namespace, objects
 from support.process import Process

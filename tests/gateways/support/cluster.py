@@ -27,6 +27,8 @@ NODE_ENV = {
     # Each node fills two segments at its start.
     "TICKETRAIL_TEST_SEGMENT_BYTES": str(8 << 20),
 }
+# No test waits for more members of a new group, unless it asks to.
+KAFKA_SETTINGS = {"initial_rebalance_delay_ms": 0}
 
 
 def program() -> str:
@@ -68,7 +70,8 @@ class Node(Server):
         super().__init__(folder)
         self.id, self.config, self.env = node_id, config, {**NODE_ENV, **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
-        self.redis_port, self.sqs_port = self.reserve_port(), self.reserve_port()
+        self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
+        self.kafka_address = f"{HOST}:{self.kafka_port}"
         self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
         self.flags = [
@@ -142,7 +145,8 @@ class Node(Server):
 class Cluster:
     """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`.
 
-    It runs inside a `with`, which fails if a node panics. `redis` and `sqs` open the nodes' ports of those names.
+    It runs inside a `with`, which fails if a node panics. `redis`, `sqs` and `kafka` open the nodes' ports of those
+    names. `kafka` may also be the settings of `[kafka]`, where None leaves the node's default.
     """
 
     def __init__(
@@ -154,10 +158,12 @@ class Cluster:
         env: Mapping[str, str] | None = None,
         redis: bool = False,
         sqs: bool = False,
+        kafka: bool | Mapping[str, object] = False,
     ) -> None:
         self.folder = folder
         self.nodes = [Node(folder / str(number), number, config, flags, env or {}) for number in range(1, nodes + 1)]
         self.endpoints = ",".join(node.endpoint for node in self.nodes)
+        self.kafka_address = ",".join(node.kafka_address for node in self.nodes)
         members = ",".join(f"{node.id}={node.peer}@{node.endpoint}" for node in self.nodes)
         for node in self.nodes:
             node.flags.append(f"--bootstrap={members}")
@@ -165,6 +171,11 @@ class Cluster:
                 node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{node.config}'
             if sqs:
                 node.config = f'sqs.listen = "{HOST}:{node.sqs_port}"\n{node.config}'
+            if kafka is not False:
+                settings = {"listen": node.kafka_address, **KAFKA_SETTINGS, **({} if kafka is True else kafka)}
+                for name, value in settings.items():
+                    if value is not None:
+                        node.config = f"kafka.{name} = {json.dumps(value)}\n{node.config}"
 
     def __enter__(self) -> "Cluster":
         with contextlib.ExitStack() as unless_started:

@@ -10,7 +10,7 @@ import pytest
 from support.cluster import Cluster
 from support.outside import Judge
 
-OPTIONAL_PORTS = ("redis", "sqs")
+OPTIONAL_PORTS = ("kafka", "redis", "sqs")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -24,7 +24,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_collection_finish() -> None:
     # No address or login of the developer's own servers may reach a test. Modules have read their sizes and seeds.
     for name in list(os.environ):
-        if name.startswith(("TICKETRAIL_", "CELERY_", "REDIS")) and name != "TICKETRAIL_BIN":
+        if name.startswith(("TICKETRAIL_", "CELERY_", "KAFKA_", "KCAT_", "REDIS")) and name != "TICKETRAIL_BIN":
             del os.environ[name]
 
 

@@ -14,7 +14,7 @@ PASSWORD = "correct horse battery"
 class Site:
     """One node with a certificate. It treats plain connections on loopback like those from another host."""
 
-    def __init__(self, folder: Path, config: str = "", **ports: bool) -> None:
+    def __init__(self, folder: Path, config: str = "", **ports: Any) -> None:
         self.folder, self.ca = folder, folder / "ticketrail-ca.pem"
         tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\nplain_loopback = false\n"
         self.cluster = Cluster(folder, 1, f"{config}\n{tls}", **ports)

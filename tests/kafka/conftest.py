@@ -1,0 +1,60 @@
+"""One cluster of three nodes for all tests. Each test has its own names for topics and groups."""
+
+import contextlib
+import itertools
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import pytest
+import ticketrail
+from raw import Client
+from support import Cluster, Node
+
+NUMBERS = itertools.count(1)
+
+
+@pytest.fixture(scope="session")
+def node(cluster: Cluster) -> Node:
+    """Where clients connect: a follower, whose state lags and whose writes are forwarded."""
+    return cluster.follower()
+
+
+@pytest.fixture
+def connect() -> Iterator[Callable[..., Client]]:
+    """Opens raw connections, with the arguments of `Client`."""
+    with contextlib.ExitStack() as opened:
+
+        def connect(node: Node, **options: Any) -> Client:
+            return opened.enter_context(Client(node, **options))
+
+        yield connect
+
+
+@pytest.fixture
+def raw(connect: Callable[..., Client], node: Node) -> Client:
+    return connect(node)
+
+
+@pytest.fixture
+def name() -> str:
+    """A name that no topic has."""
+    return f"topic-{next(NUMBERS)}"
+
+
+@pytest.fixture
+def topic(raw: Client, name: str) -> str:
+    """Creates the topic `name`, with three partitions."""
+    return raw.create(name, 3)
+
+
+@pytest.fixture
+def group() -> str:
+    """A name that no group has."""
+    return f"group-{next(NUMBERS)}"
+
+
+@pytest.fixture
+def client(cluster: Cluster) -> Iterator[ticketrail.Cluster]:
+    """The project's gRPC library."""
+    with cluster.client() as client:
+        yield client
