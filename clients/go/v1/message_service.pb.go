@@ -1515,7 +1515,8 @@ type WaitingKey struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// The ordering key (`group_key`).
+	// The ordering key: `group_key`, or else `extra.key`. A binary key is written as `0x` and hexadecimal digits, which
+	// ListKeysRequest.key accepts, too.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The number of messages that wait behind `head`.
 	Waiting uint64 `protobuf:"varint,2,opt,name=waiting,proto3" json:"waiting,omitempty"`

@@ -10,6 +10,31 @@ impl From<v1::header_value::Value> for v1::HeaderValue {
     }
 }
 
+impl v1::Properties {
+    /// The key by which the message is ordered: `group_key`, or else `extra.key`. Empty if it has none.
+    #[must_use]
+    pub fn ordering_key(&self) -> &[u8] {
+        match &self.extra {
+            Some(extra) if self.group_key.is_empty() => &extra.key,
+            _ => self.group_key.as_bytes(),
+        }
+    }
+
+    /// The [ordering key](Self::ordering_key) as text. A binary key is written as `0x` and hexadecimal digits.
+    #[must_use]
+    pub fn ordering_key_text(&self) -> String {
+        let key = self.ordering_key();
+        match str::from_utf8(key) {
+            Ok(text) if !self.group_key.is_empty() || !text.contains(char::is_control) => {
+                text.to_owned()
+            }
+            _ => key
+                .iter()
+                .fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}")),
+        }
+    }
+}
+
 /// Shows only the body's size and the headers' keys. Header values are hidden because they may contain tokens.
 impl fmt::Debug for v1::Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -82,6 +82,8 @@ reasons! {
     GroupRequired = "GROUP_REQUIRED" => FailedPrecondition,
     /// The call is for a stream or one of its groups, and the queue is a work queue.
     NotAStream = "NOT_A_STREAM" => FailedPrecondition,
+    /// The call needs a group that leases messages and names a group of Kafka's consumers, or the reverse.
+    WrongGroupType = "WRONG_GROUP_TYPE" => FailedPrecondition,
     /// The position was removed by retention, or lies beyond the stream's end; metadata `first_offset` and `end_offset`.
     PositionOutOfRange = "POSITION_OUT_OF_RANGE" => OutOfRange,
     /// Other exchanges route to this exchange (metadata `exchanges`), or it has bindings.

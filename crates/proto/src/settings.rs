@@ -162,4 +162,5 @@ conversions! {
     keep_results = seconds(3_600) => KeepResults(keep_results_ms);
     delivery_delay = seconds(5) => DeliveryDelay(delivery_delay_ms);
     no_isolation = true => NoIsolation(no_isolation);
+    partitions = Some(12) => Partitions(partitions);
 }

@@ -102,7 +102,7 @@ fn word(reason: Reason) -> Option<&'static str> {
         OutcomeUnknown | DeadlinePassed | ShuttingDown | NodeRemoved => return None,
         NoLeader | NotProposed | Overloaded => "LOADING",
         GroupNotFound => "NOGROUP",
-        GroupRequired | NotAStream | AlreadyExists => "WRONGTYPE",
+        GroupRequired | NotAStream | WrongGroupType | AlreadyExists => "WRONGTYPE",
         NotLoggedIn | TlsRequired => "NOAUTH",
         NotAllowed => "NOPERM",
         QueueFull

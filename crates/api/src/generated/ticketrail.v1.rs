@@ -1924,7 +1924,7 @@ pub struct Properties {
     /// The name of the queue to send replies to. Up to 255 bytes, passed through.
     #[prost(string, tag = "9")]
     pub reply_to: ::prost::alloc::string::String,
-    /// Further properties, which mostly AMQP and SQS clients set. Since release 0.4.0.
+    /// Further properties, which mostly AMQP, SQS and Kafka clients set. Since release 0.4.0.
     #[prost(message, optional, boxed, tag = "10")]
     pub extra: ::core::option::Option<::prost::alloc::boxed::Box<ExtraProperties>>,
 }
@@ -1959,6 +1959,16 @@ pub struct ExtraProperties {
     /// What SQS and SNS know of a message and no other field holds: opaque, up to 8 KiB. Copy it with the message.
     #[prost(bytes = "bytes", tag = "9")]
     pub aws: ::prost::bytes::Bytes,
+    /// The key of a Kafka record, if it is no valid `group_key` because it is binary or too long. It orders messages as a `group_key`
+    /// does, and cannot be combined with one.
+    #[prost(bytes = "bytes", tag = "10")]
+    pub key: ::prost::bytes::Bytes,
+    /// The value of the Kafka record is null, which differs from empty. The body must be empty.
+    #[prost(bool, tag = "11")]
+    pub tombstone: bool,
+    /// The time that a Kafka producer gave the record, in milliseconds since 1970.
+    #[prost(int64, optional, tag = "12")]
+    pub record_time_ms: ::core::option::Option<i64>,
 }
 /// An exchange, and the routing key with which a message was sent to it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6278,10 +6288,10 @@ pub struct SetQuotaResponse {
 }
 /// The settings of a queue. In responses, every field that has a default is filled in.
 ///
-/// A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
+/// A stream has `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
 /// one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
-/// is exceeded, whether its groups have read them or not. Other settings are refused: those about
-/// deliveries belong to each group.
+/// is exceeded, whether its groups have read them or not. It may also have `deduplication_window`
+/// and `partitions`. Other settings are refused: those about deliveries belong to each group.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueueSettings {
     /// Default WORK. Cannot be changed later.
@@ -6404,6 +6414,10 @@ pub struct QueueSettings {
     /// creates has it. For work queues and consumer groups. A declaration without it fits a queue that has it. Since release 0.4.0.
     #[prost(bool, tag = "24")]
     pub no_isolation: bool,
+    /// The number of partitions that Kafka's clients see in a stream: 1..10,000; absent means 1. It can only grow. Other clients see
+    /// one stream. A declaration without it fits a stream that has it, and ApplyTopology never lowers it. Since release 0.4.0.
+    #[prost(uint64, optional, tag = "25")]
+    pub partitions: ::core::option::Option<u64>,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.
@@ -11714,7 +11728,8 @@ pub struct ListKeysResponse {
 /// An ordering key, and the message that it waits for.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WaitingKey {
-    /// The ordering key (`group_key`).
+    /// The ordering key: `group_key`, or else `extra.key`. A binary key is written as `0x` and hexadecimal digits, which
+    /// ListKeysRequest.key accepts, too.
     #[prost(string, tag = "1")]
     pub key: ::prost::alloc::string::String,
     /// The number of messages that wait behind `head`.
@@ -14807,6 +14822,57 @@ pub struct Group {
     /// As in Queue.
     #[prost(message, optional, tag = "15")]
     pub first_failing: ::core::option::Option<FailingMessage>,
+    /// It is a group of Kafka's consumers, which commit a position in each partition. Its `lag` counts the messages from these positions
+    /// on, and `stats.consumers` counts its members. Since release 0.4.0, as are the following fields.
+    #[prost(bool, tag = "16")]
+    pub has_positions: bool,
+    /// The partitions in which it has a position, in ascending order. Only in responses of GetGroup.
+    #[prost(message, repeated, tag = "17")]
+    pub positions: ::prost::alloc::vec::Vec<PartitionPosition>,
+    /// The first 1,000 of its members, including those that read only other streams. Only in responses of GetGroup.
+    #[prost(message, repeated, tag = "18")]
+    pub members: ::prost::alloc::vec::Vec<GroupMember>,
+    /// Its members are dividing the partitions among themselves. Only in responses of GetGroup.
+    #[prost(bool, tag = "19")]
+    pub rebalancing: bool,
+}
+/// The position of a group of Kafka's consumers in one partition. The offsets are those of the partition, not of the stream.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PartitionPosition {
+    /// The partition, from 0.
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    /// The committed offset: that of the next record to read. A consumer may commit one that is out of range.
+    #[prost(int64, tag = "2")]
+    pub offset: i64,
+    /// The offset of the partition's oldest record.
+    #[prost(uint64, tag = "3")]
+    pub first_offset: u64,
+    /// The offset that the partition's next record gets.
+    #[prost(uint64, tag = "4")]
+    pub end_offset: u64,
+    /// The number of retained records from `offset` on.
+    #[prost(uint64, tag = "5")]
+    pub lag: u64,
+}
+/// A member of a group of Kafka's consumers.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GroupMember {
+    /// The id that it got when it joined.
+    #[prost(string, tag = "1")]
+    pub member_id: ::prost::alloc::string::String,
+    /// Its `group.instance.id`. Empty unless it is a static member.
+    #[prost(string, tag = "2")]
+    pub instance_id: ::prost::alloc::string::String,
+    /// Its `client.id`.
+    #[prost(string, tag = "3")]
+    pub client_id: ::prost::alloc::string::String,
+    /// The host from which it joined.
+    #[prost(string, tag = "4")]
+    pub client_host: ::prost::alloc::string::String,
+    /// The partitions of this stream that are assigned to it, in ascending order.
+    #[prost(uint32, repeated, tag = "5")]
+    pub partitions: ::prost::alloc::vec::Vec<u32>,
 }
 /// Asks to create a group.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -15058,6 +15124,9 @@ pub mod stream_service_client {
     ///
     /// Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     /// an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+    ///
+    /// A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    /// `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     #[derive(Debug, Clone)]
     pub struct StreamServiceClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -15435,6 +15504,9 @@ pub mod stream_service_server {
     ///
     /// Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     /// an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+    ///
+    /// A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    /// `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     #[derive(Debug)]
     pub struct StreamServiceServer<T> {
         inner: Arc<T>,

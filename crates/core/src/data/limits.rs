@@ -326,6 +326,8 @@ pub const ALL_SCHEDULE_BYTES_MAX: usize = if cfg!(test) { 100 << 10 } else { 256
 pub const SCHEDULE_HISTORY_MAX: usize = 10;
 /// How many copies of a schedule's last message are watched for `skip_overlapping`.
 pub const SCHEDULE_COPIES_MAX: usize = 100;
+/// Maximum number of partitions of a stream.
+pub const PARTITIONS_MAX: u32 = 10_000;
 /// Live bodies are counted in buckets of this many log indexes.
 pub const BODY_BUCKET_INDEXES: u64 = 64;
 /// Maximum number of rows that a checkpoint or a listing processes each time it locks the state.

@@ -160,3 +160,6 @@ pub const OPTIONAL_ISOLATION: u32 = RELEASE_0_4_0;
 
 /// A purge can remove messages in flight.
 pub const PURGED_LEASES: u32 = RELEASE_0_4_0;
+
+/// A stream has partitions, which Kafka's clients see.
+pub const PARTITIONS: u32 = RELEASE_0_4_0;

@@ -38,6 +38,9 @@ fn extra_properties_and_type_labels_are_the_same_bytes_too() {
         transient: true,
         amqp: vec![0x10, 0, 1].into(),
         aws: vec![0x08, 1].into(),
+        key: vec![0xff, 0].into(),
+        tombstone: true,
+        record_time_ms: Some(-1),
     }));
     let public = encode_message(&message);
     let stored = StoredMessage::decode(public.clone()).unwrap();

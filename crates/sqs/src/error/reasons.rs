@@ -61,7 +61,7 @@ fn kind_of(reason: Reason) -> Kind {
         // Only calls that this protocol never makes have these reasons.
         UnknownDelivery | GroupNotFound | ProducerNotFound | SessionNotFound
         | DeadLetterNotFound | MessageNotFound | ScheduleNotFound | ProducerExists
-        | NamespaceNotEmpty | QueueNotEmpty | NotAStream | PositionOutOfRange
+        | NamespaceNotEmpty | QueueNotEmpty | NotAStream | WrongGroupType | PositionOutOfRange
         | TopologyTooLarge | ProducerFenced | UnknownProducer | SequenceReused
         | RequestIdReused | OutOfSequence | TransactionRefused | SessionMoved
         | TooManyNamespaces | TooManyProducers | TooManySessions | TooManySchedules

@@ -296,7 +296,7 @@ class Properties(google.protobuf.message.Message):
 
     @property
     def extra(self) -> global___ExtraProperties:
-        """Further properties, which mostly AMQP and SQS clients set. Since release 0.4.0."""
+        """Further properties, which mostly AMQP, SQS and Kafka clients set. Since release 0.4.0."""
 
     def __init__(
         self,
@@ -333,6 +333,9 @@ class ExtraProperties(google.protobuf.message.Message):
     TRANSIENT_FIELD_NUMBER: builtins.int
     AMQP_FIELD_NUMBER: builtins.int
     AWS_FIELD_NUMBER: builtins.int
+    KEY_FIELD_NUMBER: builtins.int
+    TOMBSTONE_FIELD_NUMBER: builtins.int
+    RECORD_TIME_MS_FIELD_NUMBER: builtins.int
     content_encoding: builtins.str
     """The encoding of the body, such as `gzip`."""
     message_id: builtins.str
@@ -353,6 +356,14 @@ class ExtraProperties(google.protobuf.message.Message):
     """
     aws: builtins.bytes
     """What SQS and SNS know of a message and no other field holds: opaque, up to 8 KiB. Copy it with the message."""
+    key: builtins.bytes
+    """The key of a Kafka record, if it is no valid `group_key` because it is binary or too long. It orders messages as a `group_key`
+    does, and cannot be combined with one.
+    """
+    tombstone: builtins.bool
+    """The value of the Kafka record is null, which differs from empty. The body must be empty."""
+    record_time_ms: builtins.int
+    """The time that a Kafka producer gave the record, in milliseconds since 1970."""
     def __init__(
         self,
         *,
@@ -365,9 +376,15 @@ class ExtraProperties(google.protobuf.message.Message):
         transient: builtins.bool = ...,
         amqp: builtins.bytes = ...,
         aws: builtins.bytes = ...,
+        key: builtins.bytes = ...,
+        tombstone: builtins.bool = ...,
+        record_time_ms: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "timestamp", b"timestamp"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_timestamp", b"_timestamp", "amqp", b"amqp", "app_id", b"app_id", "aws", b"aws", "content_encoding", b"content_encoding", "message_id", b"message_id", "timestamp", b"timestamp", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_record_time_ms", b"_record_time_ms", "_timestamp", b"_timestamp", "record_time_ms", b"record_time_ms", "timestamp", b"timestamp"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_record_time_ms", b"_record_time_ms", "_timestamp", b"_timestamp", "amqp", b"amqp", "app_id", b"app_id", "aws", b"aws", "content_encoding", b"content_encoding", "key", b"key", "message_id", b"message_id", "record_time_ms", b"record_time_ms", "timestamp", b"timestamp", "tombstone", b"tombstone", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_record_time_ms", b"_record_time_ms"]) -> typing.Literal["record_time_ms"] | None: ...
+    @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_timestamp", b"_timestamp"]) -> typing.Literal["timestamp"] | None: ...
 
 global___ExtraProperties = ExtraProperties

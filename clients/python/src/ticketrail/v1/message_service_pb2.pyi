@@ -713,7 +713,9 @@ class WaitingKey(google.protobuf.message.Message):
     SINCE_FIELD_NUMBER: builtins.int
     HEAD_FIELD_NUMBER: builtins.int
     key: builtins.str
-    """The ordering key (`group_key`)."""
+    """The ordering key: `group_key`, or else `extra.key`. A binary key is written as `0x` and hexadecimal digits, which
+    ListKeysRequest.key accepts, too.
+    """
     waiting: builtins.int
     """The number of messages that wait behind `head`."""
     @property

@@ -54,6 +54,10 @@ class Group(google.protobuf.message.Message):
     STATS_FIELD_NUMBER: builtins.int
     ACTIVE_CONSUMER_FIELD_NUMBER: builtins.int
     FIRST_FAILING_FIELD_NUMBER: builtins.int
+    HAS_POSITIONS_FIELD_NUMBER: builtins.int
+    POSITIONS_FIELD_NUMBER: builtins.int
+    MEMBERS_FIELD_NUMBER: builtins.int
+    REBALANCING_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The stream's namespace."""
     stream: builtins.str
@@ -72,6 +76,12 @@ class Group(google.protobuf.message.Message):
     """The offset of its oldest message that is ready, leased or waiting for a retry. Equal to `next_offset` if there is none."""
     lag: builtins.int
     """Its lag: the number of messages that are ready, leased or waiting for a retry. Exact. Scale workers by this number."""
+    has_positions: builtins.bool
+    """It is a group of Kafka's consumers, which commit a position in each partition. Its `lag` counts the messages from these positions
+    on, and `stats.consumers` counts its members. Since release 0.4.0, as are the following fields.
+    """
+    rebalancing: builtins.bool
+    """Its members are dividing the partitions among themselves. Only in responses of GetGroup."""
     @property
     def settings(self) -> ticketrail.v1.topology_service_pb2.QueueSettings:
         """Its settings, defaults filled in: see CreateGroupRequest."""
@@ -96,6 +106,14 @@ class Group(google.protobuf.message.Message):
     def first_failing(self) -> ticketrail.v1.topology_service_pb2.FailingMessage:
         """As in Queue."""
 
+    @property
+    def positions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PartitionPosition]:
+        """The partitions in which it has a position, in ascending order. Only in responses of GetGroup."""
+
+    @property
+    def members(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___GroupMember]:
+        """The first 1,000 of its members, including those that read only other streams. Only in responses of GetGroup."""
+
     def __init__(
         self,
         *,
@@ -114,11 +132,85 @@ class Group(google.protobuf.message.Message):
         stats: ticketrail.v1.queue_admin_service_pb2.QueueStats | None = ...,
         active_consumer: ticketrail.v1.topology_service_pb2.ActiveConsumer | None = ...,
         first_failing: ticketrail.v1.topology_service_pb2.FailingMessage | None = ...,
+        has_positions: builtins.bool = ...,
+        positions: collections.abc.Iterable[global___PartitionPosition] | None = ...,
+        members: collections.abc.Iterable[global___GroupMember] | None = ...,
+        rebalancing: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "first_failing", b"first_failing", "lag_time", b"lag_time", "settings", b"settings", "stats", b"stats"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "etag", b"etag", "first_failing", b"first_failing", "incarnation", b"incarnation", "lag", b"lag", "lag_time", b"lag_time", "name", b"name", "namespace", b"namespace", "next_offset", b"next_offset", "oldest_pending_offset", b"oldest_pending_offset", "paused", b"paused", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "etag", b"etag", "first_failing", b"first_failing", "has_positions", b"has_positions", "incarnation", b"incarnation", "lag", b"lag", "lag_time", b"lag_time", "members", b"members", "name", b"name", "namespace", b"namespace", "next_offset", b"next_offset", "oldest_pending_offset", b"oldest_pending_offset", "paused", b"paused", "positions", b"positions", "rebalancing", b"rebalancing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
 
 global___Group = Group
+
+@typing.final
+class PartitionPosition(google.protobuf.message.Message):
+    """The position of a group of Kafka's consumers in one partition. The offsets are those of the partition, not of the stream."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    PARTITION_FIELD_NUMBER: builtins.int
+    OFFSET_FIELD_NUMBER: builtins.int
+    FIRST_OFFSET_FIELD_NUMBER: builtins.int
+    END_OFFSET_FIELD_NUMBER: builtins.int
+    LAG_FIELD_NUMBER: builtins.int
+    partition: builtins.int
+    """The partition, from 0."""
+    offset: builtins.int
+    """The committed offset: that of the next record to read. A consumer may commit one that is out of range."""
+    first_offset: builtins.int
+    """The offset of the partition's oldest record."""
+    end_offset: builtins.int
+    """The offset that the partition's next record gets."""
+    lag: builtins.int
+    """The number of retained records from `offset` on."""
+    def __init__(
+        self,
+        *,
+        partition: builtins.int = ...,
+        offset: builtins.int = ...,
+        first_offset: builtins.int = ...,
+        end_offset: builtins.int = ...,
+        lag: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["end_offset", b"end_offset", "first_offset", b"first_offset", "lag", b"lag", "offset", b"offset", "partition", b"partition"]) -> None: ...
+
+global___PartitionPosition = PartitionPosition
+
+@typing.final
+class GroupMember(google.protobuf.message.Message):
+    """A member of a group of Kafka's consumers."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    MEMBER_ID_FIELD_NUMBER: builtins.int
+    INSTANCE_ID_FIELD_NUMBER: builtins.int
+    CLIENT_ID_FIELD_NUMBER: builtins.int
+    CLIENT_HOST_FIELD_NUMBER: builtins.int
+    PARTITIONS_FIELD_NUMBER: builtins.int
+    member_id: builtins.str
+    """The id that it got when it joined."""
+    instance_id: builtins.str
+    """Its `group.instance.id`. Empty unless it is a static member."""
+    client_id: builtins.str
+    """Its `client.id`."""
+    client_host: builtins.str
+    """The host from which it joined."""
+    @property
+    def partitions(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """The partitions of this stream that are assigned to it, in ascending order."""
+
+    def __init__(
+        self,
+        *,
+        member_id: builtins.str = ...,
+        instance_id: builtins.str = ...,
+        client_id: builtins.str = ...,
+        client_host: builtins.str = ...,
+        partitions: collections.abc.Iterable[builtins.int] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client_host", b"client_host", "client_id", b"client_id", "instance_id", b"instance_id", "member_id", b"member_id", "partitions", b"partitions"]) -> None: ...
+
+global___GroupMember = GroupMember
 
 @typing.final
 class CreateGroupRequest(google.protobuf.message.Message):

@@ -10,6 +10,9 @@ class StreamServiceStub(object):
 
     Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+
+    A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     """
 
     def __init__(self, channel):
@@ -60,6 +63,9 @@ class StreamServiceServicer(object):
 
     Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+
+    A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     """
 
     def CreateGroup(self, request, context):
@@ -184,6 +190,9 @@ class StreamService(object):
 
     Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+
+    A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     """
 
     @staticmethod

@@ -36,6 +36,9 @@ class StreamServiceStub:
 
     Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+
+    A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     """
 
     def __init__(self, channel: typing.Union[grpc.Channel, grpc.aio.Channel]) -> None: ...
@@ -113,6 +116,9 @@ class StreamServiceAsyncStub:
 
     Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+
+    A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     """
 
     CreateGroup: grpc.aio.UnaryUnaryMultiCallable[
@@ -189,6 +195,9 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
 
     Every call may fail with NOT_FOUND QUEUE_NOT_FOUND, or with FAILED_PRECONDITION NOT_A_STREAM if it names a work queue. Calls on
     an existing group may fail with NOT_FOUND GROUP_NOT_FOUND.
+
+    A group of Kafka's consumers leases nothing: see Group.has_positions. Declaring it, consuming from it, and changing any setting but
+    `idle_expiry` fail with FAILED_PRECONDITION WRONG_GROUP_TYPE. It can be moved only while it has no members.
     """
 
     @abc.abstractmethod

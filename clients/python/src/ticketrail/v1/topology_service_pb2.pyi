@@ -448,10 +448,10 @@ global___SetQuotaResponse = SetQuotaResponse
 class QueueSettings(google.protobuf.message.Message):
     """The settings of a queue. In responses, every field that has a default is filled in.
 
-    A stream has only `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
+    A stream has `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
     one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
-    is exceeded, whether its groups have read them or not. Other settings are refused: those about
-    deliveries belong to each group.
+    is exceeded, whether its groups have read them or not. It may also have `deduplication_window`
+    and `partitions`. Other settings are refused: those about deliveries belong to each group.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -480,6 +480,7 @@ class QueueSettings(google.protobuf.message.Message):
     KEEP_RESULTS_FIELD_NUMBER: builtins.int
     DELIVERY_DELAY_FIELD_NUMBER: builtins.int
     NO_ISOLATION_FIELD_NUMBER: builtins.int
+    PARTITIONS_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -545,6 +546,10 @@ class QueueSettings(google.protobuf.message.Message):
     no_isolation: builtins.bool
     """No message is delivered alone, and each unanswered delivery counts in full: see `max_deliveries`. Each queue that an SQS client
     creates has it. For work queues and consumer groups. A declaration without it fits a queue that has it. Since release 0.4.0.
+    """
+    partitions: builtins.int
+    """The number of partitions that Kafka's clients see in a stream: 1..10,000; absent means 1. It can only grow. Other clients see
+    one stream. A declaration without it fits a stream that has it, and ApplyTopology never lowers it. Since release 0.4.0.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -639,9 +644,10 @@ class QueueSettings(google.protobuf.message.Message):
         keep_results: google.protobuf.duration_pb2.Duration | None = ...,
         delivery_delay: google.protobuf.duration_pb2.Duration | None = ...,
         no_isolation: builtins.bool = ...,
+        partitions: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "partitions", b"partitions", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload
@@ -652,6 +658,8 @@ class QueueSettings(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_max_priority", b"_max_priority"]) -> typing.Literal["max_priority"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_messages_per_second", b"_messages_per_second"]) -> typing.Literal["messages_per_second"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_partitions", b"_partitions"]) -> typing.Literal["partitions"] | None: ...
 
 global___QueueSettings = QueueSettings
 

@@ -160,8 +160,8 @@ impl QueueSettings {
     }
 
     /// The settings in which `wanted` differs from `self`. A setting left unset in `wanted` matches the default of any release.
-    /// An unset `auto_delete`, `max_priority`, `rabbitmq_rules` or `no_isolation` matches any value. So does `max_deliveries`, if `self`
-    /// has `rabbitmq_rules`.
+    /// An unset `auto_delete`, `max_priority`, `rabbitmq_rules`, `no_isolation` or `partitions` matches any value. So does
+    /// `max_deliveries`, if `self` has `rabbitmq_rules`.
     pub fn differing(&self, wanted: &Self) -> impl Iterator<Item = Setting> {
         let all = Setting::ALL.iter().copied();
         all.filter(|setting| !self.satisfies(*setting, wanted))
@@ -186,6 +186,9 @@ impl QueueSettings {
                 self.deduplication_window_ms.unwrap_or(default)
                     == wanted.deduplication_window_ms.unwrap_or(default)
             }
+            Setting::Partitions => wanted
+                .partitions
+                .is_none_or(|count| count == self.partitions.unwrap_or(1)),
             Setting::AutoDelete
             | Setting::MaxPriority
             | Setting::RabbitmqRules

@@ -146,4 +146,9 @@ queue_settings! {
     NoIsolation(no_isolation: bool = false),
     public_name: "no_isolation", roles: [WorkQueue, Group], since: version::OPTIONAL_ISOLATION,
     form: Flag;
+
+    /// The number of a stream's partitions, 1..=[`limits::PARTITIONS_MAX`]; `None` = 1. It can only grow.
+    Partitions(partitions: Option<u64> = None),
+    public_name: "partitions", roles: [Stream], since: version::PARTITIONS,
+    form: Count(within(1, limits::PARTITIONS_MAX as u64, "be 1 to 10,000"));
 }
