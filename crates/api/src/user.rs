@@ -69,7 +69,7 @@ impl fmt::Debug for NewSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.as_ref().map(|kind| match kind {
             Kind::Token(_) => "token",
-            Kind::Password(_) => "password",
+            Kind::Password(_) | Kind::ScramPassword(_) => "password",
             Kind::CertificateName(_) => "certificate",
             Kind::AccessKey(_) => "access key",
         });

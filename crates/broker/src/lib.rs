@@ -76,6 +76,8 @@ mod users;
 pub use access::access_keys::Signature;
 pub use access::log_in::Credentials;
 pub use access::open_to::OpenTo;
+pub use access::scram::hash::ScramHash;
+pub use access::scram::{ScramChallenge, ScramProof};
 pub use access::signing_key::SigningKey;
 pub use access::source::Source;
 pub use access::token::{TokenHash, has_token_prefix, secret_id};

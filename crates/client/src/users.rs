@@ -173,11 +173,14 @@ impl Client {
         Ok(LoginActivity { nodes, silent })
     }
 
-    /// A node that does not know access keys would only report that the secret has no kind.
+    /// A node that does not know a kind of secret would only report that the secret has none.
     async fn check_secret(&self, secret: Option<&v1::NewSecret>) -> Result<()> {
         match secret.and_then(|secret| secret.kind.as_ref()) {
             Some(v1::new_secret::Kind::AccessKey(_)) => {
                 self.check_field_of_0_4_0("secret.access_key").await
+            }
+            Some(v1::new_secret::Kind::ScramPassword(_)) => {
+                self.check_field_of_0_4_0("secret.scram_password").await
             }
             _ => Ok(()),
         }

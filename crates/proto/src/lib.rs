@@ -14,6 +14,7 @@
 //! | `failure` | the reasons of failed deliveries, and their patterns |
 //! | `receipt` | the signed name of a lease |
 //! | `access_key` | the id of an access key, and what the state keeps of it |
+//! | `scram` | what the state keeps of a token or password for SCRAM |
 //! | `settings` | the table that joins the public, the stored and the core's form of each setting of a queue |
 //! | `stored` | commands, entries and rows as bytes, and back |
 //! | `public` | values of the core in the form that clients get |
@@ -32,6 +33,7 @@ pub mod failure;
 pub mod peer;
 pub mod public;
 pub mod receipt;
+pub mod scram;
 pub mod settings;
 pub mod store;
 pub mod stored;

@@ -235,6 +235,7 @@ fn secret(secret: &core::Secret) -> v1::Secret {
         session_of: secret.session_of.map(secret_id).unwrap_or_default(),
         access_key_id: key.map_or_else(String::new, |_| access_key::id_text(secret.id)),
         namespace: key.map_or("", |key| key.namespace).to_owned(),
+        scram: crate::scram::Keys::of(secret.kind, &secret.verifier).is_some(),
         certificate_name: match kind {
             v1::SecretKind::Certificate => String::from_utf8_lossy(&secret.verifier).into_owned(),
             _ => String::new(),

@@ -16373,6 +16373,10 @@ pub struct Secret {
     /// the node that receives them. Since release 0.4.0.
     #[prost(string, tag = "8")]
     pub namespace: ::prost::alloc::string::String,
+    /// It also works with SCRAM on the Kafka port. Every token does that a cluster of release 0.4.0 or
+    /// later has generated, and a password that was given as `scram_password`. Since release 0.4.0.
+    #[prost(bool, tag = "9")]
+    pub scram: bool,
 }
 /// A credential to add.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16382,7 +16386,7 @@ pub struct NewSecret {
     #[prost(message, optional, tag = "4")]
     pub valid_for: ::core::option::Option<::prost_types::Duration>,
     /// Its kind. Required.
-    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3, 5")]
+    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3, 5, 6")]
     pub kind: ::core::option::Option<new_secret::Kind>,
 }
 /// Nested message and enum types in `NewSecret`.
@@ -16403,6 +16407,10 @@ pub mod new_secret {
         /// The cluster generates an access key, and returns its secret once. Since release 0.4.0.
         #[prost(message, tag = "5")]
         AccessKey(super::NewAccessKey),
+        /// Like `password`, and it also works with SCRAM on the Kafka port. Whoever has a node's disk or
+        /// a backup can guess at such a password much faster, so prefer a token. Since release 0.4.0.
+        #[prost(string, tag = "6")]
+        ScramPassword(::prost::alloc::string::String),
     }
 }
 /// An access key to add. The node derives its secret from the file `sqs.signing_key_file`, which

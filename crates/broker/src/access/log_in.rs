@@ -6,13 +6,16 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use ticketrail_core::{NodeId, Permission, Right, SecretId, SecretKind, UserRow};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::scram::own_hash;
+use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, timeout_at};
 
 use super::access_keys::Signature;
 use super::caller::{Caller, Proof};
 use super::directory::Account;
-use super::guesses::host_of;
+use super::guesses::{Failures, host_of};
 use super::password::{Salt, busy, salt_of};
+use super::scram::ScramProof;
 use super::source::Source;
 use super::token::{TOKEN_CHARS, TokenHash, is_meant_as_token};
 use super::{Access, is_same_secret};
@@ -43,6 +46,8 @@ pub enum Credentials<'a> {
         /// The result of the protocol's check, which each request needs anew.
         signature: Signature,
     },
+    /// The end of a SCRAM exchange. It contains no secret, so it needs no TLS.
+    Scram(&'a ScramProof),
     /// Credentials that the protocol could not parse.
     Unreadable,
 }
@@ -128,7 +133,7 @@ impl Access {
             Credentials::Token(token) => !is_meant_as_token(token),
             Credentials::Password { password, .. } => TokenHash::of(password).is_none(),
             Credentials::Unreadable => true,
-            Credentials::None | Credentials::AccessKey { .. } => false,
+            Credentials::None | Credentials::AccessKey { .. } | Credentials::Scram(_) => false,
         };
         match presented {
             Credentials::None => self.by_certificate(source, anonymous, deadline).await,
@@ -152,6 +157,7 @@ impl Access {
             Credentials::AccessKey { id, signature } => {
                 self.by_access_key(id, signature, deadline).await
             }
+            Credentials::Scram(proof) => self.by_scram(proof, source, deadline).await,
             _ if !source.is_private() => Err(Failure::new(
                 "a secret came without TLS",
                 Problem::login_unencrypted(source.tls_scheme()),
@@ -242,7 +248,7 @@ impl Access {
         let row = account.row();
         let secret = row.secrets.iter().find(|secret| {
             (secret.id, secret.kind) == (hash.id, SecretKind::TOKEN)
-                && is_same_secret(&secret.verifier, &hash.sha256)
+                && is_same_secret(own_hash(secret.kind, &secret.verifier), &hash.sha256)
         });
         let failure = match (secret, self.why_not(&account, hash.id)) {
             (Some(_), None) => return Ok((account, Proof::Secret(hash.id, SecretKind::TOKEN))),
@@ -269,13 +275,7 @@ impl Access {
             ));
         }
         let host = source.ip().map(host_of);
-        let turn = timeout_at(deadline, self.guesses.turn(host, user)).await;
-        let mut failures = turn.map_err(|_| busy())?;
-        // The pause also applies to the correct password. Otherwise a guess would cost nothing once that password is cached.
-        if let Some(left) = failures.pause_left(source.is_on_this_machine()) {
-            let failure = Failure::new("too many wrong passwords", Problem::login_paused(left));
-            return Err(failure.of(self.directory.named(user).as_ref()));
-        }
+        let mut failures = self.turn_to_guess(user, source, deadline).await?;
         if let Some(found) = self.remembered(user, password) {
             return Ok(found);
         }
@@ -299,6 +299,24 @@ impl Access {
             caught_up?;
         }
         found
+    }
+
+    /// Waits until this host may try a password for this name.
+    pub(super) async fn turn_to_guess(
+        &self,
+        user: &str,
+        source: &Source,
+        deadline: Instant,
+    ) -> Result<OwnedMutexGuard<Failures>, Failure> {
+        let host = source.ip().map(host_of);
+        let turn = timeout_at(deadline, self.guesses.turn(host, user)).await;
+        let failures = turn.map_err(|_| busy())?;
+        // The pause also applies to the correct password. Otherwise a guess would cost nothing once that password is cached.
+        if let Some(left) = failures.pause_left(source.is_on_this_machine()) {
+            let failure = Failure::new("too many wrong passwords", Problem::login_paused(left));
+            return Err(failure.of(self.directory.named(user).as_ref()));
+        }
+        Ok(failures)
     }
 
     /// Checks a password against this node's current directory. The outer error means that the password could not be hashed.
@@ -326,7 +344,7 @@ impl Access {
             let verifier = verifier.await?;
             let Some(account) = &account else { break };
             for secret in secrets.iter().filter(|secret| salt_of(secret).is_some()) {
-                if !is_same_secret(&secret.verifier, &verifier) {
+                if !is_same_secret(own_hash(secret.kind, &secret.verifier), &verifier) {
                     continue;
                 }
                 if let Some(why) = self.why_not(account, secret.id) {

@@ -16,6 +16,7 @@ pub(crate) mod log_in;
 pub(crate) mod open_to;
 pub(crate) mod password;
 pub(crate) mod resource;
+pub(crate) mod scram;
 pub(crate) mod signing_key;
 pub(crate) mod source;
 mod tallies;

@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use ticketrail_core::{NodeId, SecretId, UserRow};
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::scram::{ITERATIONS, Salt};
 use tokio::time::Instant;
 
 use super::Broker;
 use crate::access::caller::Caller;
 use crate::access::log_in::Credentials;
 use crate::access::open_to::OpenTo;
+use crate::access::scram::ScramChallenge;
 use crate::access::source::Source;
 use crate::cluster::health::Unhealthy;
 use crate::log::submit::RETRY_AFTER;
@@ -87,6 +89,21 @@ impl Broker {
     #[must_use]
     pub fn secret_access_key(&self, id: SecretId) -> Option<String> {
         Some(self.access().signing_key.as_ref()?.secret_of(id))
+    }
+
+    /// Begins a SCRAM login. The answer does not tell whether the user exists.
+    #[must_use]
+    pub fn scram_challenge(&self, user: &str) -> ScramChallenge {
+        ScramChallenge {
+            nonce: format!("{:032x}", self.random()),
+            salt: self.scram_salt(user),
+            iterations: ITERATIONS,
+        }
+    }
+
+    pub(crate) fn scram_salt(&self, user: &str) -> Salt {
+        self.access()
+            .scram_salt(self.parts.cluster.cluster_id, user)
     }
 
     /// The caller for a connection that has shown the certificate of a node. It may ask for the status, and to be added and promoted.

@@ -30,7 +30,11 @@ impl Log {
         command: &Command,
         deadline: Instant,
     ) -> Result<(), Problem> {
-        let needs = of_command(command);
+        self.await_needs(of_command(command), deadline).await
+    }
+
+    /// Like [`Self::await_version`], for a part that a command may also do without.
+    pub(crate) async fn await_needs(&self, needs: Needs, deadline: Instant) -> Result<(), Problem> {
         if needs == Needs::NOTHING {
             return Ok(());
         }

@@ -7,21 +7,23 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
     ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, SCHEDULES, SESSION_MODES,
-    SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    LETTERS_BY_OFFSET, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, RELEASE_0_4_0, SCHEDULES,
+    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
     ScheduleSettings, SecretKind, SessionMode, UserId, split_group,
 };
 use ticketrail_proto::stored::header_value_of;
-use ticketrail_proto::v1;
+use ticketrail_proto::{scram, v1};
 
 use super::kinds::{self, A_GROUP, A_JOB, A_USER, AN_EXCHANGE, ENDING_LEASES, OVER_REDIS};
 use super::needs::{Needs, each, since};
 use super::settings::{of_changes, of_settings};
 use crate::input::message::NewMessage;
 
+/// The state machine stores any verifier, but an older node would refuse every login with a secret that has these keys.
+pub(crate) const SCRAM_KEYS: Needs = since(RELEASE_0_4_0, "a credential for SCRAM");
 const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
 const KEY_PREFETCH: Needs = since(KEYS, "`key_prefetch`");
 const A_KEY: Needs = since(KEYS, "`message.properties.group_key`");
@@ -188,7 +190,7 @@ fn of_secret(secret: &NewSecret) -> Needs {
     let NewSecret {
         id: _,
         kind,
-        verifier: _,
+        verifier,
         valid_for_ms: _,
         made_with,
     } = secret;
@@ -197,6 +199,7 @@ fn of_secret(secret: &NewSecret) -> Needs {
         .when(*kind == SecretKind::ACCESS_KEY)
         .and(A_USER)
         .and(since(CREDENTIAL_CHANGES, "a session").when(made_with.is_some()))
+        .and(SCRAM_KEYS.when(scram::Keys::of(*kind, verifier).is_some()))
 }
 
 fn of_run(run: &PublishRun) -> Needs {

@@ -18,7 +18,7 @@ mod settings;
 
 use ticketrail_core::Command;
 
-pub(crate) use self::commands::{of_command, of_message};
+pub(crate) use self::commands::{SCRAM_KEYS, of_command, of_message};
 pub(crate) use self::kinds::settlement as of_settlement;
 pub(crate) use self::needs::Needs;
 

@@ -66,7 +66,7 @@ impl AuthorizedBroker {
         check::at_most(new.description.len(), DESCRIPTION_BYTES_MAX, "description")?;
         check_permissions(&new.permissions, "permissions")?;
         let made = match &new.secret {
-            Some(request) => Some(self.make_secret(request, None, deadline).await?),
+            Some(request) => Some(self.make_secret(request, &new.name, None, deadline).await?),
             None => None,
         };
         let mut words = Vec::from_iter(made.as_ref().map(|made| format!("with {}", made.words())));

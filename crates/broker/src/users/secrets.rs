@@ -9,18 +9,21 @@ use ticketrail_core::version::CREDENTIAL_CHANGES;
 use ticketrail_core::{Command, NewSecret, Rejection, SecretId, SecretKind, UserRow};
 use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::scram::Keys;
 use tokio::time::Instant;
 
 use super::changes::{ChangedUser, Issued};
 use super::check_user_name;
 use crate::access::caller::Proof;
 use crate::access::password::salt_of;
+use crate::access::scram::hash::encoded_keys;
 use crate::access::token::TokenHash;
 use crate::broker::AuthorizedBroker;
 use crate::broker::state::Committed;
 use crate::input::check;
 use crate::input::limits::{OWN_TOKEN_MS_MAX, PASSWORD_BYTES_MAX, PASSWORD_BYTES_MIN};
 use crate::input::valid::Valid;
+use crate::needed_version::SCRAM_KEYS;
 use crate::users::requests::SecretDelay;
 
 /// A secret that a client asks for.
@@ -38,6 +41,8 @@ pub enum RequestedSecret {
     Token,
     /// A password chosen by the client.
     Password(String),
+    /// A password that also works with SCRAM.
+    ScramPassword(String),
     /// A client certificate with this name.
     Certificate(String),
     /// The node makes an access key for this namespace, which may be empty.
@@ -68,7 +73,7 @@ impl AuthorizedBroker {
             RequestedSecret::Token => {
                 (request.valid_for_ms).is_some_and(|ms| ms <= OWN_TOKEN_MS_MAX)
             }
-            RequestedSecret::Password(_) => true,
+            RequestedSecret::Password(_) | RequestedSecret::ScramPassword(_) => true,
             RequestedSecret::Certificate(_) | RequestedSecret::AccessKey(_) => false,
         };
         let is_own = is_modest && self.has_password_of(user);
@@ -76,7 +81,9 @@ impl AuthorizedBroker {
             caller.require_admin().await?;
         }
         let row = self.read_user(user, "user", deadline).await?;
-        let mut made = self.make_secret(request, Some(&row), deadline).await?;
+        let mut made = self
+            .make_secret(request, user, Some(&row), deadline)
+            .await?;
         // Hashing takes time. Check the login again, so that a password that was replaced meanwhile cannot add a new secret.
         caller.check_login()?;
         if is_own && self.log().state_version() >= CREDENTIAL_CHANGES {
@@ -153,10 +160,11 @@ impl AuthorizedBroker {
         Some(end.0.saturating_sub(self.log().wall_now().0).max(1))
     }
 
-    /// Prepares the requested secret for the log, hashing a token or password. `of` is the secret's user, if that user already exists.
+    /// Prepares the requested secret for the log, hashing a token or password. `of` is the record of `user`, if it already exists.
     pub(super) async fn make_secret(
         &self,
         request: &SecretRequest,
+        user: &str,
         of: Option<&UserRow>,
         deadline: Instant,
     ) -> Result<PreparedSecret, Problem> {
@@ -170,8 +178,13 @@ impl AuthorizedBroker {
             wanted if !self.caller().is_private() => return Err(needs_tls(wanted)),
             RequestedSecret::Token => {
                 let (token, hash) = TokenHash::new_token(|| self.broker().random());
+                let mut secret = hash.secret(valid_for_ms);
+                // During an upgrade a token gets no keys, so that it works on the older nodes.
+                if self.log().await_needs(SCRAM_KEYS, deadline).await.is_ok() {
+                    secret.verifier.extend(self.scram_keys(user, &token).await);
+                }
                 return Ok(PreparedSecret {
-                    secret: hash.secret(valid_for_ms),
+                    secret,
                     issued: Issued {
                         token,
                         ..Issued::default()
@@ -183,14 +196,17 @@ impl AuthorizedBroker {
                     .make_access_key(namespace, valid_for_ms, deadline)
                     .await;
             }
-            RequestedSecret::Password(password) => {
+            RequestedSecret::Password(password) | RequestedSecret::ScramPassword(password) => {
                 check_password(password)?;
                 let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
                 let salt = shared.unwrap_or_else(|| self.broker().random().to_le_bytes());
                 let hashers = &self.broker().access().hashers;
                 // In the hashing queue, all non-admins who set their own password share one placeholder host.
                 let host = (!self.caller().is_admin()).then_some(Ipv4Addr::UNSPECIFIED.into());
-                let verifier = hashers.verifier(password, salt, host, deadline).await?;
+                let mut verifier = hashers.verifier(password, salt, host, deadline).await?;
+                if matches!(request.kind, RequestedSecret::ScramPassword(_)) {
+                    verifier.extend(self.scram_keys(user, password).await);
+                }
                 (SecretKind::PASSWORD, verifier)
             }
         };
@@ -203,6 +219,10 @@ impl AuthorizedBroker {
         };
         let issued = Issued::default();
         Ok(PreparedSecret { secret, issued })
+    }
+
+    async fn scram_keys(&self, user: &str, secret: &str) -> Vec<u8> {
+        encoded_keys(secret, self.broker().scram_salt(user)).await
     }
 
     async fn make_access_key(
@@ -255,6 +275,9 @@ impl PreparedSecret {
         let NewSecret { id, verifier, .. } = &self.secret;
         let what = match self.secret.kind {
             SecretKind::TOKEN => "token".to_owned(),
+            kind @ SecretKind::PASSWORD if Keys::of(kind, verifier).is_some() => {
+                "password (also for SCRAM)".to_owned()
+            }
             SecretKind::PASSWORD => "password".to_owned(),
             SecretKind::ACCESS_KEY => {
                 match Verifier::decode(verifier).map_or("", |key| key.namespace) {
@@ -299,7 +322,7 @@ fn check_password(password: &str) -> Result<(), Problem> {
 
 fn needs_tls(wanted: &RequestedSecret) -> Problem {
     let what = match wanted {
-        RequestedSecret::Password(_) => {
+        RequestedSecret::Password(_) | RequestedSecret::ScramPassword(_) => {
             "the password is not set; others may have read it, so choose another"
         }
         RequestedSecret::AccessKey(_) => "no access key is sent over it",
@@ -316,6 +339,7 @@ impl fmt::Debug for RequestedSecret {
         f.write_str(match self {
             Self::Token => "Token",
             Self::Password(_) => "Password",
+            Self::ScramPassword(_) => "ScramPassword",
             Self::Certificate(_) => "Certificate",
             Self::AccessKey(_) => "AccessKey",
         })

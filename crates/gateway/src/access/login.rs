@@ -28,7 +28,7 @@ pub enum Presented<'a> {
 impl<'a> Presented<'a> {
     /// The kind of credentials and their bytes, for a comparison.
     fn key(self) -> (u8, [&'a [u8]; 2]) {
-        use Credentials::{AccessKey, Password, Token, Unreadable};
+        use Credentials::{AccessKey, Password, Scram, Token, Unreadable};
         match self {
             Self::Credentials(Credentials::None) | Self::Header(None) | Self::Node(_) => {
                 (0, [b"", b""])
@@ -44,6 +44,7 @@ impl<'a> Presented<'a> {
                 Signature::Valid => (5, [id.as_bytes(), b""]),
                 _ => (6, [b"", b""]),
             },
+            Self::Credentials(Scram(proof)) => (7, [b"", proof.bytes()]),
         }
     }
 }

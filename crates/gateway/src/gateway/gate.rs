@@ -2,7 +2,9 @@
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Caller, Credentials, Resource, Share};
+use ticketrail_broker::{
+    AuthorizedBroker, Bound, CallKind, Caller, Credentials, Resource, ScramChallenge, Share,
+};
 use ticketrail_core::{Right, SecretId};
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout};
@@ -109,6 +111,21 @@ impl Gateway {
     /// signature, and presents the result as [`Credentials::AccessKey`]. [`Self::admit`] then decides whether the key is valid.
     pub fn secret_access_key(&self, id: SecretId) -> Option<String> {
         self.broker.secret_access_key(id)
+    }
+
+    /// Begins a SCRAM login. The protocol presents the client's answer as [`Credentials::Scram`].
+    ///
+    /// # Errors
+    /// TLS is required; this node has not caught up on the users.
+    pub async fn scram_challenge(
+        &self,
+        connection: &Connection,
+        call: &Call<'_>,
+        user: &str,
+    ) -> Result<ScramChallenge, Problem> {
+        self.record_and_check_tls(connection, call)?;
+        self.learn_users(call.deadline).await?;
+        Ok(self.broker.scram_challenge(user))
     }
 
     fn admit_caller(&self, caller: &Caller, call: &Call<'_>) -> Result<Admitted, Problem> {

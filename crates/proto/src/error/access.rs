@@ -259,6 +259,16 @@ impl Problem {
         refused("the user or the password is wrong; an administrator can set a new password: ticketrail user password NAME".to_owned())
     }
 
+    /// The same error for every refused SCRAM login, also if the user has no secret that works with SCRAM.
+    #[must_use]
+    pub fn scram_refused() -> Self {
+        refused(
+            "the user or the password is wrong, or this credential does not work with SCRAM (`ticketrail user show NAME` tells); an \
+             administrator can create one that does: `ticketrail user rotate NAME`, or `ticketrail user password NAME --scram`"
+                .to_owned(),
+        )
+    }
+
     /// The certificate belongs to a user who cannot log in with it.
     #[must_use]
     pub fn certificate_refused() -> Self {

@@ -141,6 +141,9 @@ pub(crate) enum User {
     Password {
         /// The user
         name: String,
+        /// Let the password also work with SCRAM on the Kafka port, as tokens do. It is then easier to guess from a stolen disk or backup
+        #[arg(long)]
+        scram: bool,
     },
     /// Let client certificates with a certain name authenticate as a user
     #[command(after_help = "Example:\n  ticketrail user certificate shipping shipping.example.com")]
@@ -192,6 +195,9 @@ pub(crate) struct CreateUser {
     /// Set a password instead. It is prompted for twice at a terminal, or read as one line of standard input
     #[arg(long, group = "secret")]
     pub(crate) password: bool,
+    /// Let the password also work with SCRAM on the Kafka port, as tokens do. It is then easier to guess from a stolen disk or backup
+    #[arg(long, requires = "password", conflicts_with_all = ["certificate", "access_key", "no_secret", "write_token"])]
+    pub(crate) scram: bool,
     /// Let it authenticate with client certificates of this name instead
     #[arg(long, value_name = "CERTNAME", group = "secret")]
     pub(crate) certificate: Option<String>,

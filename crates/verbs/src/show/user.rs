@@ -194,9 +194,18 @@ pub(crate) fn secrets(user: &User, uses: &BTreeMap<&str, &SecretUse>, clock: Clo
             },
             second(used.and_then(|used| used.last_at.as_ref())),
             used.map_or_else(|| "-".to_owned(), |used| name(&used.host)),
+            if secret.scram { "yes" } else { "no" }.to_owned(),
         ]
     });
-    let titles = ["SECRET", "KIND", "CREATED", "ENDS", "LAST USED", "FROM"];
+    let titles = [
+        "SECRET",
+        "KIND",
+        "CREATED",
+        "ENDS",
+        "LAST USED",
+        "FROM",
+        "SCRAM",
+    ];
     table_of(&titles, &rows.collect::<Vec<_>>(), &["ENDS"])
 }
 
@@ -221,6 +230,7 @@ pub(crate) fn json(user: &User) -> Value {
             "session_of": text(&secret.session_of),
             "access_key_id": text(&secret.access_key_id),
             "namespace": text(&secret.namespace),
+            "scram": secret.scram,
         })
     });
     json!({

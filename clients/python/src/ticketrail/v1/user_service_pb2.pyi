@@ -174,6 +174,7 @@ class Secret(google.protobuf.message.Message):
     SESSION_OF_FIELD_NUMBER: builtins.int
     ACCESS_KEY_ID_FIELD_NUMBER: builtins.int
     NAMESPACE_FIELD_NUMBER: builtins.int
+    SCRAM_FIELD_NUMBER: builtins.int
     id: builtins.str
     """16 hexadecimal digits. A token contains its id."""
     kind: global___SecretKind.ValueType
@@ -189,6 +190,10 @@ class Secret(google.protobuf.message.Message):
     namespace: builtins.str
     """For an access key, the namespace of its requests. Empty means the setting `sqs.namespace` of
     the node that receives them. Since release 0.4.0.
+    """
+    scram: builtins.bool
+    """It also works with SCRAM on the Kafka port. Every token does that a cluster of release 0.4.0 or
+    later has generated, and a password that was given as `scram_password`. Since release 0.4.0.
     """
     @property
     def created_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
@@ -209,9 +214,10 @@ class Secret(google.protobuf.message.Message):
         session_of: builtins.str = ...,
         access_key_id: builtins.str = ...,
         namespace: builtins.str = ...,
+        scram: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["created_at", b"created_at", "ends_at", b"ends_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["access_key_id", b"access_key_id", "certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind", "namespace", b"namespace", "session_of", b"session_of"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["access_key_id", b"access_key_id", "certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind", "namespace", b"namespace", "scram", b"scram", "session_of", b"session_of"]) -> None: ...
 
 global___Secret = Secret
 
@@ -225,6 +231,7 @@ class NewSecret(google.protobuf.message.Message):
     PASSWORD_FIELD_NUMBER: builtins.int
     CERTIFICATE_NAME_FIELD_NUMBER: builtins.int
     ACCESS_KEY_FIELD_NUMBER: builtins.int
+    SCRAM_PASSWORD_FIELD_NUMBER: builtins.int
     VALID_FOR_FIELD_NUMBER: builtins.int
     token: builtins.bool
     """The cluster generates a token, and returns it once. Must be true."""
@@ -232,6 +239,10 @@ class NewSecret(google.protobuf.message.Message):
     """A password of 8 to 1,024 bytes."""
     certificate_name: builtins.str
     """The name in a client certificate: its common name, or one of its DNS or URI names. 1..255 bytes, and no other user's."""
+    scram_password: builtins.str
+    """Like `password`, and it also works with SCRAM on the Kafka port. Whoever has a node's disk or
+    a backup can guess at such a password much faster, so prefer a token. Since release 0.4.0.
+    """
     @property
     def access_key(self) -> global___NewAccessKey:
         """The cluster generates an access key, and returns its secret once. Since release 0.4.0."""
@@ -247,11 +258,12 @@ class NewSecret(google.protobuf.message.Message):
         password: builtins.str = ...,
         certificate_name: builtins.str = ...,
         access_key: global___NewAccessKey | None = ...,
+        scram_password: builtins.str = ...,
         valid_for: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "token", b"token", "valid_for", b"valid_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "token", b"token", "valid_for", b"valid_for"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["kind", b"kind"]) -> typing.Literal["token", "password", "certificate_name", "access_key"] | None: ...
+    def HasField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "scram_password", b"scram_password", "token", b"token", "valid_for", b"valid_for"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "scram_password", b"scram_password", "token", b"token", "valid_for", b"valid_for"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["kind", b"kind"]) -> typing.Literal["token", "password", "certificate_name", "access_key", "scram_password"] | None: ...
 
 global___NewSecret = NewSecret
 

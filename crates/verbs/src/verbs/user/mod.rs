@@ -64,7 +64,7 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
         User::Delete { name, yes } => delete(context, &name, yes).await,
         User::Rotate(args) if args.access_key => access_keys::rotate(context, args).await,
         User::Rotate(args) => secrets::rotate(context, args).await,
-        User::Password { name } => secrets::password(context, name).await,
+        User::Password { name, scram } => secrets::password(context, name, scram).await,
         User::Certificate {
             name,
             certificate_name,

@@ -48,7 +48,7 @@ pub(super) async fn create(context: &Context, args: CreateUser) -> Result {
         }
         let password = secret::read_new(&format!("the password of `{}`", name(&args.name))).await?;
         (
-            Some(Kind::Password(password)),
+            Some(password_kind(password, args.scram)),
             ", with a password".to_owned(),
         )
     } else if let Some(certificate) = args.certificate {
@@ -224,7 +224,14 @@ fn hand_over(
     Ok(())
 }
 
-pub(super) async fn password(context: &Context, user: String) -> Result {
+fn password_kind(password: String, scram: bool) -> Kind {
+    match scram {
+        true => Kind::ScramPassword(password),
+        false => Kind::Password(password),
+    }
+}
+
+pub(super) async fn password(context: &Context, user: String, scram: bool) -> Result {
     secret::check_private(&context.client)?;
     let me = context.client.who_am_i().await;
     let me = me.map_err(Failure::before_change)?.user.unwrap_or_default();
@@ -242,7 +249,7 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
     let password = secret::read_new(&format!("the new password of `{}`", name(&user))).await?;
     let request = AddSecretRequest {
         user,
-        secret: Some(new_secret(Kind::Password(password.clone()), None)),
+        secret: Some(new_secret(password_kind(password.clone(), scram), None)),
         end_others_after: Some(wire(Duration::ZERO)),
     };
     let added = client.add_secret(request).await?;
@@ -265,6 +272,12 @@ pub(super) async fn password(context: &Context, user: String) -> Result {
     };
     let sentence = format!("{} has a new password{ended}", named(&user.name));
     context.done(&sentence, &with_secret(&user, Some(&added.secret_id)))?;
+    let had_scram = |one: &Secret| one.kind() == SecretKind::Password && one.scram;
+    if !scram && user.secrets.iter().any(had_scram) {
+        show::remark(
+            "warning: unlike the old password, the new one does not work with SCRAM; if it should, repeat this with --scram",
+        );
+    }
     for token in others.iter().filter(|_| !context.show.is_json()) {
         let (id, made, user) = (
             &token.id,
