@@ -337,7 +337,7 @@ impl Caller {
             namespace: resource.namespace.to_owned(),
             name: resource.name.to_owned(),
             group: resource.group.to_owned(),
-            detail,
+            detail: self.0.source.over_protocol(detail),
         }
     }
 

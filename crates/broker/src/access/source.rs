@@ -31,6 +31,7 @@ pub struct Source {
     pub(super) certificate: Option<Result<Vec<String>, String>>,
     pub(super) certificate_refused: Notify,
     tls_scheme: &'static str,
+    protocol: Option<&'static str>,
     /// `Some` if the client's protocol always sends a name and a password: the names that stand for no login.
     anonymous_names: Option<Arc<[String]>>,
     program: OnceLock<String>,
@@ -70,6 +71,7 @@ impl Source {
             certificate: None,
             certificate_refused: Notify::new(),
             tls_scheme: "https",
+            protocol: None,
             anonymous_names: None,
             program: OnceLock::new(),
             slots: Mutex::default(),
@@ -99,6 +101,13 @@ impl Source {
     #[must_use]
     pub fn with_tls_scheme(mut self, scheme: &'static str) -> Self {
         self.tls_scheme = scheme;
+        self
+    }
+
+    /// Sets the protocol that audit entries and refusals name. Those of the cluster's own API name none.
+    #[must_use]
+    pub fn with_protocol(mut self, protocol: Option<&'static str>) -> Self {
+        self.protocol = protocol;
         self
     }
 
@@ -162,6 +171,19 @@ impl Source {
 
     pub(super) fn program(&self) -> &str {
         self.program.get().map_or("", String::as_str)
+    }
+
+    pub(super) fn protocol(&self) -> Option<&'static str> {
+        self.protocol
+    }
+
+    /// Puts the protocol before a text for administrators, where shortening the text keeps it.
+    pub(super) fn over_protocol(&self, text: String) -> String {
+        match self.protocol {
+            None => text,
+            Some(protocol) if text.is_empty() => format!("over {protocol}"),
+            Some(protocol) => format!("over {protocol}: {text}"),
+        }
     }
 
     /// The address and the program of a client on the network.

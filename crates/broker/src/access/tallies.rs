@@ -60,7 +60,8 @@ impl Tallies {
         now_ms: u64,
     ) -> Arc<Occurrences> {
         let mut hasher = DefaultHasher::new();
-        (user, source.ip(), source.program(), thing).hash(&mut hasher);
+        let client = (source.ip(), source.protocol(), source.program());
+        (user, client, thing).hash(&mut hasher);
         let (key, mut lines) = (hasher.finish(), lock(&self.0));
         if lines.len() >= ACTIVITY_ITEMS_MAX && !lines.contains_key(&key) {
             drop_oldest(&mut lines);
@@ -115,7 +116,7 @@ impl Occurrences {
         Self {
             user: user.to_owned(),
             host: source.host(),
-            program: source.program().to_owned(),
+            program: source.over_protocol(source.program().to_owned()),
             wanted: wanted.map(|wanted| Permission {
                 right: wanted.right,
                 namespace: cut(wanted.namespace),
