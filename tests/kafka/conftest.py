@@ -7,8 +7,9 @@ from typing import Any
 
 import pytest
 import ticketrail
-from raw import Client
-from support import Cluster, Node
+from raw import Client, ok
+from sasl import authenticate
+from support import Cluster, Node, Site
 
 NUMBERS = itertools.count(1)
 
@@ -58,3 +59,25 @@ def client(cluster: Cluster) -> Iterator[ticketrail.Cluster]:
     """The project's gRPC library."""
     with cluster.client() as client:
         yield client
+
+
+@pytest.fixture(scope="session")
+def closed(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    """A node of its own that requires a login, but not TLS."""
+    with Site(tmp_path_factory.mktemp("closed"), kafka=True) as site:
+        site.require_login()
+        yield site
+
+
+@pytest.fixture
+def secure(closed: Site, connect: Callable[..., Client]) -> Callable[[], Client]:
+    """Opens raw connections with TLS to that node."""
+    return lambda: connect(closed.node, tls=closed.tls())
+
+
+@pytest.fixture
+def ops(closed: Site, secure: Callable[[], Client]) -> Client:
+    """A connection of that node's administrator."""
+    raw = secure()
+    ok(authenticate(raw, "ops", closed.env["TICKETRAIL_TOKEN"]))
+    return raw
