@@ -17,7 +17,7 @@ from botocore import exceptions
 from botocore.config import Config
 from fifo_history import Delete, History, Hold, Message
 from queues import Queue, entries
-from threads import STALL_MAX_S, Threads
+from support.threads import STALL_MAX_S, Threads
 
 MESSAGES = int(os.environ.get("TICKETRAIL_SQS_MESSAGES", 30_000))
 LEADER_KILLS = 10

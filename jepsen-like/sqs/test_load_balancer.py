@@ -18,7 +18,7 @@ import pytest
 from botocore.config import Config
 from queues import Queue, bodies, entries, outcomes
 from support import PATIENCE_S, Process, wait_for
-from threads import Threads
+from support.threads import Threads
 
 ROUNDS = int(os.environ.get("TICKETRAIL_SQS_ROUNDS", 2))
 PRODUCERS = 4

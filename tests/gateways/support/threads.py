@@ -3,7 +3,7 @@
 import threading
 from collections.abc import Callable
 
-from support import wait_for
+from support.waiting import wait_for
 
 STALL_MAX_S = 120
 
