@@ -10,7 +10,7 @@ use ticketrail_broker::{
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
-use ticketrail_raft::PeerAddress;
+pub use ticketrail_raft::PeerAddress;
 use tokio::time::Instant;
 
 use crate::limits;
@@ -43,9 +43,41 @@ pub trait ClusterControl: Send + Sync {
         until: Instant,
     ) -> BoxFuture<'a, BTreeMap<NodeId, Option<WorkerReport>>>;
 
+    /// What another member says of its port for `protocol`; `None` if it cannot be reached. The caller limits the wait.
+    fn port_report(
+        &self,
+        node: NodeId,
+        protocol: &'static str,
+        client: Option<ClientKey>,
+    ) -> BoxFuture<'_, Option<PortReport>>;
+
     /// Records that a backup has been sent completely.
     fn backup_sent(&self);
 }
+
+/// What a node says of its port for one protocol.
+#[derive(Clone, Debug, Default)]
+pub struct PortReport {
+    /// `None` if the node lacks the port, stops, or has been without a majority for longer than an election takes.
+    pub port: Option<PortAddress>,
+    /// The node is in contact with a majority.
+    pub serving: bool,
+    /// The client that was asked about has lately arrived there.
+    pub client_arrived: bool,
+}
+
+/// The addresses of a port, each as `host:port`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PortAddress {
+    /// Where the node listens. The host may be a wildcard.
+    pub listen: String,
+    /// The address that its settings give for clients.
+    pub advertise: Option<String>,
+}
+
+/// A hash by which all nodes recognise a client. Its protocol chooses it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct ClientKey(pub u64);
 
 /// A membership change. `Add` does not identify the new node's disk: the leader asks that node itself.
 #[derive(Clone, Debug)]

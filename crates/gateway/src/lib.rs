@@ -44,7 +44,7 @@ pub mod spans;
 pub mod tls;
 
 pub use gateway::{
-    Admitted, Call, Gateway, GatewayParts, QuorumLoss, Readiness, Route, Stopping, Streams,
-    WorkerReports,
+    Admitted, Call, Gateway, GatewayParts, LiveNode, LiveNodes, QuorumLoss, Readiness, Route,
+    Stopping, Streams, WorkerReports,
 };
 pub use protocol::{Port, Protocol, Serving};

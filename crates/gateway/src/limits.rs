@@ -7,6 +7,21 @@ use ticketrail_broker::limits as broker;
 /// How long another node is given to report its consumers.
 pub(crate) const WORKER_REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
 
+/// How long a node that serves a protocol is not asked again.
+pub(crate) const PORT_FINDING_FRESH: Duration = Duration::from_secs(1);
+/// The same for a node that does not.
+pub(crate) const PORT_ASK_PAUSE: Duration = Duration::from_millis(100);
+/// How long a client waits for a node's answer, if an earlier one can take its place.
+pub(crate) const PORT_ANSWER_WAIT: Duration = Duration::from_millis(200);
+/// The age up to which an earlier answer can do so.
+pub(crate) const PORT_FINDING_USABLE: Duration = Duration::from_millis(2_500);
+/// How long a node may be silent or without a majority before clients are no longer sent to it.
+pub(crate) const PORT_SILENCE_MAX: Duration = Duration::from_millis(1_500);
+/// How long a client's arrival is remembered.
+pub(crate) const ARRIVAL_MEMORY: Duration = Duration::from_secs(600);
+/// Maximum arrivals that are remembered.
+pub(crate) const ARRIVAL_SLOTS: u64 = 16_384;
+
 /// Maximum connections to the admin socket. Further ones wait.
 pub(crate) const ADMIN_CONNECTIONS_MAX: usize = 32;
 /// Maximum characters kept of a client's user agent.

@@ -8,6 +8,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use crate::cluster::PortAddress;
 use crate::gateway::{Gateway, quorum_lost_for};
 use crate::limits;
 use crate::listen::{Acceptor, AdminSocket, Incoming, Opening};
@@ -37,6 +38,8 @@ pub struct Port {
     pub protocol: Box<dyn Protocol>,
     /// The bound socket.
     pub listener: TcpListener,
+    /// Its addresses, if [`Gateway::live_nodes`] lists this port.
+    pub advertised: Option<PortAddress>,
 }
 
 impl Port {
@@ -45,6 +48,7 @@ impl Port {
         Self {
             protocol: Box::new(protocol),
             listener,
+            advertised: None,
         }
     }
 }
@@ -65,7 +69,10 @@ impl Serving {
     ) -> Self {
         let (mut tasks, watched) = (JoinSet::new(), Arc::clone(&gateway));
         tasks.spawn(async move { watched.watch_health().await });
-        for Port { protocol, listener } in ports {
+        for Port {
+            protocol, listener, ..
+        } in ports
+        {
             let mut incoming = acceptor.accept(listener, protocol.opening());
             if let Some(socket) = admin_socket.take_if(|_| protocol.serves_admin_socket()) {
                 incoming = stream::select(incoming, socket.accept(acceptor)).boxed();

@@ -6,6 +6,7 @@ mod cluster;
 mod gate;
 mod health;
 mod host;
+mod live_nodes;
 mod quorum_loss;
 mod stopping;
 
@@ -18,7 +19,7 @@ use ticketrail_core::NodeId;
 use tokio::sync::{Semaphore, watch};
 
 use crate::clients::Clients;
-use crate::cluster::ClusterControl;
+use crate::cluster::{ClusterControl, PortAddress};
 use crate::limits;
 use crate::metrics::Calls;
 use crate::spans::Spans;
@@ -27,6 +28,8 @@ pub use cluster::WorkerReports;
 pub use gate::{Admitted, Call, Route};
 pub use health::Readiness;
 pub(crate) use health::quorum_lost_for;
+use live_nodes::Directory;
+pub use live_nodes::{LiveNode, LiveNodes};
 pub use quorum_loss::QuorumLoss;
 pub use stopping::{Stopping, Streams};
 
@@ -46,6 +49,8 @@ pub struct GatewayParts {
     pub methods: Vec<String>,
     /// The protocol and the address of each port for clients.
     pub listeners: Vec<(&'static str, SocketAddr)>,
+    /// The ports that [`Gateway::live_nodes`] lists, by their protocol.
+    pub advertised: BTreeMap<&'static str, PortAddress>,
     /// The list of connected clients.
     pub clients: Arc<Clients>,
     /// The node's TLS certificates and policy.
@@ -75,6 +80,7 @@ pub struct Gateway {
     /// The tasks that serve client streams. Shutdown waits for them.
     pub streams: Streams,
     listeners: Vec<(&'static str, SocketAddr)>,
+    directory: Directory,
     clients: Arc<Clients>,
     encryption: Encryption,
     control: Arc<dyn ClusterControl>,
@@ -97,6 +103,7 @@ impl Gateway {
             stopping: Stopping::default(),
             streams: Streams::default(),
             listeners: parts.listeners,
+            directory: Directory::new(parts.advertised),
             clients: parts.clients,
             encryption: parts.encryption,
             control: parts.control,

@@ -73,6 +73,7 @@ impl AdminSocket {
             let stream = Cancellable::new(stream, Some(kill), "this node is stopping");
             let connection = Connection {
                 from: None,
+                to: None,
                 publish: acceptor.config.publish_budget(),
                 client: None,
                 protection: Protection::Exempt,

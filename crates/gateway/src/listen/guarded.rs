@@ -31,6 +31,7 @@ pub(super) struct Guarded {
     revoked: Option<WhenWoken<MaybeDone<End>>>,
     watch: TcpWatch,
     pub(super) from: SocketAddr,
+    pub(super) to: Option<SocketAddr>,
     pub(super) publish: PublishBudget,
     pub(super) client: Option<Arc<Client>>,
     pub(super) tls_scheme: &'static str,
@@ -57,7 +58,8 @@ impl Guarded {
             .inspect_err(|error| tracing::debug!(%from, %error, "a connection ended at once"))
             .ok()?;
         // A dual-stack socket reports an IPv4 address in IPv6 form.
-        let from = SocketAddr::new(from.ip().to_canonical(), from.port());
+        let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
+        let (from, to) = (canonical(from), stream.local_addr().ok().map(canonical));
         let rules = config.clients.as_ref();
         let listed = rules.map(|rules| rules.list.connected(opening.protocol, from));
         let (client, connected) = listed.unzip();
@@ -68,6 +70,7 @@ impl Guarded {
             revoked: None,
             watch,
             from,
+            to,
             publish: config.publish_budget(),
             client,
             tls_scheme: opening.tls_scheme,

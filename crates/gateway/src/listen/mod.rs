@@ -39,6 +39,8 @@ pub type Incoming = BoxStream<'static, Accepted>;
 pub struct Connection {
     /// The remote address, as this machine sees it; `None` on the admin socket.
     pub from: Option<SocketAddr>,
+    /// The socket's own address, likewise.
+    pub to: Option<SocketAddr>,
     /// The connection's byte budget for publishes.
     pub publish: PublishBudget,
     /// Its entry in the list of clients, if it came through a port for clients.

@@ -215,7 +215,9 @@ fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertifica
     };
     let own = guarded.socket().local_addr();
     let is_here = host.is_loopback() || own.is_ok_and(|own| own.ip().to_canonical() == host);
+    let protocol = guarded.client.as_ref().map(|client| client.protocol);
     let source = Source::network(guarded.from, is_private)
+        .with_protocol(protocol.filter(|name| *name != "grpc"))
         .on_this_machine(is_here)
         .with_tls_scheme(guarded.tls_scheme)
         .with_anonymous_names(guarded.anonymous_names.clone());
@@ -235,6 +237,7 @@ impl Accepted {
         let guarded = stream.get_ref();
         let connection = Connection {
             from: Some(guarded.from),
+            to: guarded.to,
             publish: guarded.publish.clone(),
             client: guarded.client.clone(),
             protection,

@@ -15,7 +15,7 @@ use ticketrail_broker::{
 };
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_gateway::clients::Clients;
-use ticketrail_gateway::cluster::{ClusterControl, MemberChange};
+use ticketrail_gateway::cluster::{ClientKey, ClusterControl, MemberChange, PortReport};
 use ticketrail_gateway::tls::{Encryption, Protection};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
@@ -75,6 +75,15 @@ impl ClusterControl for Node {
         until: Instant,
     ) -> BoxFuture<'a, BTreeMap<NodeId, Option<WorkerReport>>> {
         Box::pin(self.peers.worker_reports(query, until))
+    }
+
+    fn port_report(
+        &self,
+        node: NodeId,
+        protocol: &'static str,
+        client: Option<ClientKey>,
+    ) -> BoxFuture<'_, Option<PortReport>> {
+        Box::pin(self.peers.port_report(node, protocol, client))
     }
 
     fn backup_sent(&self) {

@@ -1,8 +1,10 @@
 use std::io;
+use std::sync::Arc;
 
 use futures::{SinkExt, StreamExt};
 use ticketrail_broker::{Broker, Forward, LinkError, PeerProcess, Urgency};
 use ticketrail_core::NodeId;
+use ticketrail_gateway::Gateway;
 use ticketrail_gateway::listen::Accepted;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::peer;
@@ -25,6 +27,7 @@ use crate::limits;
 pub(crate) struct PeerEndpoint {
     pub(crate) peers: Peers,
     pub(crate) broker: Broker,
+    pub(crate) gateway: Arc<Gateway>,
 }
 
 impl PeerEndpoint {
@@ -273,6 +276,13 @@ impl PeerService for PeerEndpoint {
         request: Request<peer::ReportWorkersRequest>,
     ) -> Answer<peer::ReportWorkersResponse> {
         Ok(Response::new(self.workers(request.into_inner()).await?))
+    }
+
+    async fn report_port(
+        &self,
+        request: Request<peer::ReportPortRequest>,
+    ) -> Answer<peer::ReportPortResponse> {
+        Ok(Response::new(self.port(request.get_ref())?))
     }
 
     async fn check_tls(

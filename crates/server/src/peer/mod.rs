@@ -2,7 +2,7 @@
 //!
 //! [`Peers`] is the client side: it is the replica's [`ticketrail_raft::Transport`] and the broker's [`ticketrail_broker::Link`].
 //! [`PeerEndpoint`] is the server side. Ordered traffic (log entries, forwarded commands) uses a [`pipeline`], which is a dedicated
-//! connection; all other traffic uses gRPC. Requests that are not part of Raft are in `ask`, `answer`, `workers` and `tls`.
+//! connection; all other traffic uses gRPC. Requests that are not part of Raft are in `ask`, `answer`, `workers`, `ports` and `tls`.
 //! `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
 
 mod answer;
@@ -17,6 +17,7 @@ pub(crate) mod members;
 mod pause;
 mod peers;
 mod pipeline;
+mod ports;
 mod reach;
 mod tls;
 mod wire;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ticketrail_broker::{Broker, BrokerConfig, OpenTo};
 use ticketrail_core::{BootId, DiskId, NodeId, STATE_VERSION};
+use ticketrail_gateway::cluster::PortAddress;
 use ticketrail_gateway::listen::files::{ClientFiles, ListenerKind};
 use ticketrail_gateway::listen::{Acceptor, AdminSocket, ClientRules, ListenerConfig};
 use ticketrail_gateway::metrics::Connections;
@@ -198,6 +199,7 @@ impl Running {
             spans,
             methods: Vec::from_iter(ports.iter().flat_map(|port| port.protocol.methods())),
             listeners: ports.iter().filter_map(listener).collect(),
+            advertised: ports.iter().filter_map(advertised).collect(),
             clients: Arc::clone(&node.clients),
             encryption,
             control: node.clone(),
@@ -286,8 +288,11 @@ impl Running {
             clients: None,
         };
         let connections = Acceptor::new(config, self.kill.clone()).accept(listener, peer::OPENING);
-        let (peers, broker) = (self.node.peers.clone(), self.node.broker.clone());
-        let endpoint = PeerEndpoint { peers, broker };
+        let endpoint = PeerEndpoint {
+            peers: self.node.peers.clone(),
+            broker: self.node.broker.clone(),
+            gateway: Arc::clone(&self.gateway),
+        };
         self.peer_tasks
             .spawn(peer::serve(connections, endpoint, self.stop_peers.clone()));
     }
@@ -404,6 +409,13 @@ fn listener(port: &Port) -> Option<(&'static str, SocketAddr)> {
         port.protocol.opening().protocol,
         port.listener.local_addr().ok()?,
     ))
+}
+
+/// The advertised addresses of a port, with the number that it got if the settings say 0.
+fn advertised(port: &Port) -> Option<(&'static str, PortAddress)> {
+    let ((protocol, bound), mut address) = (listener(port)?, port.advertised.clone()?);
+    address.listen = on_the_port_of(&bound.to_string(), &address.listen)?;
+    Some((protocol, address))
 }
 
 fn is_on_loopback(port: &Port) -> bool {

@@ -536,3 +536,21 @@ fn checking_tls() {
     };
     golden("peer/check_tls_response", &response);
 }
+
+#[test]
+fn reporting_a_port() {
+    let request = ReportPortRequest {
+        header: header(),
+        protocol: "kafka".to_owned(),
+        client_key: Some(7),
+    };
+    golden("peer/report_port_request", &request);
+    let response = ReportPortResponse {
+        header: header(),
+        listen: Some("0.0.0.0:9092".to_owned()),
+        advertise: Some("a:9093".to_owned()),
+        serving: true,
+        client_arrived: true,
+    };
+    golden("peer/report_port_response", &response);
+}
