@@ -24,8 +24,15 @@ class Process:
         self._owned = contextlib.ExitStack()
 
     def resident_bytes(self) -> int:
-        (kibibytes,) = re.findall(r"RssAnon:\s+(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())
-        return int(kibibytes) << 10
+        return self._status_bytes("RssAnon")
+
+    def peak_bytes(self) -> int:
+        """The most resident memory, with mapped files, since its start or `reset_peak_bytes`."""
+        return self._status_bytes("VmHWM")
+
+    def reset_peak_bytes(self) -> int:
+        Path(f"/proc/{self.process.pid}/clear_refs").write_text("5")
+        return self.peak_bytes()
 
     def log(self) -> str:
         """All that it has printed, also before a restart."""
@@ -53,6 +60,10 @@ class Process:
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         holder.bind((HOST, 0))
         return int(holder.getsockname()[1])
+
+    def _status_bytes(self, field: str) -> int:
+        (kibibytes,) = re.findall(rf"{field}:\s+(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())
+        return int(kibibytes) << 10
 
     def _spawn(self, command: Sequence[str], env: Mapping[str, str]) -> subprocess.Popen[bytes]:
         with (self.folder / "log").open("ab") as log:
