@@ -99,7 +99,7 @@ func (c *Cluster) checkUpgraded(ctx context.Context) error {
 	const stateVersionOfRelease030 = 3
 	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
 	if answer.GetStateMachineVersion() == stateVersionOfRelease030 {
-		return notYet("AutoDelete, DeliveryDelay, KeepResults, MaxPriority, NoIsolation and RabbitMQRules")
+		return notYet("AutoDelete, DeliveryDelay, KeepResults, MaxPriority, NoIsolation, Partitions and RabbitMQRules")
 	}
 	return err
 }

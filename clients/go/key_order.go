@@ -26,7 +26,7 @@ func (k *keyOrder) keyOf(delivery *Delivery) string {
 	if !k.isKept {
 		return ""
 	}
-	return delivery.GroupKey()
+	return delivery.orderingKey()
 }
 
 // begin says whether the job may run now. If so, its key is busy until end.

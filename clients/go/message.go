@@ -40,7 +40,7 @@ type Message struct {
 	ContentType   string
 	CorrelationID string
 	ReplyTo       string
-	// Extra has the further properties that AMQP clients use, such as a content encoding. Nodes know it since release 0.4.0.
+	// Extra has the further properties that AMQP and Kafka clients use, such as a content encoding. Nodes know it since release 0.4.0.
 	Extra *pb.ExtraProperties
 
 	// typeLabels keeps the exact types of the headers of a [StoredMessage.Copy].

@@ -80,7 +80,7 @@ func (d *Delivery) SetAside(ctx context.Context, reason error) error {
 		return err
 	}
 	end, fate := failed(reject, reason), "is a dead letter"
-	holdsKey := d.GroupKey() != "" && settings.GetOnKeyFailure() == pb.KeyFailurePolicy_KEY_FAILURE_POLICY_HOLD
+	holdsKey := d.orderingKey() != "" && settings.GetOnKeyFailure() == pb.KeyFailurePolicy_KEY_FAILURE_POLICY_HOLD
 	if settings.GetDeadLetter() == nil && settings.GetOnReject() != pb.RejectPolicy_REJECT_POLICY_PARK && !holdsKey {
 		end.kind, fate = nack, "is delivered again, since the queue has no dead-letter queue"
 	}

@@ -101,6 +101,8 @@ type Retention struct {
 	Forever bool
 	// DeduplicationWindow is as in [QueueSettings].
 	DeduplicationWindow time.Duration
+	// Partitions is the number that Kafka's clients see: up to 10,000; by default 1. Zero accepts an existing stream with any number.
+	Partitions uint64
 }
 
 func (s QueueSettings) proto() (*pb.QueueSettings, error) {
@@ -179,6 +181,6 @@ func (r Retention) proto() *pb.QueueSettings {
 	return &pb.QueueSettings{
 		Kind:   pb.QueueKind_QUEUE_KIND_STREAM,
 		MaxAge: duration(r.MaxAge), MaxBytes: optional(r.MaxBytes), MaxMessages: optional(r.MaxMessages), KeepForever: r.Forever,
-		DeduplicationWindow: duration(r.DeduplicationWindow),
+		DeduplicationWindow: duration(r.DeduplicationWindow), Partitions: optional(r.Partitions),
 	}
 }

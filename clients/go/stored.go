@@ -88,8 +88,12 @@ func (m *StoredMessage) CorrelationID() string {
 // ReplyTo is that of the [Message].
 func (m *StoredMessage) ReplyTo() string { return m.proto.Message.GetProperties().GetReplyTo() }
 
-// GroupKey is the ordering key of the [Message].
+// GroupKey is the ordering key of the [Message]. A Kafka record's binary or long key is in Extra instead.
 func (m *StoredMessage) GroupKey() string { return m.proto.Message.GetProperties().GetGroupKey() }
+
+func (m *StoredMessage) orderingKey() string {
+	return firstSet(m.GroupKey(), string(m.Extra().GetKey()))
+}
 
 // DeduplicationID is that of the [Message].
 func (m *StoredMessage) DeduplicationID() string {

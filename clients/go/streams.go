@@ -13,6 +13,11 @@ func (c *Cluster) CreateStream(ctx context.Context, name string, keep Retention)
 	if keep.isEmpty() {
 		return invalid("the Retention of `%s` is empty: set MaxAge, MaxBytes, MaxMessages or Forever", name)
 	}
+	if keep.Partitions != 0 {
+		if err := c.checkUpgraded(ctx); err != nil {
+			return err
+		}
+	}
 	_, err := c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: keep.proto()})
 	return err
 }

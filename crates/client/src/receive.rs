@@ -100,7 +100,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM`; and the errors common to all calls: see
+    /// `QUEUE_NOT_FOUND`, `INVALID_FIELD`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `WRONG_GROUP_TYPE`,
+    /// `NOT_A_STREAM`; and the errors common to all calls: see
     /// [`Error`](crate::Error). A cancelled call may leave messages leased to nobody until their leases end, unless you repeat the call with
     /// the same [`attempt_id`](Wanted::attempt_id).
     pub async fn receive(&self, queue: impl Into<String>, wanted: Wanted) -> Result<Vec<Delivery>> {

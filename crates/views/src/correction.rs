@@ -10,6 +10,7 @@ use ticketrail_client::{Bytes, HeaderValue, Message, proto};
 /// Returns the message with the new body and headers. A text for an existing header gets that header's type, if it parses.
 ///
 /// The TTL and the delay are cleared: the cluster copies them from the original, and a node of release 0.2.0 would restart them.
+/// A tombstone that gets a body becomes an ordinary message.
 ///
 /// # Errors
 /// The name of a header that should be removed but does not exist.
@@ -22,6 +23,9 @@ pub fn changed(
     message.body = body.unwrap_or(message.body);
     if let Some(properties) = &mut message.properties {
         (properties.ttl, properties.delay, properties.deliver_at) = (None, None, None);
+        if let Some(extra) = &mut properties.extra {
+            extra.tombstone &= message.body.is_empty();
+        }
     }
     for key in removed {
         let before = message.headers.len();

@@ -120,9 +120,10 @@ def set_aside(self: Client, queue: str | LeasedMessage, delivery: object = None,
         message, why = queue, delivery if why is None else why
         group = queue.group
         queue = queue.queue
-    message_id, group_key = delivery_of(message).message_id, delivery_of(message).message.properties.group_key
+    message_id, properties = delivery_of(message).message_id, delivery_of(message).message.properties
+    has_key = bool(properties.group_key or properties.extra.key)
     settings = yield from settings_of(self, queue, group or None, None)
-    is_kept = keeps_all(settings) or (group_key != "" and settings.on_key_failure == KEY_FAILURE_POLICY_HOLD)
+    is_kept = keeps_all(settings) or (has_key and settings.on_key_failure == KEY_FAILURE_POLICY_HOLD)
     fate = "is a dead letter" if is_kept else "is delivered again, since the queue has no dead-letter queue"
     log.warning("message %d of %s %s: %s", message_id, title(queue, group), fate, why)
     kind = protos.SETTLE_KIND_REJECT if is_kept else protos.SETTLE_KIND_NACK

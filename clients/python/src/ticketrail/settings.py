@@ -28,7 +28,15 @@ if TYPE_CHECKING:
 BACKOFF_S = 1
 BACKOFF_MAX_S = 60
 RETENTION_LIMITS = ("max_age", "max_bytes", "max_messages")
-SETTINGS_OF_0_4_0 = ("auto_delete", "delivery_delay", "keep_results", "max_priority", "no_isolation", "rabbitmq_rules")
+SETTINGS_OF_0_4_0 = (
+    "auto_delete",
+    "delivery_delay",
+    "keep_results",
+    "max_priority",
+    "no_isolation",
+    "partitions",
+    "rabbitmq_rules",
+)
 STATE_VERSION_OF_0_3_0 = 3
 
 
@@ -75,6 +83,7 @@ class Retention(TypedDict, total=False):
     max_messages: int | None
     keep_forever: bool | None
     deduplication_window: Seconds | None
+    partitions: int | None
 
 
 def create_queue(
@@ -175,6 +184,8 @@ def create_stream(
         max_messages: The maximum number of messages that it keeps.
         keep_forever: True in place of all limits.
         deduplication_window: How long it remembers a `deduplication_id`; by default 5 minutes.
+        partitions: How many partitions Kafka's clients see, up to 10,000; by default 1. The number can only grow.
+            Without it, the call accepts an existing stream with any number.
         labels: Texts to keep with the stream.
 
     Raises:
@@ -185,7 +196,9 @@ def create_stream(
         raise TypeError("set the retention: give `max_age`, `max_bytes`, `max_messages` or `keep_forever=True`")
     settings.kind = protos.QUEUE_KIND_STREAM
     request = protos.CreateQueueRequest(name=arguments.name("name", name), settings=settings, labels=labels)
-    return (yield from self._line.call(request, protos.CreateQueueResponse, self._line.end(timeout))).queue
+    end = self._line.end(timeout)
+    yield from check_known(self, request.settings, end)
+    return (yield from self._line.call(request, protos.CreateQueueResponse, end)).queue
 
 
 def update_stream(
@@ -204,7 +217,9 @@ def update_stream(
         paths.append("keep_forever")
     mask = FieldMask(paths=sorted(set(paths)))
     request = protos.UpdateQueueRequest(name=arguments.name("name", name), settings=values, update_mask=mask)
-    return (yield from self._line.call(request, protos.UpdateQueueResponse, self._line.end(timeout))).queue
+    end = self._line.end(timeout)
+    yield from check_known(self, request.settings, end)
+    return (yield from self._line.call(request, protos.UpdateQueueResponse, end)).queue
 
 
 def check_known(self: Client, settings: protos.QueueSettings | protos.ExchangeSettings, end: float) -> Plan[None]:
@@ -264,6 +279,7 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "rabbitmq_rules": ("rabbitmq_rules", arguments.flag),
     "delivery_delay": ("delivery_delay", arguments.duration),
     "no_isolation": ("no_isolation", arguments.flag),
+    "partitions": ("partitions", partial(arguments.whole, least=1, most=10_000)),
 }
 
 

@@ -127,12 +127,12 @@ class StoredMessage(NearNames):
 
     @property
     def extra(self) -> ExtraProperties:
-        """The further properties of an AMQP publisher, such as `extra.message_id` and `extra.content_encoding`."""
+        """The further properties of an AMQP or Kafka publisher, such as `extra.message_id` and `extra.tombstone`."""
         return self.delivery.message.properties.extra
 
     @property
     def group_key(self) -> str:
-        """The ordering key, such as a customer. May be empty."""
+        """The ordering key, such as a customer. May be empty. A Kafka record's binary or long key is `extra.key`."""
         return self.delivery.message.properties.group_key
 
     @property

@@ -357,7 +357,7 @@ impl Consumer {
 fn has_key(delivery: &v1::Delivery) -> bool {
     let message = delivery.message.as_ref();
     let properties = message.and_then(|message| message.properties.as_ref());
-    properties.is_some_and(|properties| !properties.group_key.is_empty())
+    properties.is_some_and(|properties| !properties.ordering_key().is_empty())
 }
 
 /// Polls for the next event; `None` once grants have stopped and all of them are delivered. Neither generic nor `async`, so that the

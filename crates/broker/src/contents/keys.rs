@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 
 use prost::Message as _;
-use ticketrail_core::limits::KEY_BYTES_MAX;
 use ticketrail_core::view::{KeyView, Peeked};
 use ticketrail_core::{KeyHash, Offset, QueueId, Right, State, WallTime};
 use ticketrail_proto::error::Problem;
@@ -37,7 +36,6 @@ impl AuthorizedBroker {
     ) -> Result<(v1::ListKeysResponse, Share), Problem> {
         let queue = QueueRef::new(&request.namespace, &request.queue, &request.group)?;
         let mut first = TopKeys::new(request)?;
-        check::at_most(request.key.len(), KEY_BYTES_MAX, "key")?;
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let id = self.read_queue(Right::Peek, namespace, queue, deadline, |_, view| {
             view.stream.is_none().then_some(view.id)
@@ -47,9 +45,13 @@ impl AuthorizedBroker {
             self.log()
                 .no_deliveries_for(&self.visibility(), namespace, queue)
         })?;
-        match key_hash(&request.key) {
-            Some(key) => first.add(self.replica().with_state(|state| state.key(id, key))),
-            None => self.walk_keys(id, &mut first).await,
+        if request.key.is_empty() {
+            self.walk_keys(id, &mut first).await;
+        }
+        // `0xff` may be a text, or the spelling of a binary key.
+        let binary = binary_key(&request.key).and_then(key_hash);
+        for key in key_hash(&request.key).into_iter().chain(binary) {
+            first.add(self.replica().with_state(|state| state.key(id, key)));
         }
         let total = first.total;
         // Read each key again together with its first message, since an active key may have advanced since the scan.
@@ -93,6 +95,13 @@ impl AuthorizedBroker {
     }
 }
 
+/// The bytes that [`v1::Properties::ordering_key_text`] spells as `text`.
+fn binary_key(text: &str) -> Option<Vec<u8>> {
+    let digits = text.strip_prefix("0x")?;
+    let byte = |at: usize| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok();
+    (0..digits.len()).step_by(2).map(byte).collect()
+}
+
 fn listed(state: &State, queue: QueueId, key: KeyHash) -> Option<(KeyView, Peeked)> {
     let key = state.key(queue, key)?;
     let head = state.peek(queue, None, key.head, 1).pop();
@@ -102,7 +111,7 @@ fn listed(state: &State, queue: QueueId, key: KeyHash) -> Option<(KeyView, Peeke
 fn waiting_key(key: KeyView, head: v1::PeekedMessage) -> v1::WaitingKey {
     let properties = head.message.as_ref().and_then(|it| it.properties.as_ref());
     v1::WaitingKey {
-        key: properties.map_or_else(String::new, |it| it.group_key.clone()),
+        key: properties.map_or_else(String::new, v1::Properties::ordering_key_text),
         waiting: key.waiting,
         since: key.since.map(public::timestamp),
         head: Some(head),

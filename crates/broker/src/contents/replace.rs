@@ -112,7 +112,7 @@ impl AuthorizedBroker {
 
 /// Builds the message that replaces `old`, and returns it with the detail text for the audit log.
 /// If it goes to the default exchange, consumers see the old exchange and routing key.
-/// If it has no `group_key`, it inherits the old one, so that it does not overtake the other messages of that key.
+/// If it has no ordering key, it inherits the old one, so that it does not overtake the other messages of that key.
 pub(crate) fn in_place_of(
     old: PeekedMessage,
     queue: &str,
@@ -124,11 +124,15 @@ pub(crate) fn in_place_of(
     let detail = correction_detail(old.peeked.message_id, &former.body);
     let former = former.properties;
     if new.key.is_none()
-        && let Some(former) = former.as_ref().filter(|given| !given.group_key.is_empty())
+        && let Some(former) = &former
+        && let Some(key) = key_hash(former.ordering_key())
     {
-        new.key = key_hash(&former.group_key);
+        new.key = Some(key);
         let properties = message.properties.get_or_insert_default();
         properties.group_key.clone_from(&former.group_key);
+        if let Some(extra) = former.extra.as_ref().filter(|extra| !extra.key.is_empty()) {
+            properties.extra.get_or_insert_default().key = extra.key.clone();
+        }
     }
     // A correction may keep the name of the old message's publisher, so that name needs no check.
     if let Some(extras) = &mut new.extras

@@ -6,9 +6,10 @@ use siphasher::sip128::{Hasher128, SipHasher13};
 use ticketrail_core::{DeduplicationHash, KeyHash};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_128};
 
-/// The hash of a `group_key`; `None` if the key is empty.
-pub(crate) fn key_hash(key: &str) -> Option<KeyHash> {
-    (!key.is_empty()).then(|| KeyHash::new(xxh3_64(key.as_bytes())))
+/// The hash of an ordering key; `None` if the key is empty.
+pub(crate) fn key_hash(key: impl AsRef<[u8]>) -> Option<KeyHash> {
+    let key = key.as_ref();
+    (!key.is_empty()).then(|| KeyHash::new(xxh3_64(key)))
 }
 
 /// The hash of a `deduplication_id`; `None` if the id is empty.

@@ -34,7 +34,7 @@ pub struct NewMessage {
     pub(crate) priority: u8,
     /// When the message becomes ready and when it expires, copied from `message`.
     pub(crate) timing: Timing,
-    /// The hash of the `group_key` in `message`.
+    /// The hash of the ordering key in `message`.
     pub(crate) key: Option<KeyHash>,
     /// The hash of its `deduplication_id`.
     pub(crate) deduplication_id: Option<DeduplicationHash>,
@@ -100,7 +100,7 @@ impl NewMessage {
             mandatory,
             priority,
             timing,
-            key: properties.and_then(|given| key_hash(&given.group_key)),
+            key: properties.and_then(|given| key_hash(given.ordering_key())),
             deduplication_id: properties
                 .and_then(|given| deduplication_hash(&given.deduplication_id)),
             message,
@@ -176,7 +176,31 @@ fn check(message: &v1::Message, body_bytes_max: usize) -> Result<(), Problem> {
         let must = format!("up to {max} bytes beside this body, it has {bytes}; {RAISE_LIMIT}");
         return Err(Problem::invalid_field("headers", must));
     }
-    message.properties.as_ref().map_or(Ok(()), properties)
+    let Some(given) = &message.properties else {
+        return Ok(());
+    };
+    properties(given)?;
+    check_record(given, message.body.len(), max - bytes)
+}
+
+/// Checks the properties of a Kafka record. Its key may take the room that the body and the headers leave.
+fn check_record(
+    given: &v1::Properties,
+    body_bytes: usize,
+    key_bytes_max: usize,
+) -> Result<(), Problem> {
+    let Some(extra) = &given.extra else {
+        return Ok(());
+    };
+    if extra.tombstone && body_bytes > 0 {
+        let must = "false for a message with a body";
+        return Err(Problem::invalid_field("properties.extra.tombstone", must));
+    }
+    if !extra.key.is_empty() && !given.group_key.is_empty() {
+        let must = "empty beside a `group_key`: a message has one ordering key";
+        return Err(Problem::invalid_field("properties.extra.key", must));
+    }
+    at_most(extra.key.len(), key_bytes_max, "properties.extra.key")
 }
 
 const RAISE_LIMIT: &str = "send less, or raise `limits.body_bytes_max` on the nodes";

@@ -37,6 +37,8 @@ pub(super) fn queue_changes(
         ..there.clone()
     };
     let mut differs: Vec<_> = with_target.differing(wanted).collect();
+    // Partitions cannot be removed, and Kafka's tools may have added some since the file was written.
+    differs.retain(|one| *one != Setting::Partitions || wanted.partitions > there.partitions);
     if there.dead_letter != wanted.dead_letter {
         differs.push(Setting::DeadLetter);
     }
@@ -103,6 +105,7 @@ fn queue_setting(setting: Setting, settings: &QueueSettings) -> Option<String> {
             Deduplication::Window => "window".to_owned(),
             Deduplication::UntilDone => "until_done".to_owned(),
         },
+        Setting::Partitions => number.unwrap_or(1).to_string(),
         Setting::DeduplicationWindow if number.is_none() => DEFAULT.to_owned(),
         _ => match setting.descriptor().form {
             Form::Duration(_) => or_none(number, duration),

@@ -110,6 +110,7 @@ impl Client {
             ("delivery_delay", settings.delivery_delay.is_some()),
             ("no_isolation", settings.no_isolation),
             ("max_priority", settings.max_priority.is_some()),
+            ("partitions", settings.partitions.is_some()),
             ("rabbitmq_rules", settings.rabbitmq_rules),
         ];
         self.check_settings_of_0_4_0(&newer).await

@@ -272,7 +272,8 @@ impl ConsumerBuilder {
     ///
     /// # Errors
     ///
-    /// `QUEUE_NOT_FOUND`, `QUEUE_IS_EXCLUSIVE`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `NOT_A_STREAM` or `INVALID_FIELD`, at once.
+    /// `QUEUE_NOT_FOUND`, `QUEUE_IS_EXCLUSIVE`, `GROUP_REQUIRED`, `GROUP_NOT_FOUND`, `WRONG_GROUP_TYPE`,
+    /// `NOT_A_STREAM` or `INVALID_FIELD`, at once.
     /// `TLS_FAILED` if the handshake fails with every node.
     /// An outage is an error only with [`give_up_after`](Self::give_up_after) or without [`wait_for_ready`](Self::wait_for_ready).
     pub async fn start(self) -> Result<Consumer> {

@@ -171,8 +171,9 @@ impl Ledger {
         let waiting = || self.buffer.iter().map(|(_, delivery, _)| delivery);
         let chosen = waiting().position(is_chosen)?;
         // Take the oldest message with the chosen group key: another thread may have freed the key after the search skipped that message.
-        let group_key = self.buffer[chosen].1.group_key();
-        let of_that_key = |other: &Delivery| group_key.is_some() && other.group_key() == group_key;
+        let group_key = self.buffer[chosen].1.ordering_key();
+        let of_that_key =
+            |other: &Delivery| group_key.is_some() && other.ordering_key() == group_key;
         let place = waiting().take(chosen).position(of_that_key);
         let place = place.unwrap_or(chosen);
         let (key, delivery, _) = self.buffer.remove(place)?;

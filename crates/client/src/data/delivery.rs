@@ -81,6 +81,12 @@ impl Delivery {
         (!key.is_empty()).then_some(key)
     }
 
+    /// As [`group_key`](Self::group_key), but it also returns the binary or long key of a Kafka record.
+    pub fn ordering_key(&self) -> Option<&[u8]> {
+        let key = self.message.properties()?.ordering_key();
+        (!key.is_empty()).then_some(key)
+    }
+
     /// Its [deduplication id](Message::deduplication_id), if it has one.
     pub fn deduplication_id(&self) -> Option<&str> {
         let id = self.message.properties()?.deduplication_id.as_str();

@@ -53,7 +53,7 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `ALREADY_EXISTS` (the settings that differ are the [violations](Error::violations)), `QUEUE_NOT_FOUND`, `NOT_A_STREAM`,
+    /// `ALREADY_EXISTS` (the settings that differ are the [violations](Error::violations)), `QUEUE_NOT_FOUND`, `NOT_A_STREAM`, `WRONG_GROUP_TYPE`,
     /// `POSITION_OUT_OF_RANGE`, `INVALID_FIELD`, `TOO_MANY_QUEUES`; and the errors common to all calls: see [`Error`].
     pub async fn create_group(
         &self,

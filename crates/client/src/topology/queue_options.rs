@@ -246,6 +246,13 @@ impl QueueOptions {
         self
     }
 
+    /// The number of partitions that Kafka's clients see in a stream: 1..10,000; default 1. It can only grow. A declaration without it
+    /// fits a stream with any number.
+    pub fn partitions(mut self, partitions: u64) -> Self {
+        self.settings.partitions = Some(partitions);
+        self
+    }
+
     /// Adds a label, which is set even if the queue already exists. The queue's other labels are kept.
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
         self.labels.insert(key.into(), text.into());

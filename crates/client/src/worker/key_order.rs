@@ -21,16 +21,16 @@ const DOUBT_MIN: Duration = Duration::from_secs(120);
 pub(super) struct KeyOrder(Arc<Mutex<Keys>>);
 
 struct Keys {
-    busy: HashSet<Box<str>>,
+    busy: HashSet<Box<[u8]>>,
     /// The keys whose last message ended without an ack, and when it ended. Their next lease must be confirmed by the cluster.
-    in_doubt: HashMap<Box<str>, Instant>,
+    in_doubt: HashMap<Box<[u8]>, Instant>,
     swept: Instant,
 }
 
 /// A guard for exclusive work on a key. If it is dropped without [`acknowledged`](Turn::acknowledged), the key's next lease must be confirmed.
 pub(super) struct Turn {
     order: KeyOrder,
-    key: Box<str>,
+    key: Box<[u8]>,
     was_in_doubt: bool,
     is_acknowledged: bool,
 }
@@ -46,13 +46,13 @@ impl KeyOrder {
 
     /// Whether no handler is working on this delivery's key. True if the delivery has no key.
     pub(super) fn is_free(&self, delivery: &Delivery) -> bool {
-        let key = delivery.group_key();
+        let key = delivery.ordering_key();
         key.is_none_or(|key| !self.lock().busy.contains(key))
     }
 
     /// Marks the delivery's key as busy until the returned guard is dropped. Returns `None` if the delivery has no key.
     pub(super) fn take_turn(&self, delivery: &Delivery) -> Option<Turn> {
-        let key: Box<str> = delivery.group_key()?.into();
+        let key: Box<[u8]> = delivery.ordering_key()?.into();
         let mut keys = self.lock();
         keys.busy.insert(key.clone());
         Some(Turn {

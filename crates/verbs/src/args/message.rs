@@ -146,7 +146,7 @@ pub(crate) struct Consume {
     /// The command gets these variables: TICKETRAIL_MESSAGE_ID, TICKETRAIL_DELIVERY_COUNT, TICKETRAIL_QUEUE, TICKETRAIL_GROUP,
     /// TICKETRAIL_OFFSET, TICKETRAIL_EXCHANGE, TICKETRAIL_ROUTING_KEY, TICKETRAIL_REPLY_TO, TICKETRAIL_CORRELATION_ID,
     /// TICKETRAIL_CONTENT_TYPE, TICKETRAIL_GROUP_KEY, TICKETRAIL_DEDUPLICATION_ID, TICKETRAIL_RECEIPT,
-    /// TICKETRAIL_PROGRESS_NOTE and TICKETRAIL_HEADER_<KEY>. It also gets
+    /// TICKETRAIL_PROGRESS_NOTE and TICKETRAIL_HEADER_<KEY>, except those that are too large for the environment. It also gets
     /// TICKETRAIL_NAMESPACE and TICKETRAIL_ENDPOINTS, so `ticketrail` in the command uses the same cluster and namespace.
     ///
     /// With TLS it gets TICKETRAIL_CA (the file's path, or else the text) and any TICKETRAIL_SERVER_NAME. If the CA comes from a context

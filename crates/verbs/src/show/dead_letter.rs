@@ -186,7 +186,7 @@ fn properties(properties: &Properties) -> Vec<String> {
         ),
         ("ttl", duration(properties.ttl.as_ref()).map(show_duration)),
         ("content type", text(&properties.content_type)),
-        ("key", text(&properties.group_key)),
+        ("key", text(&properties.ordering_key_text())),
         ("deduplication id", text(&properties.deduplication_id)),
         ("correlation id", text(&properties.correlation_id)),
         ("reply to", text(&properties.reply_to)),

@@ -42,8 +42,8 @@ pub(crate) fn table(keys: &[WaitingKey], clock: Clock) -> String {
 
 /// Formats a message's group key, as in `key customer-12`; `None` if it has no key.
 pub(super) fn of_message(properties: Option<&Properties>) -> Option<String> {
-    let key = &properties?.group_key;
-    (!key.is_empty()).then(|| format!("key {}", name(key)))
+    let key = properties?.ordering_key_text();
+    (!key.is_empty()).then(|| format!("key {}", name(&key)))
 }
 
 /// A line for each setting that is not the default.

@@ -98,7 +98,7 @@ pub(crate) fn delivery_block(delivery: &Delivery) -> String {
     lines.extend(origin.map(|origin| format!("  {origin}")));
     if let Some(properties) = delivery.message().properties() {
         let texts = [
-            ("key", &properties.group_key),
+            ("key", &properties.ordering_key_text()),
             ("deduplication id", &properties.deduplication_id),
             ("reply to", &properties.reply_to),
             ("correlation id", &properties.correlation_id),
@@ -183,7 +183,10 @@ fn origin(exchange: &str, routing_key: &str) -> Option<String> {
 
 /// A line for each extra property that is set.
 pub(super) fn extra_lines(properties: &Properties) -> impl Iterator<Item = String> + use<> {
-    extra_json(properties).into_iter().map(|(key, value)| {
+    let mut extra = extra_json(properties);
+    // The ordering key has a line of its own.
+    extra.retain(|field, _| field != "key" && field != "key_encoding");
+    extra.into_iter().map(|(key, value)| {
         let shown = value.as_str().map_or_else(|| value.to_string(), name);
         format!("  {}: {shown}", key.replace('_', " "))
     })
@@ -195,6 +198,8 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
     let mut remarks = Vec::from_iter(origin(&peeked.exchange, &peeked.routing_key));
     remarks.extend(priority(&message));
     remarks.extend(key::of_message(message.properties()));
+    let extra = message.properties().and_then(|all| all.extra.as_ref());
+    remarks.extend(extra.and_then(|extra| extra.tombstone.then(|| "tombstone".to_owned())));
     let expires_at = peeked.expires_at.as_ref();
     remarks.extend(
         expires_at.map(|time| format!("expires in {}", units::show_about(clock.until(time)))),

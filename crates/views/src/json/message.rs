@@ -140,6 +140,7 @@ pub fn extra_json(properties: &Properties) -> Map<String, Value> {
     let Some(extra) = &properties.extra else {
         return Map::new();
     };
+    let (key, key_encoding) = (!extra.key.is_empty()).then(|| encoded(&extra.key)).unzip();
     without_nulls([
         ("content_encoding", text(&extra.content_encoding).into()),
         ("message_id", text(&extra.message_id).into()),
@@ -148,6 +149,10 @@ pub fn extra_json(properties: &Properties) -> Map<String, Value> {
         ("user_id", text(&extra.user_id).into()),
         ("timestamp", extra.timestamp.into()),
         ("transient", extra.transient.then_some(true).into()),
+        ("key", key.into()),
+        ("key_encoding", key_encoding.into()),
+        ("tombstone", extra.tombstone.then_some(true).into()),
+        ("record_time_ms", extra.record_time_ms.into()),
     ])
 }
 

@@ -193,6 +193,14 @@ pub static SETTINGS: &[Setting] = &[
         form: form(9, "Keeps all messages forever", "", ""),
         ..BLANK
     },
+    Setting {
+        name: "partitions", flag: "--partitions", owners: &[Stream], field: Count(access!(partitions)),
+        help: "The number of partitions that Kafka's clients see in a stream: 1 to 10000. It can only grow [default for a new stream: 1]",
+        shown: Some(("partitions", "{}")),
+        listed: Some("partitions {}"),
+        form: form(16, "Partitions", "1", "for Kafka's clients; the number can only grow"),
+        ..BLANK
+    },
 ];
 
 #[rustfmt::skip]

@@ -137,7 +137,6 @@ async fn of_lists(cluster: &Cluster) {
     invalid(list(|l| l.max_keys = Some(0)).await, "max_keys");
     invalid(list(|l| l.max_keys = Some(1_001)).await, "max_keys");
     invalid(list(|l| l.order = 77).await, "order");
-    invalid(list(|l| l.key = "k".repeat(129)).await, "key");
     let missing = list(|l| l.queue = "nowhere".to_owned()).await;
     refused(missing, Code::NotFound, "QUEUE_NOT_FOUND", "");
     cluster.queue_with("bad-stream", stream_settings()).await;

@@ -34,7 +34,7 @@ class KeyedLeases(Leases):
             known = len(self.waiting)
             super().add(deliveries)
             for job in islice(self.waiting, known, None):
-                job.group_key = job.message.group_key
+                job.group_key = job.message.group_key or job.message.extra.key.decode(errors="surrogateescape")
             if self.doubted:
                 self.ring()
 

@@ -35,6 +35,9 @@ fn advice(role: Role, name: &str) -> &'static str {
         (Role::WorkQueue, "keep_forever") => {
             "absent for a work queue, which deletes acknowledged messages: create a queue of the kind STREAM"
         }
+        (Role::WorkQueue | Role::Group, "partitions") => {
+            "absent here: only a stream has partitions"
+        }
         (Role::WorkQueue, _) => "absent for a work queue",
         (Role::Stream, "message_ttl") => {
             "absent for a stream: `max_age` says how long it keeps messages"

@@ -46,7 +46,7 @@ impl Ledger {
             if cancelled.contains(&key) {
                 delivery.set_cancelled();
             }
-            match delivery.was_cancelled() && delivery.group_key().is_none() {
+            match delivery.was_cancelled() && delivery.ordering_key().is_none() {
                 true => self.release(key, delivery.receipt().clone(), Asker::None),
                 false => self.buffer.push_back((key, delivery, arrived)),
             }

@@ -12,6 +12,10 @@ use crate::queues::source::Source;
 use crate::show::message::{header_text, receipt};
 
 const PASSWORD_FILE: &str = "TICKETRAIL_PASSWORD_FILE";
+/// Linux starts no program with a longer variable.
+const VARIABLE_BYTES_MAX: usize = 128 << 10;
+/// The room for a message's variables: half of what Linux allows for all variables and arguments by default.
+const VARIABLES_BYTES_MAX: usize = 1 << 20;
 
 /// Sets the environment variables of `command`. They may include the token or password itself only if `with_secret` is set.
 pub(super) fn set(
@@ -53,6 +57,7 @@ pub(super) fn set(
     let note = delivery
         .progress()
         .and_then(|progress| progress.note.clone());
+    let key = properties.ordering_key_text();
     let values: [String; OF_A_MESSAGE.len()] = [
         delivery.message_id().to_string(),
         source.queue.clone(),
@@ -64,7 +69,7 @@ pub(super) fn set(
         properties.reply_to,
         properties.correlation_id,
         properties.content_type,
-        properties.group_key,
+        key,
         properties.deduplication_id,
         receipt(delivery.receipt()),
         note.unwrap_or_default(),
@@ -72,8 +77,15 @@ pub(super) fn set(
     let own = OF_A_MESSAGE.map(str::to_owned).into_iter().zip(values);
     let headers = message.headers();
     let headers = headers.map(|(key, value)| (header_name(key), header_text(&value)));
-    // Skip values with a zero byte, which an environment variable cannot hold. The message itself is unchanged.
-    command.envs(own.chain(headers).filter(|(_, text)| !text.contains('\0')));
+    // Skip what the environment cannot hold, or the command would not start. The message itself is unchanged.
+    let mut room = VARIABLES_BYTES_MAX;
+    for (name, text) in own.chain(headers) {
+        let bytes = name.len() + text.len() + "=\0".len() + size_of::<usize>();
+        if bytes <= room.min(VARIABLE_BYTES_MAX) && !text.contains('\0') {
+            room -= bytes;
+            command.env(name, text);
+        }
+    }
 }
 
 /// How a command inherits this process's login. Secrets are withheld by default, since commands and their children may log their variables.
