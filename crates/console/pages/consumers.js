@@ -148,9 +148,14 @@ function workersTable(consumers) {
     ["Since", "whole", (one) => clock(one.since)],
     ["Delivered", "number", (one) => count(one.delivered)],
   ];
-  return scroll("consumers", h("table", { class: "workers" },
+  return plainTable("consumers", columns, consumers);
+}
+
+/** @template T @param {string} label @param {[string, string | null, (row: T) => any][]} columns title, class and cell @param {T[]} rows */
+export function plainTable(label, columns, rows) {
+  return scroll(label, h("table", { class: "workers" },
     h("thead", {}, h("tr", {}, columns.map(([title, kind]) => h("th", { scope: "col", class: kind }, title)))),
-    h("tbody", {}, consumers.map((one) => h("tr", {}, columns.map(([, kind, cell]) => h("td", { class: kind }, cell(one))))))));
+    h("tbody", {}, rows.map((one) => h("tr", {}, columns.map(([, kind, cell]) => h("td", { class: kind }, cell(one))))))));
 }
 
 /** A lease knows its session, or the connection of its call of Receive. @param {Holder} holder @param {Consumer[]} consumers */

@@ -25,6 +25,7 @@ export function groupTable(ofOneStream) {
   /** @type {Map<string, import("./live.js").Kept>} */
   let streams = new Map();
   const name = (/** @type {Group} */ one) => [h("a", { href: groupPath(one.namespace, one.name, one.group.name), title: one.group.name }, named(one.group.name)),
+    one.group.has_positions && h("small", {}, " (Kafka)"),
     !ofOneStream && h("small", {}, " of ", queueLink(one.namespace, one.name))];
   const place = (/** @type {Group} */ one) => {
     const stream = streams.get(keyOf(one));

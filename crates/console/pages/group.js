@@ -2,10 +2,11 @@
 
 import { charts } from "./chart.js";
 import { workersSection } from "./consumers.js";
-import { action, confirmed, go, h, named, path, refill } from "./dom.js";
+import { action, confirmed, fill, go, h, named, path, refill } from "./dom.js";
 import { about, count, many, rate } from "./format.js";
 import { queueLink } from "./forms.js";
 import { lagSeconds } from "./group-table.js";
+import { memberTable, partitionTable } from "./kafka-group.js";
 import { keysSection } from "./keys.js";
 import { lettersLink } from "./letter-groups.js";
 import { groupsOf, queueOf, watch } from "./live.js";
@@ -19,6 +20,7 @@ import { get, poll, post } from "./server.js";
 import { givenUp, settingsForm } from "./settings.js";
 
 /** @typedef {{namespace: string, queue: string, group: string}} GroupName */
+/** @typedef {{actions?: Element, sections: any[], show: (group: any) => unknown, close?: () => void}} Parts what depends on the type of the group */
 
 const LOOK_EVERY_MS = 2_000;
 
@@ -28,29 +30,37 @@ const COUNTS = {
   acknowledged: "acknowledged", redelivered: "redelivered", dead_lettered_out: "dead letters out", expired: "expired", dropped: "dropped",
   cut: "lost to retention", replayed: "replayed", skipped: "skipped",
 };
+const KAFKA_COUNTS = { ready: "waiting", acknowledged: "committed", cut: "lost to retention", replayed: "replayed", skipped: "skipped" };
 
 /** @param {string} namespace @param {string} stream @param {string} name @param {URLSearchParams} params @returns {import("./app.js").Page} */
 export function groupPage(namespace, stream, name, params) {
   const of = { namespace, queue: stream, group: name };
-  const [state, refusal, picture, counts, fate] = [h("p", { class: "state" }), h("div"), h("div", { class: "one-lane" }), h("dl", { class: "counts" }), h("p")];
-  const [needs, workers, lines, pause, settings] = [needList(), workersSection(of), charts(), pauseButton(of), settingsForm(of, "group")];
-  const keys = keysSection(of);
-  let isLedToKeys = location.hash === "#keys";
+  const [state, refusal, picture, whole, type] = [h("p", { class: "state" }), h("div"), h("div", { class: "one-lane" }), h("div"), h("span", {}, "a group")];
+  const [needs, lines] = [needList(), charts()];
   /** Where the form would move it. @type {number | null} */
   let target = null;
+  /** They are made when the group's type is known. @type {Parts & {hasPositions: boolean} | null} */
+  let parts = null;
+  let isClosed = false;
+
+  /** @param {boolean} hasPositions */
+  function build(hasPositions) {
+    parts?.close?.();
+    const made = (hasPositions ? kafkaParts : leaseParts)(of, seek, lines.element, params);
+    fill(type, hasPositions ? "a Kafka group" : "a group");
+    fill(whole, h("div", { class: "queue-head" }, state, h("p", { class: "bar" }, made.actions, action("Delete the group…", () => remove(of), { refused: lacks("operate", of) }))),
+      needs.element, h("h2", {}, "Position"), picture, laneLegend(), made.sections);
+    return { ...made, hasPositions };
+  }
 
   async function look() {
     try {
       const group = await get("group", of);
-      pause.show(group);
-      settings.show(group.settings);
-      refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(group.stats[key])))));
-      refill(fate, givenUp(namespace, group.settings, "group"), " ", deadLetters(of, group));
+      if (isClosed) return;
+      if (!parts || parts.hasPositions !== group.has_positions) parts = build(group.has_positions);
       refill(refusal);
       whole.hidden = false;
-      await keys.show(group.stats);
-      if (isLedToKeys) keys.element.scrollIntoView();
-      isLedToKeys = false;
+      await parts.show(group);
     } catch (error) {
       const isGone = ["GROUP_NOT_FOUND", "NOT_A_STREAM", "QUEUE_NOT_FOUND", "NAMESPACE_NOT_FOUND"].includes(error.reason);
       refill(refusal, h("p", { class: isGone ? null : "bad" }, isGone ? "There is no such group now." : error.message));
@@ -70,17 +80,65 @@ export function groupPage(namespace, stream, name, params) {
     target = offset;
     now();
   });
-  const whole = h("div", {},
-    h("div", { class: "queue-head" }, state, h("p", { class: "bar" }, pause.element, action("Delete the group…", () => remove(of), { refused: lacks("operate", of) }))), needs.element,
-    h("h2", {}, "Position"), picture, laneLegend(), seek,
-    h("h2", {}, "Consumers"), workers.element, keys.element,
-    h("h2", {}, "Activity"), lines.element, counts,
-    h("h2", {}, "Dead letters"), fate,
-    h("h2", {}, "Unfinished messages"), messageList(of, params),
-    h("h2", {}, "Settings"), settings.element);
-  const title = h("h1", {}, named(name), " ", h("small", {}, "a group of ", queueLink(namespace, stream), namespace !== "default" && [", in ", named(namespace)]));
-  const closes = [watch(now), poll(LOOK_EVERY_MS, look), workers.close, lines.close];
-  return { title: `${name} of ${stream}`, element: h("section", {}, title, refusal, whole), close: () => closes.forEach((close) => close()) };
+  const title = h("h1", {}, named(name), " ", h("small", {}, type, " of ", queueLink(namespace, stream), namespace !== "default" && [", in ", named(namespace)]));
+  const closes = [watch(now), poll(LOOK_EVERY_MS, look), lines.close];
+  const close = () => {
+    isClosed = true;
+    [...closes, parts?.close].forEach((one) => one?.());
+  };
+  return { title: `${name} of ${stream}`, element: h("section", {}, title, refusal, whole), close };
+}
+
+/** @param {GroupName} of @param {Element} seek @param {Element} activity @param {URLSearchParams} params @returns {Parts} */
+function leaseParts(of, seek, activity, params) {
+  const [workers, keys, pause, settings] = [workersSection(of), keysSection(of), pauseButton(of), settingsForm(of, "group")];
+  const [counts, fate] = [h("dl", { class: "counts" }), h("p")];
+  let isLedToKeys = location.hash === "#keys";
+  return {
+    actions: pause.element,
+    sections: [seek,
+      h("h2", {}, "Consumers"), workers.element, keys.element,
+      h("h2", {}, "Activity"), activity, counts,
+      h("h2", {}, "Dead letters"), fate,
+      h("h2", {}, "Unfinished messages"), messageList(of, params),
+      h("h2", {}, "Settings"), settings.element],
+    async show(group) {
+      pause.show(group);
+      settings.show(group.settings);
+      refill(counts, countList(COUNTS, group.stats));
+      refill(fate, givenUp(of.namespace, group.settings, "group"), " ", deadLetters(of, group));
+      await keys.show(group.stats);
+      if (isLedToKeys) keys.element.scrollIntoView();
+      isLedToKeys = false;
+    },
+    close: workers.close,
+  };
+}
+
+/** @param {GroupName} of @param {Element} seek @param {Element} activity @returns {Parts} */
+function kafkaParts(of, seek, activity) {
+  const [partitions, members, counts, settings] = [h("div"), h("div"), h("dl", { class: "counts" }), settingsForm(of, "kafka_group")];
+  const [movable, inUse] = [h("div", {}, seek), h("p", { class: "note" }, "To move the group, stop its consumers first.")];
+  return {
+    sections: [movable, inUse,
+      h("h2", {}, "Partitions"), partitions,
+      h("h2", {}, "Members"), members,
+      h("h2", {}, "Activity"), activity, counts,
+      h("h2", {}, "Settings"), settings.element],
+    show(group) {
+      movable.hidden = group.stats.consumers > 0;
+      inUse.hidden = !movable.hidden;
+      refill(partitions, partitionTable(group));
+      refill(members, memberTable(group));
+      refill(counts, countList(KAFKA_COUNTS, group.stats));
+      settings.show(group.settings);
+    },
+  };
+}
+
+/** @param {Record<string, string>} names @param {Record<string, number>} stats */
+function countList(names, stats) {
+  return Object.entries(names).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(stats[key]))));
 }
 
 /** @param {import("./live.js").Group} group */
@@ -102,9 +160,11 @@ function deadLetters(of, { stats, settings }) {
 
 /** @param {GroupName} of */
 async function remove(of) {
-  const { next_offset: next, lag, stats: { parked, consumers } } = await get("group", of);
+  const { next_offset: next, lag, has_positions: hasPositions, stats: { parked, consumers } } = await get("group", of);
   const question = ["Delete the group ", named(of.group), ` with its position at offset ${count(next)}${parked > 0 ? ` and ${many(parked, "parked message")}` : ""}? This cannot be undone.`,
-    lag > 0 && ` It has not finished ${many(lag, "message")}.`, consumers > 0 && ` This cancels ${many(consumers, "consumer")}.`, " The stream keeps its messages."];
+    lag > 0 && ` It has not finished ${many(lag, "message")}.`,
+    consumers > 0 && (hasPositions ? " Its members keep running, and their next commit creates it again." : ` This cancels ${many(consumers, "consumer")}.`),
+    " The stream keeps its messages."];
   if (!await confirmed(question, "Delete it")) return;
   await post("group/delete", of);
   go(path("streams", of.namespace, of.queue));

@@ -18,7 +18,7 @@ import { me } from "./rights.js";
  * @property {Kept} [stream] only of a stream
  */
 /** @typedef {{first_offset: number, end_offset: number, messages: number, first_at: number | null, last_at: number | null}} Kept what a stream keeps */
-/** @typedef {{name: string, next_offset: number, oldest_pending_offset: number, lag: number, pending_at: number | null}} Place a group on its stream */
+/** @typedef {{name: string, next_offset: number, oldest_pending_offset: number, lag: number, pending_at: number | null, has_positions: boolean}} Place a group on its stream */
 /** @typedef {Queue & {group: Place}} Group its `name` is that of its stream */
 /**
  * @typedef {object} ClusterNode

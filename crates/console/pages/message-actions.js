@@ -82,7 +82,7 @@ function correct(placed, message, isLetter, done) {
   isLetter && message.source_group ? h("p", {}, "The corrected message gets a new id, and takes the place of the original in ", readerName(message.source_queue, message.source_group),
     ". If you name a queue, it goes to the end of that one instead; in a stream, all groups then get it.")
   : h("p", {}, "This message is deleted, and the corrected one gets a new id and goes to the end of ", isLetter ? "that queue" : named(placed.queue), ".",
-    message.group_key && message.state === "parked" && " If this one blocks its ordering key and the queue stays the same, the corrected one is the next of that key."),
+    (message.group_key ?? message.extra?.key) && message.state === "parked" && " If this one blocks its ordering key and the queue stays the same, the corrected one is the next of that key."),
   action(isLetter ? "Send it again" : "Replace it", send, { class: "primary", refused: lacks("operate", placed) }));
 }
 

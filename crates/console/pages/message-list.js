@@ -95,6 +95,7 @@ export function messageItem(of, message, withQueue = false) {
     withQueue && [" in ", queueLink(of.namespace, of.queue)],
     h("small", {}, ` offset ${message.offset}, ${message.state}, ${clock(message.published_at)}${tries}`,
       message.group_key && [", ordering key ", named(message.group_key)],
+      message.extra?.tombstone && ", a tombstone",
       message.reason && [`, ${death(message.reason)} in `, readerName(message.source_queue, message.source_group)], " ",
       named(headers.length > HEADERS_CHARS_MAX ? `${headers.slice(0, HEADERS_CHARS_MAX)}…` : headers)),
     message.failures && h("div", { class: "failed" }, failureWords(message.failures)),

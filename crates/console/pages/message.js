@@ -110,7 +110,7 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
 export function headerList(message) {
   const properties = [["content type", message.content_type], ["priority", message.priority], ["correlation id", message.correlation_id], ["reply to", message.reply_to],
     ["ordering key", message.group_key], ["deduplication id", message.deduplication_id],
-    ...Object.entries(message.extra ?? {}).map(([key, value]) => [key.replace("_", " "), value])];
+    ...Object.entries(message.extra ?? {}).map(([key, value]) => [key.replaceAll("_", " "), value])];
   const pairs = [...properties.filter(([, value]) => value !== undefined), ...message.header_texts.map((/** @type {Header} */ { key, text }) => [key, text])];
   if (pairs.length === 0) return h("p", {}, "None.");
   return h("dl", { class: "pairs" }, pairs.map(([key, value]) => h("div", {}, h("dt", {}, named(key)), h("dd", {}, named(String(value))))));

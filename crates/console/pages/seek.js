@@ -32,8 +32,8 @@ export function seekForm(of, params, ontarget) {
   /** The question has the counts of this moment: the group has gone on since the form showed them. @param {import("./position.js").Position} to */
   async function move(to) {
     const [would, group] = await Promise.all([seek(to, true), get("group", of)]);
-    const leases = "Its leases end, so work that is in progress may be done twice. Other groups are not affected.";
-    const question = [`Move the group, so that it continues ${place(would)}? ${counts(would)} ${leases}`,
+    const also = group.has_positions ? "Its position changes in every partition." : "Its leases end, so work that is in progress may be done twice.";
+    const question = [`Move the group, so that it continues ${place(would)}? ${counts(would)} ${also} Other groups are not affected.`,
       warnings(group, would).map((words) => h("p", { class: "bad" }, words)), !await isUndoable(would) && h("p", {}, NO_UNDO)];
     if (!await confirmed(question, "Move it now")) return;
     // The group has worked on while the question was open.

@@ -13,7 +13,7 @@ import { SETTINGS, WORDS } from "./setting-table.js";
 export { queueActions } from "./queue-actions.js";
 
 /** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], owners: Owner[], empty: string | null, hint: string | null}} Setting */
-/** @typedef {"queue" | "stream" | "group"} Owner what has settings */
+/** @typedef {"queue" | "stream" | "group" | "kafka_group"} Owner what has settings */
 /** @typedef {{fields: Element[], read: () => any, write: (value: any) => void}} Control */
 /** @typedef {Record<string, any>} Settings as the console's server names them; null is the default */
 
@@ -110,7 +110,7 @@ export function settingsForm(of, owner = "queue") {
   fields.element.addEventListener("input", () => fill(plan));
   return {
     element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change retention" : "Edit settings"),
-      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(owner === "group" ? "operate" : "configure", of) }), plan)),
+      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(of.group ? "operate" : "configure", of) }), plan)),
     /** Shows them, unless somebody is changing them. */
     show(settings) {
       fields.catchUp();
@@ -150,7 +150,7 @@ export function newSettings(namespace, owner) {
 
 /** The controls of all settings, and the sentence on their effect. @param {string} namespace @param {Owner} owner */
 function settingsFields(namespace, owner) {
-  const own = SETTINGS.filter((setting) => setting.owners.includes(owner));
+  const own = SETTINGS.filter((setting) => (owner === "kafka_group" ? setting.name === "idle_expiry_seconds" : setting.owners.includes(owner)));
   const controls = new Map(own.map((setting) => [setting.name, control(namespace, setting)]));
   const element = h("div", { class: "form" }, Array.from(controls.values(), (one) => one.fields));
   /** @returns {Settings} */
@@ -165,6 +165,7 @@ function settingsFields(namespace, owner) {
     knewQueues = knowsQueues();
     const settings = read();
     if (owner === "stream") return h("p", {}, retention(settings));
+    if (owner === "kafka_group") return h("p", {}, "Kafka's consumers handle failures themselves, so the group has no other settings.");
     deliveries?.setAttribute("placeholder", `${defaultDeliveries(settings) || "no limit"}, by default`);
     // With a target, rejected messages go there whatever this says.
     controls.get("on_reject")?.fields[0].toggleAttribute("hidden", settings.dead_letter !== null);

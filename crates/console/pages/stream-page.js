@@ -36,7 +36,7 @@ export function streamPage(namespace, name) {
       if (!queue.stream) return queueOf(namespace, name)?.stream ? undefined : redirect(path("queues", namespace, name));
       settings.show(queue.settings);
       labels.show(queue.labels);
-      refill(keeps, retention(queue.settings));
+      refill(keeps, retention(queue.settings), queue.settings.partitions > 1 && ` Kafka's clients see ${count(queue.settings.partitions)} partitions, which share its retention.`);
       refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))));
       refill(refusal);
       whole.hidden = false;

@@ -49,6 +49,7 @@ const FILES: &[(&str, &str)] = files![
     "icon.svg",
     "import.js",
     "jobs.js",
+    "kafka-group.js",
     "keys.js",
     "knobs.js",
     "labels.js",

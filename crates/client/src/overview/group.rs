@@ -25,6 +25,8 @@ pub struct GroupRow {
     pub next_offset: u64,
     /// The offset of the oldest message counted in `lag`.
     pub oldest_pending_offset: u64,
+    /// Whether it is a group of Kafka's consumers, which commit positions and lease nothing.
+    pub has_positions: bool,
     /// The fields that a group shares with a work queue. `row.name` is the stream's name; all other fields describe the group.
     pub row: QueueRow,
 }
@@ -47,6 +49,7 @@ impl GroupRow {
             lag_time: from_proto(group.lag_time).unwrap_or_default(),
             next_offset: group.next_offset,
             oldest_pending_offset: group.oldest_pending_offset,
+            has_positions: group.has_positions,
             row: row(queue, &group.stats.unwrap_or_default()),
         }
     }

@@ -100,16 +100,26 @@ async fn change_settings(shared: UserState, Json(mut wanted): Json<Change>) -> A
     let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
     let group = (!wanted.of.group.is_empty()).then(|| shared.group(&wanted.of));
     let of_queue = client.get_queue(name).await?.settings.unwrap_or_default();
-    let now = match &group {
-        Some(group) => group.get().await?.settings.unwrap_or_default(),
-        None => of_queue.clone(),
+    let (now, has_positions) = match &group {
+        Some(group) => {
+            let group = group.get().await?;
+            (group.settings.unwrap_or_default(), group.has_positions)
+        }
+        None => (of_queue.clone(), false),
     };
     settings::let_default_follow(&now, &mut wanted.settings);
     let mut changed = now.clone();
     let fields = settings::change(&mut changed, &wanted.settings)?;
     let deliveries = settings::deliveries_change(&now, &changed);
     let declared = declared(&wanted.of, of_queue, changed.clone());
-    let told = difference(&client, declared, deliveries).await?;
+    let told = match has_positions {
+        // No topology can declare such a group, so the cluster cannot plan its change.
+        true => update_of(
+            declared.name,
+            Vec::from_iter(settings::idle_expiry_change(&now, &changed)),
+        ),
+        false => difference(&client, declared, deliveries).await?,
+    };
     let loss = match wanted.preview {
         true => losses::of_settings(&shared, &wanted.of, &changed).await?,
         false => None,
@@ -165,13 +175,16 @@ async fn difference(
     // Replace the plan's `max_deliveries` entry with ours: the plan just says `default` instead of the effective number.
     let others = planned.flat_map(|change| change.settings);
     let others = others.filter(|setting| setting.name != settings::MAX_DELIVERIES);
-    let all: Vec<_> = others.chain(deliveries).collect();
-    Ok((!all.is_empty()).then(|| TopologyChange {
+    Ok(update_of(name, others.chain(deliveries).collect()))
+}
+
+fn update_of(name: String, settings: Vec<SettingChange>) -> Option<TopologyChange> {
+    (!settings.is_empty()).then(|| TopologyChange {
         kind: ChangeKind::Update.into(),
         subject: Some(Subject::Queue(name)),
-        settings: all,
+        settings,
         ..TopologyChange::default()
-    }))
+    })
 }
 
 async fn pause(shared: UserState, Json(of): Json<QueueName>) -> Answer {

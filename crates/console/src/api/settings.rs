@@ -3,7 +3,9 @@
 use serde_json::{Map, Value};
 use ticketrail_client::QueueSettings;
 use ticketrail_client::proto::SettingChange;
+use ticketrail_views::json::duration;
 use ticketrail_views::json::settings::set;
+use ticketrail_views::text::units::show_duration;
 
 use crate::http::answer::Refused;
 
@@ -31,6 +33,21 @@ pub(super) fn deliveries_change(
     };
     (deliveries(before) != deliveries(after)).then(|| SettingChange {
         name: MAX_DELIVERIES.to_owned(),
+        before: words(before),
+        after: words(after),
+    })
+}
+
+/// The change in the only setting that a group of Kafka's consumers has, if there is one.
+pub(super) fn idle_expiry_change(
+    before: &QueueSettings,
+    after: &QueueSettings,
+) -> Option<SettingChange> {
+    let words = |settings: &QueueSettings| {
+        duration(settings.idle_expiry.as_ref()).map_or_else(|| "none".to_owned(), show_duration)
+    };
+    (before.idle_expiry != after.idle_expiry).then(|| SettingChange {
+        name: "idle_expiry".to_owned(),
         before: words(before),
         after: words(after),
     })

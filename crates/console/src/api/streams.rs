@@ -101,7 +101,7 @@ async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<Re
 }
 
 async fn show(shared: UserState, Query(of): Query<QueueName>) -> Answer {
-    let fetch = async { Ok(Json(group::json(&shared.group(&of).get().await?))) };
+    let fetch = async { Ok(Json(group::detailed_json(&shared.group(&of).get().await?))) };
     shared.cache.answer(format!("group {of:?}"), fetch).await
 }
 

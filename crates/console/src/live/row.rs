@@ -81,6 +81,8 @@ pub(super) struct GroupPosition {
     lag: u64,
     /// When the group's oldest unfinished message was published, in milliseconds since 1970.
     pending_at: Option<u64>,
+    /// Whether it is a group of Kafka's consumers.
+    has_positions: bool,
 }
 
 impl Queue {
@@ -169,6 +171,7 @@ impl Queue {
             oldest_pending_offset: group.oldest_pending_offset,
             lag: group.lag,
             pending_at: (group.lag > 0).then(|| began(group.lag_time, at, known_at)),
+            has_positions: group.has_positions,
         };
         Self {
             group: Some(place),

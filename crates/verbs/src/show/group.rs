@@ -6,11 +6,12 @@ use ticketrail_views::text::units::{count_of, show_count};
 
 use super::{about, key, name, only_if, queue, quoted, time};
 
-pub(crate) use ticketrail_views::json::group::{json, seek_json};
+pub(crate) use ticketrail_views::json::group::{detailed_json, json, seek_json};
 
-const TITLES: [&str; 11] = [
+const TITLES: [&str; 12] = [
     "STREAM",
     "GROUP",
+    "TYPE",
     "#POSITION",
     "#LAG",
     "#LAG TIME",
@@ -22,7 +23,7 @@ const TITLES: [&str; 11] = [
     "STATE",
 ];
 
-/// A table of groups. The column for messages lost to retention is omitted if no group has lost any.
+/// A table of groups. The columns for Kafka's groups and for messages lost to retention are omitted if they are empty.
 pub(crate) fn table(
     groups: &[Group],
     with_stream: bool,
@@ -30,21 +31,30 @@ pub(crate) fn table(
 ) -> String {
     let rows = groups.iter().map(|group| {
         let stats = group.stats.unwrap_or_default();
+        let of_leases = |count| match group.has_positions {
+            true => "-".to_owned(),
+            false => show_count(count),
+        };
         [
             only_if(with_stream, || name(&group.stream)),
             name(&group.name),
+            only_if(group.has_positions, || "Kafka".to_owned()),
             show_count(group.next_offset),
             show_count(group.lag),
             lag_time(group),
-            show_count(stats.in_flight),
+            of_leases(stats.in_flight),
             stats.consumers.saturating_add(receivers(group)).to_string(),
-            show_count(stats.parked),
-            show_count(stats.dead_lettered_out),
+            of_leases(stats.parked),
+            of_leases(stats.dead_lettered_out),
             only_if(stats.cut > 0, || show_count(stats.cut)),
             state(group).to_owned(),
         ]
     });
-    super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["STREAM", "#CUT"])
+    super::table_of(
+        &TITLES,
+        &rows.collect::<Vec<_>>(),
+        &["STREAM", "TYPE", "#CUT"],
+    )
 }
 
 /// The names and values that `show` prints. `until` says what parked dead letters wait for, if their target refuses them.
@@ -57,13 +67,7 @@ pub(crate) fn pairs(
     let settings = group.settings.clone().unwrap_or_default();
     let gap = || ("", String::new());
     let count = |(what, count): (&'static str, u64)| (what, show_count(count));
-    let mut pairs = vec![
-        ("name", name(&group.name)),
-        ("stream", name(&group.stream)),
-        ("namespace", name(&group.namespace)),
-        ("state", state(group).to_owned()),
-    ];
-    pairs.extend(time(group.created_at.as_ref()).map(|created| ("created", created)));
+    let mut pairs = first_pairs(group);
     pairs.push(gap());
     pairs.extend(queue::settings_pairs(&settings, until));
     pairs.extend(Owner::Group.shown(&settings));
@@ -98,6 +102,18 @@ pub(crate) fn pairs(
     pairs
 }
 
+/// The lines with which `show` begins, for both types of group.
+pub(super) fn first_pairs(group: &Group) -> Vec<(&'static str, String)> {
+    let mut pairs = vec![
+        ("name", name(&group.name)),
+        ("stream", name(&group.stream)),
+        ("namespace", name(&group.namespace)),
+        ("state", state(group).to_owned()),
+    ];
+    pairs.extend(time(group.created_at.as_ref()).map(|created| ("created", created)));
+    pairs
+}
+
 /// Converts a group to a `Queue`, filling in the fields that the two have in common.
 pub(crate) fn as_queue(group: &Group) -> Queue {
     Queue {
@@ -128,7 +144,7 @@ pub(crate) fn in_sentence(queue: &str, group: &str) -> String {
     }
 }
 
-fn lag_time(group: &Group) -> String {
+pub(super) fn lag_time(group: &Group) -> String {
     about(
         (group.lag > 0)
             .then(|| group.lag_time.unwrap_or_default())
@@ -142,6 +158,7 @@ fn state(group: &Group) -> &'static str {
         (true, true) => "paused, keys held",
         (true, false) => "paused",
         (false, true) => "keys held",
+        (false, false) if group.rebalancing => "rebalancing",
         (false, false) => "open",
     }
 }

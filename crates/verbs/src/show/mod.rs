@@ -12,6 +12,7 @@ mod filter;
 pub(crate) mod found;
 pub(crate) mod group;
 pub(crate) mod job;
+pub(crate) mod kafka_group;
 pub(crate) mod key;
 pub(crate) mod labels;
 pub(crate) mod lease;

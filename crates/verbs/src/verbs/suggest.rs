@@ -49,12 +49,21 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: VerbHin
         "GROUP_NOT_FOUND" => group(error, may_create),
         "GROUP_REQUIRED" => group_required(error, verb.with_group),
         "NOT_A_STREAM" => Some(CREATE_STREAM.to_owned()),
+        "WRONG_GROUP_TYPE" => Some(wrong_group_type(error)),
         "USER_NOT_FOUND" => user(context, error, may_create).await,
         "QUOTA_EXCEEDED" | "QUEUE_FULL" | "QUEUE_TOO_SMALL" => quota(error),
         "NODE_NOT_FOUND" => members(context).await,
         _ => None,
     };
     failure.hints(hint)
+}
+
+fn wrong_group_type(error: &Error) -> String {
+    let stream = quoted(error.metadata("queue").unwrap_or("STREAM"));
+    format!(
+        "look at the messages with `ticketrail stream read {stream}`, or work on them in another group: ticketrail group create {stream} NAME \
+         --from earliest"
+    )
 }
 
 /// Whether the error has a name under this key.

@@ -1,10 +1,10 @@
 //! Consumer groups and the results of seeks as JSON.
 
 use serde_json::{Value, json};
-use ticketrail_client::proto::{Group, SeekGroupResponse};
+use ticketrail_client::proto::{Group, GroupMember, PartitionPosition, SeekGroupResponse};
 
 use super::queue::{active_consumer_json, failing_json, stats_json};
-use super::{seconds, settings, time};
+use super::{seconds, settings, text, time};
 
 /// A group with its position, its lag, its settings and its counts.
 pub fn json(group: &Group) -> Value {
@@ -16,6 +16,7 @@ pub fn json(group: &Group) -> Value {
         "etag": group.etag,
         "created_at": time(group.created_at.as_ref()),
         "paused": group.paused,
+        "has_positions": group.has_positions,
         "next_offset": group.next_offset,
         "oldest_pending_offset": group.oldest_pending_offset,
         "lag": group.lag,
@@ -27,6 +28,17 @@ pub fn json(group: &Group) -> Value {
     })
 }
 
+/// As [`json()`], with what only `GetGroup` tells of a group of Kafka's consumers.
+pub fn detailed_json(group: &Group) -> Value {
+    let mut object = json(group);
+    if group.has_positions {
+        object["rebalancing"] = group.rebalancing.into();
+        object["positions"] = group.positions.iter().map(position_json).collect();
+        object["members"] = group.members.iter().map(member_json).collect();
+    }
+    object
+}
+
 /// The result of a seek. `moved` is false for a dry run.
 pub fn seek_json(seek: &SeekGroupResponse) -> Value {
     json!({
@@ -36,5 +48,25 @@ pub fn seek_json(seek: &SeekGroupResponse) -> Value {
         "previous_offset": seek.previous_offset,
         "replayed": seek.replayed,
         "skipped": seek.skipped,
+    })
+}
+
+fn position_json(position: &PartitionPosition) -> Value {
+    json!({
+        "partition": position.partition,
+        "offset": position.offset,
+        "first_offset": position.first_offset,
+        "end_offset": position.end_offset,
+        "lag": position.lag,
+    })
+}
+
+fn member_json(member: &GroupMember) -> Value {
+    json!({
+        "member_id": member.member_id,
+        "instance_id": text(&member.instance_id),
+        "client_id": member.client_id,
+        "client_host": member.client_host,
+        "partitions": member.partitions,
     })
 }

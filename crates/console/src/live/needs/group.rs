@@ -3,6 +3,7 @@
 use ticketrail_views::overview::{GroupRow, QueueRow};
 use ticketrail_views::text::units::count_of;
 
+use super::kafka_group::KafkaGroupMemory;
 use super::queue::QueueMemory;
 use super::sentence::Sentence;
 use super::{Kind, Need, Snooze, Subject, Weight};
@@ -18,6 +19,7 @@ const LOSING_MS: u64 = 60_000;
 #[derive(Debug, Default)]
 pub(in crate::live) struct GroupMemory {
     queue: QueueMemory,
+    kafka: KafkaGroupMemory,
     /// How many messages the group had lost to retention or purges at the last poll, and when that count last rose.
     cut: Option<u64>,
     cut_at: Option<u64>,
@@ -41,7 +43,10 @@ impl GroupMemory {
         let is_near = retention_used(group, stream) >= NEAR_CUT;
         self.near_ms = is_near.then(|| self.near_ms.map_or(0, |ms| ms + passed_ms));
 
-        let mut needs = self.queue.note(&group.row, at, passed_ms);
+        let mut needs = match group.has_positions {
+            true => Vec::from_iter(self.kafka.note(group, at, passed_ms)),
+            false => self.queue.note(&group.row, at, passed_ms),
+        };
         if cut > 0 {
             let lost = count_of(cut, "message");
             let (weight, words) = match is_losing {
@@ -95,9 +100,11 @@ fn need(stream: &QueueRow, kind: Kind, weight: Weight, messages: u64, words: Str
 }
 
 fn name_the_group(need: &mut Need, group: &GroupRow) {
-    let lead = match need.kind {
-        Kind::Grows => "The lag of group ",
-        _ => "Group ",
+    let lead = match (need.kind, group.has_positions) {
+        (Kind::Grows, false) => "The lag of group ",
+        (Kind::Grows, true) => "The lag of Kafka group ",
+        (_, false) => "Group ",
+        (_, true) => "Kafka group ",
     };
     let lead = Sentence::default().says(lead).name(&group.name);
     need.sentence = lead.says(" of ").then(std::mem::take(&mut need.sentence));

@@ -63,6 +63,12 @@ impl Growth {
         self.long.note(now, LONG_MS);
         self.short.speed.or(self.long.speed)
     }
+
+    /// As [`Self::note`], for consumers that report their progress only now and then. Their backlog rises in most short periods.
+    pub(super) fn note_long(&mut self, now: Reading) -> Option<Speed> {
+        self.long.note(now, LONG_MS);
+        self.long.speed
+    }
 }
 
 impl Floors {

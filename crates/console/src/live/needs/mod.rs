@@ -7,6 +7,7 @@ mod drops;
 mod exchange;
 mod group;
 mod growth;
+mod kafka_group;
 mod nodes;
 mod queue;
 mod quota;

@@ -134,7 +134,7 @@ impl QueueMemory {
 }
 
 /// A queue's state at one poll, with the methods that build its alerts.
-struct QueueState<'a> {
+pub(super) struct QueueState<'a> {
     row: &'a QueueRow,
     /// The counts of dead letters and of other ready messages. Both exclude the messages of blocked keys, which have their own alert.
     letters: u64,
@@ -142,7 +142,7 @@ struct QueueState<'a> {
 }
 
 impl<'a> QueueState<'a> {
-    fn new(row: &'a QueueRow) -> Self {
+    pub(super) fn new(row: &'a QueueRow) -> Self {
         let stats = &row.stats;
         // Count dead letters from other queues only if nobody consumes this queue. Otherwise they are ordinary work.
         let arrived = match row.consumers > 0 || (stats.published > 0 && stats.acknowledged > 0) {
@@ -208,7 +208,7 @@ impl<'a> QueueState<'a> {
         self.need(Kind::HeldKeys, Weight::Grave, held, self.sentence(words))
     }
 
-    fn grows(&self, speed: Speed) -> Need {
+    pub(super) fn grows(&self, speed: Speed) -> Need {
         let (growth, done, unit) = speed.in_whole_numbers();
         let workers = self.its_workers("finishes", "finish");
         let [growth, done, came] = [growth, done, growth + done].map(show_count);
@@ -280,11 +280,17 @@ impl<'a> QueueState<'a> {
         }
     }
 
-    fn sentence(&self, words: String) -> Sentence {
+    pub(super) fn sentence(&self, words: String) -> Sentence {
         Sentence::about(&self.row.name).says(words)
     }
 
-    fn need(&self, kind: Kind, weight: Weight, messages: u64, sentence: Sentence) -> Need {
+    pub(super) fn need(
+        &self,
+        kind: Kind,
+        weight: Weight,
+        messages: u64,
+        sentence: Sentence,
+    ) -> Need {
         Need {
             messages,
             ..Need::new(kind, weight, Subject::queue(self.row), sentence)

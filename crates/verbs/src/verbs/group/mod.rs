@@ -130,6 +130,9 @@ async fn show(context: &Context, source: &Source) -> Result {
     let calls = source.calls(&context.client);
     let (group, workers) = tokio::join!(calls.get(), Workers::ask(context, Some(source)));
     let group = group?;
+    if group.has_positions {
+        return show_with_positions(context, group);
+    }
     if context.show.is_json() {
         return Ok(context.show.json(&object(&group, &workers))?);
     }
@@ -151,6 +154,15 @@ async fn show(context: &Context, source: &Source) -> Result {
     if stats.consumers > 0 {
         queue::tell_blocked(context, source, &as_queue).await;
     }
+    Ok(())
+}
+
+fn show_with_positions(context: &Context, group: GroupInfo) -> Result {
+    if context.show.is_json() {
+        return Ok(context.show.json(&show::group::detailed_json(&group))?);
+    }
+    context.show.line(&show::kafka_group::text(&group))?;
+    tell_cut(&[group]);
     Ok(())
 }
 
@@ -235,6 +247,7 @@ async fn delete(context: &Context, source: &Source, consent: Consent) -> Result 
     loss::tell(context, &losses);
     let create = format!("{} --from {offset}", source.command("create"));
     let advice = match offset == group.next_offset && parked == 0 {
+        _ if group.has_positions => "the next commit of a Kafka consumer creates it again; one that starts before then begins at its `auto.offset.reset`".to_owned(),
         true => format!("to continue where it was, add its settings to: {create}"),
         false => format!(
             "a new group would get every message from offset {offset} on, also those that this one had finished, and no earlier one: {create}"

@@ -64,6 +64,7 @@ fn group(group: &GroupRow) -> Value {
     let mut object = queue(&group.row);
     object["stream"] = group.row.name.as_str().into();
     object["name"] = group.name.as_str().into();
+    object["has_positions"] = group.has_positions.into();
     object["next_offset"] = group.next_offset.into();
     object["lag"] = group.lag.into();
     object["lag_seconds"] = group.lag_time.as_secs_f64().into();

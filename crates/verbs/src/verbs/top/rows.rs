@@ -47,6 +47,7 @@ fn cells(queue: &QueueRow, group: Option<&GroupRow>) -> (Vec<String>, Style) {
         ),
         None => (show::name(&queue.name), queue.oldest_ready_age),
     };
+    let has_positions = group.is_some_and(|group| group.has_positions);
     let cells = vec![
         name,
         queue
@@ -54,7 +55,10 @@ fn cells(queue: &QueueRow, group: Option<&GroupRow>) -> (Vec<String>, Style) {
             .map_or_else(String::new, |_| show_count(queue.stats.kept)),
         group.map_or_else(String::new, |group| show_count(group.lag)),
         delivering(show_count(queue.ready)),
-        delivering(show_count(queue.in_flight)),
+        match has_positions {
+            true => "-".to_owned(),
+            false => delivering(show_count(queue.in_flight)),
+        },
         show_count(queue.delayed),
         match queue.parked {
             0 => String::new(),
@@ -68,6 +72,7 @@ fn cells(queue: &QueueRow, group: Option<&GroupRow>) -> (Vec<String>, Style) {
             (true, true) => "paused, full",
             (true, false) => "paused",
             (false, true) => "full",
+            (false, false) if has_positions => "Kafka",
             (false, false) => "",
         }
         .to_owned(),
