@@ -138,6 +138,7 @@ pub use ticketrail_raft::HistogramCounts;
 pub use topology::explain_route::ExplainedRoute;
 pub use topology::outlines::QueueOutline;
 pub use topology::protocols::*;
+pub use topology::stream_outlines::{StreamOutline, StreamOutlines, StreamShape};
 pub use topology::{ApplyOptions, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo};
 pub use users::audit::{AuditPage, AuditQuery};
 pub use users::changes::{ChangedUser, Issued, NewUser};

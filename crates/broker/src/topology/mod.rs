@@ -6,6 +6,7 @@
 //! `reading` has the read-only calls, which use `describe` and `pages`.
 //! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves,
 //! and `outlines` those for a protocol that keeps its attributes in a queue's settings and labels.
+//! `stream_outlines` reads streams for a protocol that shows them as topics.
 //!
 //! Start at `queues`, or at `apply`.
 
@@ -35,6 +36,7 @@ mod reading;
 mod rights;
 mod schedules;
 mod setting_changes;
+pub(crate) mod stream_outlines;
 mod undeclared;
 
 pub use self::apply::ApplyOptions;

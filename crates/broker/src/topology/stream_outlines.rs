@@ -1,0 +1,150 @@
+//! Reads many streams behind one read barrier, for a protocol whose clients see them as topics with partitions.
+
+use ticketrail_core::command::CreateQueue;
+use ticketrail_core::limits::ROWS_PER_HOLD;
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::{Command, Labels, QueueId, QueueSettings, QueueView, Right, State};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use crate::access::Resource;
+use crate::broker::authorized::AuthorizedBroker;
+use crate::input::names::{Name, Namespace};
+
+/// What a stream shows as a topic.
+#[derive(Clone, Debug)]
+pub struct StreamOutline {
+    /// A stream that is created again gets a new id.
+    pub id: QueueId,
+    /// Its name.
+    pub name: String,
+    /// The settings that a topic has.
+    pub shape: StreamShape,
+    /// Its labels.
+    pub labels: Labels,
+    /// The size of its messages.
+    pub bytes: u64,
+}
+
+/// The partitions and the retention of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StreamShape {
+    /// At least 1.
+    pub partitions: u64,
+    /// How long it keeps a message.
+    pub max_age_ms: Option<u64>,
+    /// How much it keeps in all partitions together.
+    pub max_bytes: Option<u64>,
+}
+
+/// The streams of a namespace, with all changes that were confirmed before [`AuthorizedBroker::stream_outlines`].
+pub struct StreamOutlines<'a> {
+    broker: &'a AuthorizedBroker,
+    namespace: &'a str,
+}
+
+impl AuthorizedBroker {
+    /// Waits a moment for all nodes to know partitions.
+    ///
+    /// # Errors
+    /// The cluster is being upgraded.
+    pub async fn await_partitions(&self, deadline: Instant) -> Result<(), Problem> {
+        let sample = Command::CreateQueue(CreateQueue {
+            namespace: String::new(),
+            queue: String::new(),
+            settings: QueueSettings {
+                partitions: Some(2),
+                ..QueueSettings::default()
+            },
+        });
+        self.log().await_version(&sample, deadline).await
+    }
+
+    /// Catches up with the log, so that no stream and no partition seems to be missing.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn stream_outlines<'a>(
+        &'a self,
+        Namespace(namespace): Namespace<'a>,
+        deadline: Instant,
+    ) -> Result<StreamOutlines<'a>, Problem> {
+        self.log().read_barrier(deadline).await?;
+        Ok(StreamOutlines {
+            broker: self,
+            namespace,
+        })
+    }
+}
+
+impl StreamOutlines<'_> {
+    /// The stream with this name, on which the caller needs `right`.
+    ///
+    /// # Errors
+    /// The name is invalid; the caller lacks the right; not found; it is a work queue.
+    pub fn by_name(&self, name: &str, right: Right) -> Result<StreamOutline, Problem> {
+        let (namespace, name) = Name::new(self.namespace, name, "name")?.parts();
+        self.broker
+            .caller()
+            .check(right, Resource::name(namespace, name))?;
+        let look = |state: &State| Some(outline(state, &state.queue(namespace, name)?));
+        match self.broker.replica().with_state(look) {
+            Some(found) => found.ok_or_else(|| Problem::not_a_stream(namespace, name)),
+            None => Err(self.broker.not_found(namespace, name)),
+        }
+    }
+
+    /// The stream with this id, if the caller may watch it.
+    #[must_use]
+    pub fn by_id(&self, id: QueueId) -> Option<StreamOutline> {
+        let visibility = self.broker.visibility();
+        self.broker.replica().with_state(|state| {
+            let view = state
+                .queue_by_id(id)
+                .filter(|it| it.namespace == self.namespace)?;
+            outline(state, &view).filter(|_| visibility.sees(view.namespace, view.name))
+        })
+    }
+
+    /// All streams that the caller may watch, by name.
+    pub async fn all(&self) -> Vec<StreamOutline> {
+        let (visibility, mut all, mut after) =
+            (self.broker.visibility(), Vec::new(), None::<String>);
+        loop {
+            after = self.broker.replica().with_state(|state| {
+                let queues = visibility.queues(state, self.namespace, after.as_deref());
+                for (place, view) in queues.enumerate() {
+                    all.extend(outline(state, &view));
+                    if place == ROWS_PER_HOLD {
+                        return Some(view.name.to_owned());
+                    }
+                }
+                None
+            });
+            if after.is_none() {
+                return all;
+            }
+            tokio::task::yield_now().await;
+        }
+    }
+}
+
+impl From<&QueueSettings> for StreamShape {
+    fn from(settings: &QueueSettings) -> Self {
+        Self {
+            partitions: settings.partitions.unwrap_or(1),
+            max_age_ms: settings.max_age_ms,
+            max_bytes: settings.max_bytes,
+        }
+    }
+}
+
+fn outline(state: &State, view: &QueueView<'_>) -> Option<StreamOutline> {
+    view.stream.map(|_| StreamOutline {
+        id: view.id,
+        name: view.name.to_owned(),
+        shape: view.settings.into(),
+        labels: state.labels(&LabelsOf::Queue(view.id)),
+        bytes: view.bytes,
+    })
+}
