@@ -27,6 +27,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("amqp", &["core", "proto", "broker", "gateway", "rabbitmq"]),
     ("redis", &["core", "proto", "broker", "gateway"]),
     ("sqs", &["core", "proto", "broker", "gateway"]),
+    ("kafka", &["core", "proto", "broker", "gateway"]),
     (
         "server",
         &[
@@ -44,13 +45,13 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
         "cli",
         &[
             "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "redis", "sqs",
-            "server", "hints",
+            "kafka", "server", "hints",
         ],
     ),
 ];
 
 /// The crates that each serve one protocol to clients.
-const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs"];
+const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs", "kafka"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];

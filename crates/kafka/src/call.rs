@@ -1,0 +1,134 @@
+//! [`Call`]: what the handler of a request has at hand.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use ticketrail_broker::{AuthorizedBroker, Budget, Share};
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::limits::RETRY_AFTER;
+use ticketrail_gateway::listen::Connection;
+use ticketrail_gateway::runtime::Notices;
+use ticketrail_proto::error::Problem;
+use tokio::time::{Instant, timeout_at};
+
+use crate::addresses::{Addresses, Brokers, Origin};
+use crate::limits::{ANSWERS_BUDGET_BYTES, REQUESTS_BUDGET_BYTES, SMALL_FRAME_BYTES_MAX};
+use crate::settings::Settings;
+
+/// Refusals whose cause a client cannot be told, or does not show.
+pub(crate) static NOTICES: Notices = Notices::new("a request of a Kafka client is refused");
+
+/// What all connections of a node share.
+#[derive(Debug)]
+pub(crate) struct Port {
+    pub(crate) settings: Settings,
+    pub(crate) addresses: Addresses,
+    pub(crate) large_requests: Budget,
+    large_answers: Budget,
+}
+
+/// What all calls of a connection share.
+pub(crate) struct Session {
+    pub(crate) port: Arc<Port>,
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) connection: Arc<Connection>,
+    issued_member_id: Mutex<Option<String>>,
+    kept: Mutex<Vec<Share>>,
+}
+
+/// A request that has passed the gate. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Call {
+    pub(crate) broker: AuthorizedBroker,
+    pub(crate) session: Arc<Session>,
+    pub(crate) version: i16,
+    pub(crate) client_id: Arc<str>,
+    /// For calls of the broker. A request that names a time to wait may take longer.
+    pub(crate) deadline: Instant,
+}
+
+impl Port {
+    pub(crate) fn new(settings: Settings) -> Self {
+        Self {
+            addresses: Addresses::new(settings.shared_address.as_deref()),
+            settings,
+            large_requests: Budget::new(REQUESTS_BUDGET_BYTES),
+            large_answers: Budget::new(ANSWERS_BUDGET_BYTES),
+        }
+    }
+}
+
+impl Session {
+    pub(crate) fn new(port: Arc<Port>, gateway: Arc<Gateway>, connection: Arc<Connection>) -> Self {
+        Self {
+            port,
+            gateway,
+            connection,
+            issued_member_id: Mutex::default(),
+            kept: Mutex::default(),
+        }
+    }
+
+    /// The member id that this connection was last told to join with.
+    pub(crate) fn issued_member_id(&self) -> MutexGuard<'_, Option<String>> {
+        self.issued_member_id
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The shares that are returned when the current answer is written.
+    pub(crate) fn kept(&self) -> MutexGuard<'_, Vec<Share>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Call {
+    pub(crate) fn gateway(&self) -> &Arc<Gateway> {
+        &self.session.gateway
+    }
+
+    pub(crate) fn settings(&self) -> &Settings {
+        &self.session.port.settings
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        &self.settings().namespace
+    }
+
+    /// Keeps a share until the answer is written. Not for Produce, of which many are open at a time.
+    pub(crate) fn keep(&self, share: Share) {
+        self.session.kept().push(share);
+    }
+
+    /// Waits for the memory of an answer whose size depends on the state. Call it once, before the answer is built.
+    pub(crate) async fn reserve_answer(&self, bytes: usize) -> Result<(), Problem> {
+        if bytes > SMALL_FRAME_BYTES_MAX {
+            let share =
+                timeout_at(self.deadline, self.session.port.large_answers.take(bytes)).await;
+            self.keep(
+                share.map_err(|_| Problem::overloaded("bytes of large answers", RETRY_AFTER))?,
+            );
+        }
+        Ok(())
+    }
+
+    /// The brokers to tell this client.
+    pub(crate) async fn brokers(&self) -> Result<Brokers, Problem> {
+        self.session
+            .port
+            .addresses
+            .brokers(self.gateway(), self.origin())
+            .await
+    }
+
+    /// Notes that the client was sent to one of these brokers.
+    pub(crate) fn note_directed(&self, told: &Brokers) {
+        self.session
+            .port
+            .addresses
+            .note_directed(self.gateway(), self.origin(), told);
+    }
+
+    pub(crate) fn origin(&self) -> Origin<'_> {
+        Origin::new(&self.session.connection, &self.client_id)
+    }
+}

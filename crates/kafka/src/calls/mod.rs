@@ -1,0 +1,11 @@
+//! The handler of each call: from a decoded request to its response. `connection/table.rs` lists them.
+//!
+//! A handler that returns a `Problem` refuses its whole request.
+
+pub(crate) mod cluster;
+pub(crate) mod configs;
+pub(crate) mod metadata;
+mod operations;
+pub(crate) mod produce;
+pub(crate) mod topics;
+pub(crate) mod unsupported;

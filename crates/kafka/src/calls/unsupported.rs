@@ -1,0 +1,46 @@
+//! The features of Kafka that are not there. Each gets a code that clients do not retry, and a line in the log.
+//!
+//! A client never sends a call that ApiVersions does not list. So the call with which each feature begins is listed, and refused.
+//! No other is: admin clients would prefer ConsumerGroupDescribe to DescribeGroups.
+
+use crate::call::{Call, NOTICES};
+use crate::error::{Code, Error};
+use crate::wire::Request;
+
+const TRANSACTIONS: &str = "Kafka's transactions are not supported; remove `transactional.id`, and use an idempotent producer";
+const KIP_848: &str =
+    "the consumer group protocol of KIP-848 is not supported; set `group.protocol=classic`";
+const SHARE_GROUPS: &str = "share groups (KIP-932) are not supported; use a consumer group, or lease the records with `ticketrail group create`";
+const ACLS: &str = "Kafka's ACLs are not supported; give rights with `ticketrail user allow`";
+
+/// The error for a request with a transactional id. After any other code, librdkafka and aiokafka keep looking for a coordinator.
+pub(crate) fn transactions() -> Error {
+    logged(Code::TransactionalIdAuthorizationFailed, TRANSACTIONS)
+}
+
+pub(crate) async fn consumer_protocol<R: Request>(_: &Call, request: R) -> R::Response {
+    request.refuse(&logged(Code::UnsupportedVersion, KIP_848))
+}
+
+pub(crate) async fn share_groups<R: Request>(_: &Call, request: R) -> R::Response {
+    request.refuse(&logged(Code::UnsupportedVersion, SHARE_GROUPS))
+}
+
+pub(crate) async fn acls<R: Request>(_: &Call, request: R) -> R::Response {
+    request.refuse(&logged(Code::SecurityDisabled, ACLS))
+}
+
+/// The feature to which a call belongs that is not listed.
+pub(crate) fn feature_of(key: i16) -> Option<&'static str> {
+    match key {
+        24..=28 | 61 | 65 | 66 => Some(TRANSACTIONS),
+        69 => Some(KIP_848),
+        77..=79 | 83..=87 | 90..=92 => Some(SHARE_GROUPS),
+        _ => None,
+    }
+}
+
+fn logged(code: Code, text: &str) -> Error {
+    NOTICES.once(text);
+    Error::new(code, text)
+}

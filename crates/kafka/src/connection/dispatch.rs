@@ -1,0 +1,223 @@
+//! From a frame to its handler: the gate, the memory for the request, and what ends a call early.
+
+use std::sync::Arc;
+
+use ticketrail_broker::{CallKind, MessageShare, Share};
+use ticketrail_gateway::metrics::OpenCall;
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::timeout_at;
+
+use super::input::Frame;
+use super::table::{Manner, Row, TABLE, apis};
+use super::{Close, Connection};
+use crate::addresses::Addresses;
+use crate::call::{Call, NOTICES};
+use crate::calls::unsupported;
+use crate::error::{Error, Subject};
+use crate::limits::{FREE_ITEMS_MAX, ITEM_BYTES, ITEMS_MAX, SMALL_FRAME_BYTES_MAX, STRING_COPIES};
+use crate::login::with_client_settings;
+use crate::wire::{
+    Api, ApiVersionsRequest, Encode, Header, Malformed, ProduceRequest, Request, Writer,
+};
+
+impl Connection {
+    pub(super) async fn take(&mut self, Frame { bytes, share }: Frame) -> Result<(), Close> {
+        if self.has_raw_login && self.login.credentials().is_none() {
+            return self.take_raw_token(&bytes).await;
+        }
+        let header = Header::of(bytes).map_err(|why| malformed("a header", why))?;
+        if header.client_id != self.client_id.as_bytes() {
+            self.client_id = String::from_utf8_lossy(&header.client_id).into();
+            self.introduce();
+        }
+        let api = apis().find(|it| it.key == header.key);
+        let open = self
+            .session
+            .gateway
+            .calls
+            .begin(api.map_or("", |it| it.method));
+        let api = supported(api, &header)?;
+        if api.key == ProduceRequest::API.key {
+            return self.produce(header, share, open).await;
+        }
+        self.answer_all().await?;
+        match TABLE.iter().find(|row| row.api.key == api.key) {
+            Some(row) => self.run(row, &header, share, open).await?,
+            None => self.greet(&header, open).await?,
+        }
+        drop(header);
+        self.answer_all().await
+    }
+
+    /// Passes the gate.
+    pub(super) async fn admit(
+        &mut self,
+        method: &str,
+        kind: CallKind,
+        version: i16,
+    ) -> Result<Call, Problem> {
+        let Some(credentials) = self.login.credentials() else {
+            return Err(Problem::new(
+                Reason::NotLoggedIn,
+                "finish the SASL exchange before any other call",
+            ));
+        };
+        let (session, call) = (
+            &self.session,
+            ticketrail_gateway::Call::new(method, kind, credentials),
+        );
+        let broker = session
+            .gateway
+            .admit(&session.connection, &call)
+            .await
+            .map_err(noticed)?
+            .broker;
+        if !self.input.is_admitted {
+            broker
+                .await_partitions(call.deadline)
+                .await
+                .map_err(noticed)?;
+            self.input.is_admitted = true;
+        }
+        Ok(Call {
+            broker,
+            session: Arc::clone(session),
+            version,
+            client_id: Arc::clone(&self.client_id),
+            deadline: call.deadline,
+        })
+    }
+
+    pub(super) fn respond(&mut self, api: &Api, header: &Header, response: &dyn Encode) {
+        self.output.push(Writer::frame(
+            api,
+            header.version,
+            header.correlation_id,
+            response,
+        ));
+    }
+
+    async fn run(
+        &mut self,
+        row: &Row,
+        header: &Header,
+        share: Option<MessageShare>,
+        open: OpenCall,
+    ) -> Result<(), Close> {
+        let kind = match row.subject {
+            Subject::Reading | Subject::Cluster => CallKind::Read,
+            Subject::Writing | Subject::Topics => CallKind::Topology,
+            Subject::Groups => CallKind::Settle,
+        };
+        let call = match self.admit(row.api.method, kind, header.version).await {
+            Ok(call) => call,
+            Err(problem) => {
+                return self
+                    .refuse(row, header, &problem, FREE_ITEMS_MAX, open)
+                    .and(Err(Close));
+            }
+        };
+        let (gateway, waits) = (call.gateway(), row.manner == Manner::Waiting);
+        if row.manner != Manner::Anywhere {
+            Addresses::note_arrived(gateway, call.origin());
+        }
+        let (running, _, memory) = decode(&call, &row.api, header.rest.len(), |max| {
+            (row.start)(&call, header, max)
+        })
+        .await?;
+        // A call that waits must not hold the budget that the acknowledgements of other protocols need.
+        self.session.kept().extend(memory);
+        drop(share);
+        let problem = tokio::select! {
+            biased;
+            result = running => match result {
+                Ok(response) => {
+                    open.end(None);
+                    self.respond(&row.api, header, &*response);
+                    return Ok(());
+                }
+                Err(problem) => return self.refuse(row, header, &noticed(problem), ITEMS_MAX, open),
+            },
+            () = gateway.quorum_loss.begins() => gateway.lost_quorum(),
+            () = gateway.stopping.drains(), if waits => gateway.shutting_down(),
+            () = self.input.ended(), if waits => {
+                self.output.abandon();
+                return Ok(());
+            }
+        };
+        self.refuse(row, header, &problem, ITEMS_MAX, open)
+            .and(Err(Close))
+    }
+
+    fn refuse(
+        &mut self,
+        row: &Row,
+        header: &Header,
+        problem: &Problem,
+        items_max: usize,
+        open: OpenCall,
+    ) -> Result<(), Close> {
+        open.end(Some(problem));
+        let refusal = (row.refuse)(header, &Error::of(problem, row.subject), items_max);
+        self.respond(&row.api, header, &*refusal.ok_or(Close)?);
+        Ok(())
+    }
+}
+
+/// Decodes a request, and returns it with the number of its items. A large one first waits for a share that covers them and `bytes`.
+pub(super) async fn decode<T>(
+    call: &Call,
+    api: &Api,
+    bytes: usize,
+    attempt: impl Fn(usize) -> Result<(T, usize), Malformed>,
+) -> Result<(T, usize, Option<Share>), Close> {
+    if bytes <= SMALL_FRAME_BYTES_MAX {
+        match attempt(FREE_ITEMS_MAX) {
+            Ok((request, items)) => return Ok((request, items, None)),
+            Err(Malformed::TooManyItems) => {}
+            Err(why) => return Err(malformed(api.method, why)),
+        }
+    }
+    // The first pass only counts: a request that waits must not hold its items.
+    let (_, items) = attempt(ITEMS_MAX).map_err(|why| malformed(api.method, why))?;
+    let share = call
+        .session
+        .port
+        .large_requests
+        .take(STRING_COPIES * bytes + items * ITEM_BYTES);
+    let share = timeout_at(call.deadline, share).await.map_err(|_| Close)?;
+    let (request, _) = attempt(items).map_err(|why| malformed(api.method, why))?;
+    Ok((request, items, Some(share)))
+}
+
+pub(super) fn malformed(what: &str, why: Malformed) -> Close {
+    NOTICES.once(&format!(
+        "{what} cannot be read, and its connection is closed: {why}"
+    ));
+    Close
+}
+
+/// Logs a problem that an operator must solve, since most responses have no place for its text.
+pub(super) fn noticed(problem: Problem) -> Problem {
+    let problem = with_client_settings(problem);
+    if matches!(
+        problem.reason(),
+        Reason::NotLoggedIn | Reason::TlsRequired | Reason::NotYet | Reason::InvalidField
+    ) {
+        NOTICES.once(problem.message());
+    }
+    problem
+}
+
+/// Only ApiVersions has an answer for a version that we do not know.
+fn supported(api: Option<&'static Api>, header: &Header) -> Result<&'static Api, Close> {
+    match api {
+        Some(api) if api.versions.contains(&header.version) || api.key == ApiVersionsRequest::API.key => return Ok(api),
+        Some(Api { method, versions, .. }) => NOTICES.once(&format!(
+            "{method} is supported in versions {} to {} only; upgrade the client, or let it ask for the versions",
+            versions.start(), versions.end()
+        )),
+        None => NOTICES.once(unsupported::feature_of(header.key).unwrap_or("a call that ApiVersions does not list is not supported")),
+    }
+    Err(Close)
+}

@@ -1,0 +1,175 @@
+//! Reads frames, within bounds of size, memory and time.
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use ticketrail_broker::{CallBudgets, CallKind, MessageShare};
+use ticketrail_gateway::limits::{CALL_TIME_MAX, DEADLINE_DEFAULT, request_bytes_max};
+use ticketrail_gateway::listen::Accepted;
+use tokio::io::{AsyncReadExt, ReadHalf};
+use tokio::time::{Instant, timeout_at};
+
+use crate::call::{NOTICES, Session};
+use crate::limits::{
+    FRAME_BYTES_MAX, FRAME_PAUSE_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, READ_BYTES_MIN,
+    SMALL_FRAME_BYTES_MAX,
+};
+use crate::wire::{ProduceRequest, Request};
+
+const LENGTH_BYTES: usize = size_of::<i32>();
+
+/// A frame without its length.
+pub(super) struct Frame {
+    pub(super) bytes: Bytes,
+    /// A large frame has one.
+    pub(super) share: Option<MessageShare>,
+}
+
+pub(super) enum NoFrame {
+    /// The client sends a large frame or is idle, which it may only once it [`Input::is_admitted`].
+    NeedsAdmission,
+    /// The client has left, is too slow, or does not speak this protocol.
+    Ended,
+}
+
+pub(super) struct Input {
+    stream: ReadHalf<Accepted>,
+    buffer: BytesMut,
+    frame_bytes_max: usize,
+    pub(super) is_admitted: bool,
+    pub(super) publishes: CallBudgets,
+    others: CallBudgets,
+    large: Option<Large>,
+}
+
+/// A large frame that is being read.
+enum Large {
+    /// The future is kept, so that it keeps its place in line.
+    Waiting(BoxFuture<'static, MessageShare>, Instant),
+    Arriving(MessageShare, Instant),
+}
+
+impl Input {
+    pub(super) fn new(stream: ReadHalf<Accepted>, session: &Session) -> Self {
+        let (limits, own) = (session.gateway.limits, &session.connection.publish);
+        // These kinds wait for their share. A frame cannot be refused before it is read.
+        let budgets = |kind| CallBudgets::new(session.gateway.admission(), kind, Some(own));
+        Self {
+            stream,
+            buffer: BytesMut::new(),
+            frame_bytes_max: request_bytes_max(limits.batch_bytes_max, limits.body_bytes_max)
+                .max(FRAME_BYTES_MAX),
+            is_admitted: false,
+            publishes: budgets(CallKind::PublishStream),
+            others: budgets(CallKind::Consume),
+            large: None,
+        }
+    }
+
+    /// Cancel-safe.
+    pub(super) async fn next(&mut self) -> Result<Frame, NoFrame> {
+        if self.buffer.is_empty() {
+            let (wait, end) = match self.is_admitted {
+                true => (IDLE_MAX, NoFrame::Ended),
+                false => (IDLE_BEFORE_LOGIN_MAX, NoFrame::NeedsAdmission),
+            };
+            timeout_at(Instant::now() + wait, self.read(0))
+                .await
+                .map_err(|_| end)??;
+        }
+        let due = Instant::now() + CALL_TIME_MAX;
+        self.fill(LENGTH_BYTES, due).await?;
+        let length = (&self.buffer[..]).get_u32() as usize;
+        if length > SMALL_FRAME_BYTES_MAX {
+            return self.next_large(length, due).await;
+        }
+        self.fill(LENGTH_BYTES + length, due).await?;
+        self.buffer.advance(LENGTH_BYTES);
+        Ok(Frame {
+            bytes: self.buffer.split_to(length).freeze(),
+            share: None,
+        })
+    }
+
+    /// Resolves when the client has left, unless many unread requests hide that. They stay in the buffer.
+    pub(super) async fn ended(&mut self) {
+        while self.buffer.len() < SMALL_FRAME_BYTES_MAX {
+            if self.read(0).await.is_err() {
+                return;
+            }
+        }
+        std::future::pending().await
+    }
+
+    /// Discards all until the client leaves.
+    pub(super) async fn discard(&mut self) {
+        (self.large, self.buffer) = (None, BytesMut::new());
+        while self.read(SMALL_FRAME_BYTES_MAX).await.is_ok() {
+            self.buffer.clear();
+        }
+    }
+
+    async fn next_large(&mut self, length: usize, due: Instant) -> Result<Frame, NoFrame> {
+        if length > self.frame_bytes_max {
+            NOTICES.once(&format!(
+                "a frame claims more than {} bytes: lower the client's `max.request.size`. Or the client speaks another protocol, \
+                 or TLS to a node without a certificate",
+                self.frame_bytes_max
+            ));
+            return Err(NoFrame::Ended);
+        }
+        if !self.is_admitted {
+            return Err(NoFrame::NeedsAdmission);
+        }
+        if self.large.is_none() {
+            self.fill(SMALL_FRAME_BYTES_MAX, due).await?;
+            let budgets = match (&self.buffer[LENGTH_BYTES..]).get_i16() == ProduceRequest::API.key
+            {
+                true => self.publishes.clone(),
+                false => self.others.clone(),
+            };
+            self.large = Some(Large::Waiting(budgets.take(length).boxed(), due));
+        }
+        if let Some(Large::Waiting(share, due)) = &mut self.large {
+            let share = timeout_at(*due, share).await.map_err(|_| NoFrame::Ended)?;
+            self.large = Some(Large::Arriving(share, Instant::now() + DEADLINE_DEFAULT));
+        }
+        if let Some(Large::Arriving(_, due)) = self.large {
+            self.fill(LENGTH_BYTES + length, due).await?;
+        }
+        let Some(Large::Arriving(share, _)) = self.large.take() else {
+            unreachable!("the frame has arrived")
+        };
+        // The frame takes the whole allocation along, so that an idle connection does not keep it.
+        let rest = BytesMut::from(&self.buffer[LENGTH_BYTES + length..]);
+        let all = std::mem::replace(&mut self.buffer, rest).freeze();
+        Ok(Frame {
+            bytes: all.slice(LENGTH_BYTES..LENGTH_BYTES + length),
+            share: Some(share),
+        })
+    }
+
+    async fn fill(&mut self, bytes: usize, due: Instant) -> Result<(), NoFrame> {
+        while let missing @ 1.. = bytes.saturating_sub(self.buffer.len()) {
+            let due = due.min(Instant::now() + FRAME_PAUSE_MAX);
+            timeout_at(due, self.read(missing))
+                .await
+                .map_err(|_| NoFrame::Ended)??;
+        }
+        Ok(())
+    }
+
+    /// Reads up to the `missing` bytes of a frame, and the start of the next.
+    async fn read(&mut self, missing: usize) -> Result<(), NoFrame> {
+        let room = missing + READ_BYTES_MIN;
+        self.buffer.reserve(room);
+        match self
+            .stream
+            .read_buf(&mut (&mut self.buffer).limit(room))
+            .await
+        {
+            Ok(1..) => Ok(()),
+            _ => Err(NoFrame::Ended),
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! The limits of this crate, and the constraints between them.
+
+use std::time::Duration;
+
+/// A frame up to this size is read without a login and without a share of a budget. Of a larger one, this much must have arrived
+/// before it gets its share, so a length alone takes nothing from other clients.
+pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
+/// The largest frame, unless the node's limits for messages allow more. It is well above a batch's limit, so that a batch that is too
+/// large gets an error and not a closed connection.
+pub(crate) const FRAME_BYTES_MAX: usize = 16 << 20;
+/// The least room for which a connection asks its socket.
+pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
+/// How long a client may pause in the middle of a frame.
+pub(crate) const FRAME_PAUSE_MAX: Duration = Duration::from_secs(10);
+/// How long a connection may go without a request, as on Kafka. Clients close theirs after 9 minutes, or connect again.
+pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
+/// How long a connection may go without a request before it has passed the gate.
+pub(crate) const IDLE_BEFORE_LOGIN_MAX: Duration = Duration::from_secs(60);
+/// How long a closed connection waits for its client to close, too.
+pub(crate) const GOODBYE_WAIT_MAX: Duration = Duration::from_millis(500);
+
+/// The items in all arrays of a request.
+pub(crate) const ITEMS_MAX: usize = 1 << 16;
+/// A request with up to this many items needs no share of [`REQUESTS_BUDGET_BYTES`].
+pub(crate) const FREE_ITEMS_MAX: usize = 256;
+/// What an item is taken to need in memory, with its part of the answer.
+pub(crate) const ITEM_BYTES: usize = 512;
+/// A string is in memory this often: in the frame, in the decoded request, and in the answer.
+pub(crate) const STRING_COPIES: usize = 3;
+/// The memory for all large decoded requests of a node.
+pub(crate) const REQUESTS_BUDGET_BYTES: u32 = 128 << 20;
+/// The memory for all large answers of a node that describe its state.
+pub(crate) const ANSWERS_BUDGET_BYTES: u32 = 64 << 20;
+/// Bytes up to this size are copied into an answer. Larger ones are written from where they are.
+pub(crate) const COPIED_BYTES_MAX: usize = 2 << 10;
+/// The parts of an answer that one write takes.
+pub(crate) const PARTS_PER_WRITE: usize = 128;
+/// An error's text is cut to this length, since it may quote the request.
+pub(crate) const ERROR_CHARS_MAX: usize = 600;
+
+/// The unanswered Produce requests of a connection.
+pub(crate) const PIPELINED_REQUESTS_MAX: usize = 256;
+/// With this many bytes in unanswered Produce requests, a connection reads no further one.
+pub(crate) const PIPELINED_BYTES_MAX: usize = 8 << 20;
+
+/// The length of a topic's name, as on Kafka.
+pub(crate) const TOPIC_NAME_BYTES_MAX: usize = 249;
+/// The topics that one Metadata request creates. The client asks again for the others.
+pub(crate) const AUTO_CREATED_TOPICS_MAX: usize = 100;
+/// The partitions that one answer describes.
+pub(crate) const DESCRIBED_PARTITIONS_MAX: usize = 1_000_000;
+/// What a described partition is taken to need in memory.
+pub(crate) const DESCRIBED_PARTITION_BYTES: usize = 64;
+/// The topics whose settings one answer shows.
+pub(crate) const DESCRIBED_CONFIGS_MAX: usize = 4_000;
+/// What the described settings of a topic are taken to need in memory.
+pub(crate) const DESCRIBED_CONFIG_BYTES: usize = 16 << 10;
+/// The length of the value of a topic's setting.
+pub(crate) const CONFIG_VALUE_BYTES_MAX: usize = 64;
+
+const _: () = {
+    assert!(
+        STRING_COPIES * FRAME_BYTES_MAX + ITEMS_MAX * ITEM_BYTES <= REQUESTS_BUDGET_BYTES as usize
+    );
+    assert!(DESCRIBED_PARTITIONS_MAX * DESCRIBED_PARTITION_BYTES <= ANSWERS_BUDGET_BYTES as usize);
+    assert!(DESCRIBED_CONFIGS_MAX * DESCRIBED_CONFIG_BYTES <= ANSWERS_BUDGET_BYTES as usize);
+};
+
+/// How long the machine's routes and the addresses of its peer host are not read again.
+pub(crate) const NETWORK_FRESH: Duration = Duration::from_secs(10);
+/// Timeout for resolving this node's peer host.
+pub(crate) const LOOKUP_WAIT_MAX: Duration = Duration::from_secs(1);
+/// How long a client must ask for brokers without using one before that is logged.
+pub(crate) const STRANDED_AFTER: Duration = Duration::from_secs(10);
+/// How often it must ask meanwhile.
+pub(crate) const STRANDED_QUESTIONS_MIN: u32 = 5;
+/// After a longer pause, a client's questions are counted anew.
+pub(crate) const ASKING_PAUSE_MAX: Duration = Duration::from_secs(12);
+/// Maximum clients whose questions are counted.
+pub(crate) const ASKING_CLIENTS_MAX: u64 = 1_024;
+/// The pause between two warnings about addresses.
+pub(crate) const ADDRESS_LOG_PAUSE: Duration = Duration::from_secs(60);
+/// How much of a client id such a warning shows.
+pub(crate) const LOGGED_ID_CHARS_MAX: usize = 300;
