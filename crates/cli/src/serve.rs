@@ -9,12 +9,14 @@ use ticketrail_amqp::{Amqp, Management};
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_gateway::Protocol;
+use ticketrail_gateway::cluster::PortAddress;
 use ticketrail_gateway::listen::files::has_files_to_spare;
 use ticketrail_grpc::Grpc;
+use ticketrail_kafka::Kafka;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{
-    ConfigError, Listeners, RawAmqp, RawConfig, RawConsole, RawLog, RawMetrics, RawRedis, RawSqs,
-    RawTls, RunError, ServerConfig, standard_error,
+    ConfigError, KafkaConfig, Listeners, RawAmqp, RawConfig, RawConsole, RawKafka, RawLog,
+    RawMetrics, RawRedis, RawSqs, RawTls, RunError, ServerConfig, standard_error,
 };
 use ticketrail_sqs::Sqs;
 use ticketrail_verbs::args::Serve;
@@ -88,7 +90,28 @@ async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
         keep_encryption_attributes: sqs.keep_encryption_attributes,
     };
     open(&mut listeners, &sqs.listen, || Sqs::new(settings)).await?;
+    open_kafka(&mut listeners, config.kafka.clone()).await?;
     Ok(listeners)
+}
+
+/// Opens the ports for Kafka's clients. All nodes send clients to the first of them.
+async fn open_kafka(listeners: &mut Listeners, kafka: KafkaConfig) -> Result<(), RunError> {
+    let settings = ticketrail_kafka::Settings {
+        namespace: kafka.namespace,
+        auto_create_topics: kafka.auto_create_topics,
+        default_partitions: kafka.default_partitions,
+        default_retention: kafka.default_retention,
+        initial_rebalance_delay: kafka.initial_rebalance_delay,
+        position_retention: kafka.position_retention,
+        shared_address: kafka.shared_address,
+    };
+    let first = listeners.clients.len();
+    open(listeners, &kafka.listen, || Kafka::new(settings)).await?;
+    if let Some(listen) = kafka.listen.into_iter().next() {
+        let advertise = kafka.advertise;
+        listeners.clients[first].advertised = Some(PortAddress { listen, advertise });
+    }
+    Ok(())
 }
 
 /// Serves a protocol at each of its addresses, by clones that share their budgets. A closed port creates nothing.
@@ -225,6 +248,17 @@ fn written(args: Serve) -> RawConfig {
             url: args.sqs_url,
             signing_key_file: args.sqs_signing_key_file,
             keep_encryption_attributes: args.sqs_keep_encryption_attributes,
+        },
+        kafka: RawKafka {
+            listen: args.kafka_listen,
+            advertise: args.kafka_advertise,
+            shared_address: args.kafka_shared_address,
+            namespace: args.kafka_namespace,
+            auto_create_topics: args.kafka_auto_create_topics,
+            default_partitions: args.kafka_default_partitions,
+            default_retention_ms: args.kafka_default_retention_ms,
+            initial_rebalance_delay_ms: args.kafka_initial_rebalance_delay_ms,
+            position_retention_ms: args.kafka_position_retention_ms,
         },
         console: RawConsole {
             listen: args.console_listen,

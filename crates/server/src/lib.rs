@@ -31,10 +31,11 @@ mod run;
 mod tls;
 
 pub use config::{
-    AmqpConfig, Bootstrap, ConfigError, JoinMode, LogConfig, LogFormat, MetricsConfig,
-    OverloadLimits, RawAmqp, RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawRedis,
-    RawSnapshots, RawSqs, RawStop, RawTls, RawTracing, RawUsers, RedisConfig, ServerConfig,
-    Snapshots, SqsConfig, TlsConfig, UsersConfig, new_signing_key, new_token, setting_called,
+    AmqpConfig, Bootstrap, ConfigError, JoinMode, KafkaConfig, LogConfig, LogFormat, MetricsConfig,
+    OverloadLimits, RawAmqp, RawConfig, RawConsole, RawKafka, RawLimits, RawLog, RawMetrics,
+    RawRedis, RawSnapshots, RawSqs, RawStop, RawTls, RawTracing, RawUsers, RedisConfig,
+    ServerConfig, Snapshots, SqsConfig, TlsConfig, UsersConfig, new_signing_key, new_token,
+    setting_called,
 };
 pub use host::panics::end_at_a_panic;
 pub use host::standard_error;

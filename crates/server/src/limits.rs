@@ -72,6 +72,12 @@ pub(crate) const STOP_WAIT_DEFAULT: Duration = Duration::from_secs(10);
 pub(crate) const STOP_WAIT_MIN: Duration = Duration::from_secs(1);
 /// The longest configurable stop timeout.
 pub(crate) const STOP_WAIT_HARD: Duration = Duration::from_secs(600);
+/// How long a topic of Kafka's keeps its records by default.
+pub(crate) const TOPIC_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3_600);
+/// How long a new group of Kafka's waits for more members by default.
+pub(crate) const REBALANCE_DELAY_DEFAULT: Duration = Duration::from_secs(3);
+/// The longest configurable wait of a new group: the time that clients give a rebalance by default.
+pub(crate) const REBALANCE_DELAY_MS_HARD: u64 = 300_000;
 /// How long a stopping leader waits for a successor. It covers an election among the others, in case the
 /// chosen node does not take over.
 pub(crate) const HAND_OVER_MAX: Duration = Duration::from_millis(1_500);

@@ -134,6 +134,7 @@ fn is_key(text: &str) -> bool {
 fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
     let (messages, overload) = (&config.limits, &config.overload);
     let (bounds, snapshots) = (&overload.admission, &config.snapshots);
+    let kafka = &config.kafka;
     let stop_ms = config.stop_timeout.as_millis();
     BTreeMap::from([
         ("catch_up", config.catch_up.to_string()),
@@ -154,6 +155,23 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
         (
             "sqs.keep_encryption_attributes",
             config.sqs.keep_encryption_attributes.to_string(),
+        ),
+        ("kafka.namespace", kafka.namespace.clone()),
+        (
+            "kafka.auto_create_topics",
+            kafka.auto_create_topics.to_string(),
+        ),
+        (
+            "kafka.default_partitions",
+            kafka.default_partitions.to_string(),
+        ),
+        (
+            "kafka.default_retention_ms",
+            kafka.default_retention.unwrap().as_millis().to_string(),
+        ),
+        (
+            "kafka.initial_rebalance_delay_ms",
+            kafka.initial_rebalance_delay.as_millis().to_string(),
         ),
         ("limits.body_bytes_max", messages.body_bytes_max.to_string()),
         (
@@ -304,7 +322,7 @@ fn setting_of(flag: &str) -> String {
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
         Some((
-            section @ ("amqp" | "console" | "log" | "metrics" | "redis" | "sqs" | "tls"),
+            section @ ("amqp" | "console" | "kafka" | "log" | "metrics" | "redis" | "sqs" | "tls"),
             rest,
         )) => {
             format!("{section}.{rest}")

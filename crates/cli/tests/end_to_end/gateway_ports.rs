@@ -123,17 +123,22 @@ fn init_gives_nodes_on_one_machine_different_ports() {
     let folder = tempfile::tempdir().unwrap();
     let mut init = Command::new(PROGRAM);
     init.args(["init", "--nodes", "a,b,b:7410", "--amqp", "5672"]);
-    init.args(["--redis", "6379", "--sqs", "9324"]);
+    init.args(["--redis", "6379", "--sqs", "9324", "--kafka", "9092"]);
     let output = init.current_dir(&folder).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     for (id, host, place) in [(1, "a", 0), (2, "b", 0), (3, "b", 1)] {
         let file = folder.path().join(format!("ticketrail-{id}.toml"));
         let RawConfig {
-            amqp, redis, sqs, ..
+            amqp,
+            redis,
+            sqs,
+            kafka,
+            ..
         } = RawConfig::read(&file).unwrap();
         assert_eq!(amqp.listen, Some(format!("{host}:{}", 5672 + place)));
         assert_eq!(redis.listen, Some(format!("{host}:{}", 6379 + place)));
         assert_eq!(sqs.listen, Some(format!("{host}:{}", 9324 + place)));
+        assert_eq!(kafka.listen, Some(format!("{host}:{}", 9092 + place)));
         assert_eq!(sqs.signing_key_file, None);
         assert_eq!(amqp.management_listen, None);
     }

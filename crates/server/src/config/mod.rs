@@ -3,6 +3,7 @@
 
 mod amqp;
 mod join_mode;
+mod kafka;
 mod mistake;
 mod names;
 mod overload;
@@ -19,6 +20,7 @@ mod validated;
 pub use amqp::{AmqpConfig, RawAmqp};
 pub use join_mode::{Bootstrap, JoinMode};
 pub(crate) use join_mode::{member_text, members};
+pub use kafka::{KafkaConfig, RawKafka};
 pub use names::setting_called;
 pub use overload::OverloadLimits;
 pub use raw::{RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawStop};

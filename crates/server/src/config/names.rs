@@ -3,13 +3,14 @@
 use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
-pub(super) const SECTIONS: [&str; 14] = [
+pub(super) const SECTIONS: [&str; 15] = [
     "",
     "tls",
     "users",
     "amqp",
     "redis",
     "sqs",
+    "kafka",
     "limits",
     "storage",
     "snapshots",

@@ -2,7 +2,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 
-use super::{ConfigError, RawAmqp, RawRedis, RawSnapshots, RawSqs, RawTls, RawTracing, RawUsers};
+use super::{
+    ConfigError, RawAmqp, RawKafka, RawRedis, RawSnapshots, RawSqs, RawTls, RawTracing, RawUsers,
+};
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
 /// one, a file another, and [`RawConfig::or`] lays them over each other.
@@ -57,6 +59,9 @@ pub struct RawConfig {
     /// The port for [the clients of Amazon SQS and SNS](migrating/sqs.md).
     #[serde(default)]
     pub sqs: RawSqs,
+    /// The port for [Kafka's clients](migrating/kafka.md).
+    #[serde(default)]
+    pub kafka: RawKafka,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: RawLimits,
@@ -210,6 +215,7 @@ impl RawConfig {
             },
             redis: self.redis.or(file.redis),
             sqs: self.sqs.or(file.sqs),
+            kafka: self.kafka.or(file.kafka),
             log: RawLog {
                 format: self.log.format.or(file.log.format),
                 filter: self.log.filter.or(file.log.filter),

@@ -11,6 +11,7 @@ use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 
 use super::amqp::AmqpConfig;
 use super::join_mode::{JoinMode, cluster_id};
+use super::kafka::KafkaConfig;
 use super::overload::{OverloadLimits, overload_limits};
 use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
 use super::redis::RedisConfig;
@@ -67,6 +68,8 @@ pub struct ServerConfig {
     pub redis: RedisConfig,
     /// The same for the clients of Amazon SQS and SNS, and the key behind their access keys.
     pub sqs: SqsConfig,
+    /// The port for Kafka's clients.
+    pub kafka: KafkaConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Maximum bytes of settled messages that stay on disk because they share a file with live ones.
@@ -232,6 +235,7 @@ impl RawConfig {
             amqp: self.amqp.validate()?,
             redis: self.redis.validate()?,
             sqs: self.sqs.validate()?,
+            kafka: self.kafka.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: setting!(storage.dead_bytes_max)
@@ -519,6 +523,10 @@ mod tests {
             (
                 |w| w.redis.namespace = Some(String::new()),
                 "`redis.namespace` must be the name of a namespace",
+            ),
+            (
+                |w| w.kafka.listen = Some("9092".into()),
+                "`kafka.listen` must be `host:port`",
             ),
             (
                 |w| w.sqs.listen = Some("9324".into()),

@@ -11,8 +11,8 @@ pub(crate) struct Protocol {
     pub(crate) title: &'static str,
     /// What its port serves, for help and comments.
     pub(crate) serves: &'static str,
-    /// Its URL scheme, which gains an `s` with TLS.
-    pub(crate) scheme: &'static str,
+    /// Its URL scheme, which gains an `s` with TLS. `None` if its clients take a bare address.
+    pub(crate) scheme: Option<&'static str>,
     /// The port at which its clients look by default.
     pub(crate) usual_port: u16,
     /// The section and the key of the setting that opens it.
@@ -20,12 +20,12 @@ pub(crate) struct Protocol {
 }
 
 /// The protocols of one section stand together.
-pub(crate) static PROTOCOLS: [Protocol; 4] = [
+pub(crate) static PROTOCOLS: [Protocol; 5] = [
     Protocol {
         flag: "amqp",
         title: "RabbitMQ clients",
         serves: "RabbitMQ's clients (AMQP 0-9-1)",
-        scheme: "amqp",
+        scheme: Some("amqp"),
         usual_port: 5672,
         setting: ("amqp", "listen"),
     },
@@ -33,7 +33,7 @@ pub(crate) static PROTOCOLS: [Protocol; 4] = [
         flag: "amqp-management",
         title: "RabbitMQ's HTTP API",
         serves: "the read-only part of RabbitMQ's HTTP API",
-        scheme: "http",
+        scheme: Some("http"),
         usual_port: 15_672,
         setting: ("amqp", "management_listen"),
     },
@@ -41,7 +41,7 @@ pub(crate) static PROTOCOLS: [Protocol; 4] = [
         flag: "redis",
         title: "Redis clients",
         serves: "Redis's lists and streams",
-        scheme: "redis",
+        scheme: Some("redis"),
         usual_port: 6379,
         setting: ("redis", "listen"),
     },
@@ -49,9 +49,17 @@ pub(crate) static PROTOCOLS: [Protocol; 4] = [
         flag: "sqs",
         title: "SQS and SNS clients",
         serves: "the clients of Amazon SQS and SNS",
-        scheme: "http",
+        scheme: Some("http"),
         usual_port: 9324,
         setting: ("sqs", "listen"),
+    },
+    Protocol {
+        flag: "kafka",
+        title: "Kafka clients",
+        serves: "Kafka's clients",
+        scheme: None,
+        usual_port: 9092,
+        setting: ("kafka", "listen"),
     },
 ];
 

@@ -43,8 +43,8 @@ impl Dev {
 /// environment overrides the file.
 ///
 /// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
-/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[sqs]`, `[console]` and `[metrics]`. --log-format and --log-level are
-/// `format` and `filter` in `[log]`.
+/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[console]` and `[metrics]`. --log-format and
+/// --log-level are `format` and `filter` in `[log]`.
 #[derive(Debug, Clone, Args)]
 pub struct Serve {
     /// The id of this node, from 1. Never use an id again after its data is lost
@@ -106,7 +106,7 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub reflection: Option<bool>,
     /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
-    /// `[amqp]`, `[redis]`, `[sqs]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
+    /// `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     pub config: Option<PathBuf>,
     /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
@@ -171,6 +171,50 @@ pub struct Serve {
     /// Accept SQS's attributes for encryption and return them, although nothing is encrypted on disk
     #[arg(long, env = "TICKETRAIL_SQS_KEEP_ENCRYPTION_ATTRIBUTES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub sqs_keep_encryption_attributes: Option<bool>,
+    /// The addresses to serve Kafka's clients on, separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_KAFKA_LISTEN", value_name = "LIST")]
+    pub kafka_listen: Option<String>,
+    /// This node's address as Kafka's clients are told it [default: the first of --kafka-listen]
+    #[arg(long, env = "TICKETRAIL_KAFKA_ADVERTISE", value_name = "HOST:PORT")]
+    pub kafka_advertise: Option<String>,
+    /// One address that leads Kafka's clients to all nodes, such as a load balancer [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_KAFKA_SHARED_ADDRESS",
+        value_name = "HOST:PORT"
+    )]
+    pub kafka_shared_address: Option<String>,
+    /// The namespace whose streams are Kafka's topics [default: default]
+    #[arg(long, env = "TICKETRAIL_KAFKA_NAMESPACE", value_name = "NAME")]
+    pub kafka_namespace: Option<String>,
+    /// Whether a Kafka topic is created at its first use [default: true]
+    #[arg(long, env = "TICKETRAIL_KAFKA_AUTO_CREATE_TOPICS", value_name = "BOOL")]
+    pub kafka_auto_create_topics: Option<bool>,
+    /// The partitions of a Kafka topic whose creator names no number [default: 1]
+    #[arg(long, env = "TICKETRAIL_KAFKA_DEFAULT_PARTITIONS", value_name = "N")]
+    pub kafka_default_partitions: Option<u32>,
+    /// The retention of a Kafka topic whose creator names none. -1 is for ever [default: 7 days]
+    #[arg(
+        long,
+        env = "TICKETRAIL_KAFKA_DEFAULT_RETENTION_MS",
+        value_name = "MS",
+        allow_negative_numbers = true
+    )]
+    pub kafka_default_retention_ms: Option<i64>,
+    /// How long a new Kafka group waits for more members [default: 3000]
+    #[arg(
+        long,
+        env = "TICKETRAIL_KAFKA_INITIAL_REBALANCE_DELAY_MS",
+        value_name = "MS"
+    )]
+    pub kafka_initial_rebalance_delay_ms: Option<u64>,
+    /// How long an unused Kafka group keeps its positions [default: for ever]
+    #[arg(
+        long,
+        env = "TICKETRAIL_KAFKA_POSITION_RETENTION_MS",
+        value_name = "MS"
+    )]
+    pub kafka_position_retention_ms: Option<u64>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
     /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]

@@ -96,7 +96,11 @@ pub(super) fn urls(ports: &[&GatewayPort], is_secure: bool) -> Vec<String> {
             .filter(|port| port.protocol.title == *title && port.addresses.is_ok());
         let numbers: Vec<_> = open.map(|port| port.number.to_string()).collect();
         let (first, others) = numbers.split_first()?;
-        let url = format!("{title}: {scheme}{secure}://127.0.0.1:{first}");
+        let url = match scheme {
+            Some(scheme) => format!("{title}: {scheme}{secure}://127.0.0.1:{first}"),
+            None if is_secure => format!("{title}: 127.0.0.1:{first} with TLS"),
+            None => format!("{title}: 127.0.0.1:{first}"),
+        };
         Some(match others {
             [] => url,
             others => format!("{url} (other nodes: {})", others.join(", ")),
@@ -140,7 +144,10 @@ mod tests {
 
     #[test]
     fn only_the_default_cluster_gets_the_usual_ports() {
-        assert_eq!(first_ports(7400, None).unwrap(), [5672, 15_672, 6379, 9324]);
+        assert_eq!(
+            first_ports(7400, None).unwrap(),
+            [5672, 15_672, 6379, 9324, 9092]
+        );
         assert!(first_ports(8400, None).unwrap().is_empty());
     }
 
