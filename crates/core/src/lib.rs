@@ -17,7 +17,7 @@
 //! | `collections` | maps and ranges that track their changes |
 //! | `command` | the commands; their comments are the specification |
 //! | `messages` | what a queue contains |
-//! | `context` | what all queues share while an entry is applied: clocks, sessions, timers, messages, status records, events |
+//! | `context` | what all queues share while an entry is applied: clocks, sessions, timers, messages, status records, members, positions, events |
 //! | `group` | who gets the messages of a queue: their states, leases, and the line of consumers |
 //! | `queue` | one queue, which joins its messages and its group: grants, capacity, rate, expiry |
 //! | `exchanges` | bindings, and the route of a message |
@@ -74,7 +74,14 @@ pub use data::history::{Death, DeathReason, History, Route};
 pub use data::id::*;
 pub use data::job::{JobPlace, JobRow, JobState, JobTask};
 pub use data::labels::{Labelled, Labels};
+pub use data::membership::{
+    GroupName, GroupPhase, MemberProfile, MemberRef, MemberRefusal, MemberRow, MembershipRow,
+};
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
+pub use data::partitions::{
+    KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey, SequenceRow,
+    SequencedBatch,
+};
 pub use data::permission::{Permission, Right, pattern_matches};
 pub use data::places::{End, Located, TimedOffset};
 pub use data::quota::{Quota, QuotaUse};

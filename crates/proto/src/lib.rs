@@ -16,6 +16,7 @@
 //! | `access_key` | the id of an access key, and what the state keeps of it |
 //! | `scram` | what the state keeps of a token or password for SCRAM |
 //! | `settings` | the table that joins the public, the stored and the core's form of each setting of a queue |
+//! | `batch` | Kafka's record batches, which are stored as they came, and their records as messages |
 //! | `stored` | commands, entries and rows as bytes, and back |
 //! | `public` | values of the core in the form that clients get |
 //! | `error` | refusals, in a client's words |
@@ -26,6 +27,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 pub mod access_key;
+pub mod batch;
 #[doc(hidden)]
 pub mod checklist;
 pub mod error;

@@ -70,7 +70,7 @@ impl Counts {
     /// Records the latency of a command that arrived at `since` and has now been applied on this node.
     pub(crate) fn note_confirm(&self, command: &Command, since: Instant) {
         let histogram = match command {
-            Command::Publish(_) | Command::Push(_) => &self.publishes,
+            Command::Publish(_) | Command::Push(_) | Command::Produce(_) => &self.publishes,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => &self.publishes,
             Command::Settle(_)
             | Command::SettleWithOutput(_)

@@ -22,7 +22,7 @@ pub(crate) enum Lane {
 impl Lane {
     pub(crate) fn of(command: &Command) -> Self {
         match command {
-            Command::Publish(_) => Self::Publish,
+            Command::Publish(_) | Command::Produce(_) => Self::Publish,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => Self::Publish,
             Command::Push(push) if !push.publish.runs.is_empty() => Self::Publish,
             Command::SettleWithOutput(output) if output.bytes > SMALL_OUTPUT_BYTES_MAX => {

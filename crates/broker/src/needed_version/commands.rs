@@ -7,8 +7,9 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
     ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, RELEASE_0_4_0, SCHEDULES,
-    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, RELEASE_0_4_0,
+    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
+    USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -31,6 +32,7 @@ const AN_ID: Needs = since(DEDUPLICATION, "`message.properties.deduplication_id`
 const A_MODE: Needs = since(SESSION_MODES, "consuming over AMQP");
 const LONG_TTL: Needs = since(RABBITMQ_RULES, "`message.properties.ttl` above a year");
 const A_SCHEDULE: Needs = since(SCHEDULES, "a schedule");
+const OVER_KAFKA: Needs = since(PARTITIONS, "a change over the Kafka port");
 const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// The state machine versions that a command needs. Formatted as a table, with one command per line.
@@ -99,6 +101,17 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::DeleteFromStream(DeleteFromStream { namespace: _, stream: _, messages: _ })
         | Command::Expire(Expire { namespace: _, queue: _, after_ms: _, when: ExpireWhen { unset: _, later: _, sooner: _ } })
         | Command::AcknowledgePending(AcknowledgePending { namespace: _, stream: _, group: _, messages: _ }) => OVER_REDIS,
+        Command::Produce(Produce { namespace: _, stream: _, partition: _, count: _, bytes: _, max_time_ms: _, has_keys: _, sequence: _ })
+        | Command::TrimPartitions(TrimPartitions { namespace: _, stream: _, starts: _ })
+        | Command::LoadKeys(LoadKeys { stream: _, first: _, keys: _ })
+        | Command::UnloadKeys(UnloadKeys { stream: _, first: _, count: _ })
+        | Command::JoinGroup(JoinGroup { group: _, member: _, is_new: _, protocol_type: _, profile: _, session_ms: _, gather_ms: _ })
+        | Command::SyncGroup(SyncGroup { group: _, member: _, assignments: _ })
+        | Command::RenewMember(RenewMember { group: _, member: _, session_ms: _ })
+        | Command::LeaveGroup(LeaveGroup { group: _, member: _ })
+        | Command::DeleteMembership(DeleteMembership { group: _ })
+        | Command::CommitPositions(CommitPositions { group: _, member: _, stream: _, positions: _, idle_expiry_ms: _ })
+        | Command::DeletePositions(DeletePositions { group: _, stream: _, partitions: _ }) => OVER_KAFKA,
 
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })

@@ -10,14 +10,19 @@ impl State {
         let id = self.find_queue(&command.namespace, &command.queue)?;
         if command.if_unused
             && let Some(queue) = self.queues.get(&id)
-            && queue.group.consumers > 0
         {
-            return Err(queue.in_use());
+            queue.check_unused(&self.context)?;
         }
         let store = &self.context.messages;
-        let messages = self.queues.get(&id).map_or(0, |queue| {
-            queue.message_count(store) + queue.kept.map_or(0, |kept| store[kept].kept())
-        });
+        let messages = self
+            .queues
+            .get(&id)
+            .map_or(0, |queue| match queue.has_positions() {
+                true => queue.view(&self.context).ready,
+                false => {
+                    queue.message_count(store) + queue.kept.map_or(0, |kept| store[kept].kept())
+                }
+            });
         let ignored = self.queues.get(&id).filter(|_| command.ignores_leased);
         if command.if_empty && messages > ignored.map_or(0, |queue| queue.group.in_flight) {
             return Err(Rejection::QueueNotEmpty { messages });

@@ -5,7 +5,7 @@ use alloc::collections::BTreeSet;
 
 use crate::command::{
     AcknowledgePending, Among, Command, ConsumerAction, CreateLabelled, Declare, DeleteFromStream,
-    Publish, Settle, SettleKind,
+    JoinGroup, LeaveGroup, Publish, Settle, SettleKind,
 };
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::group_name::join_group;
@@ -83,9 +83,8 @@ impl State {
             Command::DeleteQueue(c) => {
                 named(&c.namespace, &c.queue).map_or(0, |queue| self.effort_to_delete(queue))
             }
-            Command::SeekGroup(c) => {
-                named(&c.namespace, &c.name).map_or(0, |queue| queue.effort_to_remove())
-            }
+            Command::SeekGroup(c) => named(&c.namespace, &c.name)
+                .map_or(0, |queue| queue.effort_to_remove(&self.context)),
             Command::DeleteExchange(c) => {
                 self.exchange(&c.namespace, &c.exchange)
                     .map_or(0, |exchange| {
@@ -112,6 +111,18 @@ impl State {
             | Command::Declare(Declare { creation, .. }) => {
                 LABELS + self.effort(&creation.clone().into(), headers, now)
             }
+            Command::TrimPartitions(c) => named(&c.namespace, &c.stream)
+                .map_or(0, |queue| queue.settings.partition_count().into()),
+            // Ten keys take as long as one lease, and so does a look at ten members.
+            Command::LoadKeys(c) => c.keys.len() as u64 / 10,
+            Command::UnloadKeys(c) => u64::from(c.count) / 10,
+            Command::JoinGroup(JoinGroup { group, .. })
+            | Command::LeaveGroup(LeaveGroup { group, .. }) => {
+                self.members(group).count() as u64 / 10
+            }
+            Command::SyncGroup(c) => c.assignments.len() as u64,
+            Command::CommitPositions(c) => c.positions.len() as u64,
+            Command::DeletePositions(c) => c.partitions.len() as u64,
             Command::UpdateLabels(_) => LABELS,
             Command::CreateUser(c) => USER + c.permissions.len() as u64,
             Command::UpdateUser(c) => USER + (c.allow.len() + c.disallow.len()) as u64,
@@ -127,6 +138,9 @@ impl State {
             | Command::SetTlsPolicy(_)
             | Command::SetQuota(_)
             | Command::Note
+            | Command::Produce(_)
+            | Command::RenewMember(_)
+            | Command::DeleteMembership(_)
             | Command::ReportProgress(_)
             | Command::CancelMessage(_)
             | Command::CreateSchedule(_)
@@ -231,7 +245,7 @@ impl State {
 
     fn effort_to_delete(&self, queue: &Queue) -> u64 {
         if queue.is_group() {
-            return queue.effort_to_remove();
+            return queue.effort_to_remove(&self.context);
         }
         if queue.is_stream() {
             // Assume the maximum for a stream instead of inspecting its groups, each of which may be large.

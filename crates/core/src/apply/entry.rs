@@ -172,6 +172,7 @@ impl State {
         (context.statuses).forget_due(context.wall_now, &mut context.messages);
         context.expired_left = limits::EXPIRED_PER_ENTRY_MAX;
         context.expired.clear();
+        context.wanting_keys.clear();
         context.wake_left = limits::WOKEN_PER_ENTRY_MAX;
         context.sweep_left = limits::SWEPT_PER_ENTRY_MAX;
         (context.expired_besides_left, context.shed_left) = match context.has(SHORT_ENTRIES) {
@@ -215,6 +216,11 @@ impl State {
             self.context.halt(&reason);
         }
         queue.watch_list(&mut self.context);
+        if queue.next_unloaded(&self.context.messages).is_some() {
+            self.context
+                .wanting_keys
+                .push(self.context.messages[queue.source].owner);
+        }
         queue.group.is_handing_out = queue.left_to_hand_out(&self.context) == 0;
         queue.group.handed_out = 0;
         if queue.group.is_handing_out {

@@ -28,12 +28,15 @@ pub(crate) mod entry;
 mod expire;
 mod fetch;
 mod forward_dead_letters;
+mod memberships;
 mod named_consumers;
 mod node_booted;
 mod note_declaration;
 mod occurrences;
 mod open_producer;
+mod partitions;
 mod pop;
+mod positions;
 mod publish;
 mod purge_queue;
 mod push;
@@ -134,6 +137,17 @@ impl State {
             Command::DeleteSchedule(command) => self.delete_schedule(command),
             Command::AdvanceSchedule(command) => self.advance_schedule(at, command, headers),
             Command::RunSchedule(command) => self.run_schedule(at, command, headers),
+            Command::Produce(command) => self.produce(at, command),
+            Command::TrimPartitions(command) => self.trim_partitions(command),
+            Command::LoadKeys(command) => self.load_keys(command),
+            Command::UnloadKeys(command) => self.unload_keys(command),
+            Command::JoinGroup(command) => self.join_group(command),
+            Command::SyncGroup(command) => self.sync_group(command),
+            Command::RenewMember(command) => self.renew_member(command),
+            Command::LeaveGroup(command) => self.leave_group(command),
+            Command::DeleteMembership(command) => self.delete_membership(command),
+            Command::CommitPositions(command) => self.commit_positions(command),
+            Command::DeletePositions(command) => self.delete_positions(command),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),
@@ -163,6 +177,15 @@ fn check_name(field: &'static str, name: &str) -> Result<(), Rejection> {
         return Ok(());
     }
     let must = "be 1 to 255 bytes without control characters and not begin with `tr.`";
+    Err(Rejection::InvalidName { field, must })
+}
+
+/// Checks a name that a client has chosen for itself, which has no reserved prefix.
+fn check_client_name(field: &'static str, name: &str) -> Result<(), Rejection> {
+    if (1..=limits::NAME_BYTES_MAX).contains(&name.len()) && !name.chars().any(char::is_control) {
+        return Ok(());
+    }
+    let must = "be 1 to 255 bytes without control characters";
     Err(Rejection::InvalidName { field, must })
 }
 

@@ -4,7 +4,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::trim::counted;
-use super::{Answer, check_cap, check_places};
+use super::{Answer, check_cap, check_client_name, check_places};
 use crate::command::{AcknowledgePending, Among, AsConsumer, ConsumerAction};
 use crate::context::session::Session;
 use crate::data::event::SessionEnd;
@@ -63,7 +63,10 @@ impl State {
 
     fn find_group(&self, namespace: &str, stream: &str, group: &str) -> Result<QueueId, Rejection> {
         self.find_kept(namespace, stream)?;
-        self.find_queue(namespace, &join_group(stream, group))
+        self.of_group_type(
+            self.find_queue(namespace, &join_group(stream, group))?,
+            false,
+        )
     }
 
     fn use_group(&mut self, id: QueueId) {
@@ -133,13 +136,7 @@ impl State {
 }
 
 fn check_action(command: &AsConsumer) -> Result<(), Rejection> {
-    let name = &command.consumer;
-    if !(1..=limits::NAME_BYTES_MAX).contains(&name.len()) || name.chars().any(char::is_control) {
-        return Err(Rejection::InvalidName {
-            field: "consumer",
-            must: "be 1 to 255 bytes without control characters",
-        });
-    }
+    check_client_name("consumer", &command.consumer)?;
     match &command.action {
         ConsumerAction::Join | ConsumerAction::Leave => Ok(()),
         ConsumerAction::Read { count, .. } | ConsumerAction::Reread { count, .. } => {

@@ -16,7 +16,8 @@ impl State {
             "messages",
             "be 1 to 1,000",
         )?;
-        let queue = self.find_queue(&command.namespace, &command.queue)?;
+        let queue =
+            self.of_group_type(self.find_queue(&command.namespace, &command.queue)?, false)?;
         let there = self.queues.get(&queue);
         let is_work = there.is_some_and(|queue| queue.is_work_queue());
         let group = there.and_then(|queue| queue.group_view(&self.context));

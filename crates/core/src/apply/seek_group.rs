@@ -9,9 +9,16 @@ impl State {
     pub(super) fn seek_group(&mut self, command: &SeekGroup) -> Answer {
         let outcome = self.preview_seek(&command.namespace, &command.name, command.to)?;
         let id = self.find_queue(&command.namespace, &command.name)?;
-        if let Outcome::PositionMoved { offset, .. } = outcome
-            && let Some((queue, context)) = self.change(id)
+        let Outcome::PositionMoved { offset, .. } = outcome else {
+            return Ok(outcome);
+        };
+        if self
+            .queues
+            .get(&id)
+            .is_some_and(|queue| queue.has_positions())
         {
+            self.seek_positions(id, offset)?;
+        } else if let Some((queue, context)) = self.change(id) {
             queue.begin_seek(offset);
             queue.note_use(context);
         }

@@ -33,6 +33,20 @@ impl State {
             (stream, Some(_)) => self.check_group_settings(stream, &settings)?,
             (_, None) => self.check_queue_settings(&settings)?,
         }
+        check(
+            settings.partition_count() >= queue.settings.partition_count(),
+            "settings.partitions",
+            "not be lower than it is, since partitions cannot be removed",
+        )?;
+        let idle_expiry_ms = queue.settings.idle_expiry_ms;
+        if *queue.settings
+            != (QueueSettings {
+                idle_expiry_ms,
+                ..settings.clone()
+            })
+        {
+            queue.check_group_type(false)?;
+        }
         if settings == *queue.settings {
             return Ok(Outcome::Queue {
                 id,

@@ -6,10 +6,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
+use crate::context::ApplyContext;
 use crate::context::session::Session;
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::history::History;
 use crate::data::id::{ExchangeId, LeaseTime, Offset, ProducerId, QueueId, SessionId};
+use crate::data::partitions::{Piece, PositionRow};
 use crate::data::row::{
     Alone, AttemptRow, BindingRow, LeaseRow, MetaRow, ParkedRow, QueueRow, Remembered, RouteTarget,
     Row, RowKey, RunSeries, StoredSpan, UntilDoneId, WindowId,
@@ -18,6 +20,7 @@ use crate::data::status::StatusRecord;
 use crate::data::version::STATE_VERSION;
 use crate::exchanges::Exchange;
 use crate::group::line::LinePosition;
+use crate::messages::stream::Stream;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::state::namespace::Namespace;
@@ -118,6 +121,11 @@ enum Part {
     WindowIds(u64, Vec<WindowId>),
     UntilDoneIds(Offset, Vec<UntilDoneId>),
     Statuses(Offset, Vec<(Offset, StatusRecord)>),
+    Pieces(u32, u64, Vec<Piece>),
+    PartitionStart(u32, u64),
+    /// Records of batches with keys. The `bool` is true if their keys are loaded.
+    BatchKeys(Offset, Vec<StoredSpan>, bool),
+    Position(u32, PositionRow),
 }
 
 impl Restoring {
@@ -227,6 +235,34 @@ impl Restoring {
             (RowKey::Schedule(name), Row::Schedule(row)) => {
                 return self.state.schedules.load(name, row);
             }
+            (RowKey::Pieces(id, partition, at), Row::Pieces(row)) => {
+                (id, Part::Pieces(partition, at, row))
+            }
+            (RowKey::PartitionStart(id, partition), Row::PartitionStart(at)) => {
+                (id, Part::PartitionStart(partition, at))
+            }
+            (RowKey::UnloadedKeySpans(id, at), Row::Spans(row)) => {
+                (id, Part::BatchKeys(at, row, false))
+            }
+            (RowKey::LoadedKeySpans(id, at), Row::Spans(row)) => {
+                (id, Part::BatchKeys(at, row, true))
+            }
+            (RowKey::Position(id, partition), Row::Position(row)) => {
+                (id, Part::Position(partition, row))
+            }
+            (RowKey::Sequence(key), Row::Sequence(row)) => {
+                return self.state.sequences.load(key, row);
+            }
+            (RowKey::Membership(group), Row::Membership(row)) => {
+                return self.state.context.memberships.load_group(*group, row);
+            }
+            (RowKey::Member(key), Row::Member(row)) => {
+                return self
+                    .state
+                    .context
+                    .memberships
+                    .load_member(key.0, key.1, row);
+            }
             _ => return false,
         };
         // Insert the row at once if its queue is already restored, to avoid buffering many rows. Leases must wait, since they need their session.
@@ -294,6 +330,9 @@ impl Restoring {
             if !state.count_schedules(&name.namespace, 1) {
                 return Err(error("a schedule has no namespace"));
             }
+        }
+        if !state.context.memberships.is_whole() {
+            return Err(error("a member has no group"));
         }
         if !state.labels_have_owners() {
             return Err(error("labels belong to nothing"));
@@ -389,12 +428,7 @@ fn index_queue(state: &mut State, id: QueueId) -> bool {
     let Some(namespace) = state.namespaces.get_unmarked(&*queue.namespace) else {
         return false;
     };
-    let name = queue.name.clone().into();
-    let names = match queue.is_group() {
-        true => &mut namespace.groups,
-        false => &mut namespace.queues,
-    };
-    names.insert(name, id).is_none()
+    namespace.index(queue)
 }
 
 fn index_exchange(state: &mut State, id: ExchangeId) -> bool {
@@ -486,6 +520,10 @@ fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
     state.context.sessions.load(id, session)
 }
 
+fn stream_of<'a>(queue: &Queue, context: &'a mut ApplyContext) -> Option<&'a mut Stream> {
+    context.messages[queue.kept?].stream.as_deref_mut()
+}
+
 fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
     let Some(queue) = state.queues.get_mut(&id) else {
         return false;
@@ -545,10 +583,23 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
         Part::KeptDeaths(at, deaths) => queue
             .kept
             .is_some_and(|kept| context.messages[kept].deaths.load(at, deaths)),
-        Part::KeptExpiries(at, row) => queue
-            .kept
-            .and_then(|kept| context.messages[kept].stream.as_mut())
-            .is_some_and(|stream| stream.expiries.load(at, &row)),
+        Part::KeptExpiries(at, row) => {
+            stream_of(queue, context).is_some_and(|stream| stream.expiries.load(at, &row))
+        }
+        Part::Pieces(partition, at, row) => stream_of(queue, context)
+            .is_some_and(|stream| stream.partitions.load(partition, at, &row)),
+        Part::PartitionStart(partition, at) => stream_of(queue, context)
+            .is_some_and(|stream| stream.partitions.trimmed.load(partition, at)),
+        Part::BatchKeys(at, row, are_loaded) => {
+            context.messages.with_batch_keys.insert(id);
+            stream_of(queue, context).is_some_and(|stream| match are_loaded {
+                true => stream.batch_keys.loaded.load(at, &row),
+                false => stream.batch_keys.unloaded.load(at, &row),
+            })
+        }
+        Part::Position(partition, row) => {
+            queue.has_positions() && context.positions.load((id, partition), row)
+        }
         Part::WindowIds(number, chunk) => {
             let ids = &mut context.deduplication;
             ids.load_window(id, &queue.namespace, number, chunk)

@@ -64,6 +64,16 @@ impl State {
         }
         self.context.deduplication.rows(&mut rows);
         self.context.statuses.rows(&mut rows);
+        self.context.memberships.rows(&mut rows);
+        for (&(group, partition), row) in self.context.positions.rows.iter() {
+            rows.push((
+                RowKey::Position(group, partition),
+                Row::Position(row.clone()),
+            ));
+        }
+        for (key, row) in self.sequences.rows.iter() {
+            rows.push((RowKey::Sequence(*key), Row::Sequence(row.clone())));
+        }
         rows.extend(self.labels.rows());
         rows.extend(self.context.reasons.rows());
         rows.sort_by(|a, b| a.0.cmp(&b.0));
@@ -145,6 +155,17 @@ impl State {
         let ids = &mut self.context.deduplication;
         ids.drain_changes(rows_left, &mut tell_new);
         (self.context.statuses).drain_changes(rows_left, &mut tell_new);
+        (self.context.memberships).drain_changes(rows_left, &mut tell_new);
+        let positions = &mut self.context.positions.rows;
+        positions.drain_dirty(rows_left, |&(group, partition), row| {
+            tell_new(
+                RowKey::Position(group, partition),
+                row.cloned().map(Row::Position),
+            );
+        });
+        self.sequences.rows.drain_dirty(rows_left, |key, row| {
+            tell_new(RowKey::Sequence(*key), row.cloned().map(Row::Sequence));
+        });
         self.schedules.rows.drain_dirty(rows_left, |name, row| {
             tell_new(
                 RowKey::Schedule(name.clone()),

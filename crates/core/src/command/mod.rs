@@ -126,8 +126,10 @@ mod consuming;
 mod dead_letters;
 mod groups;
 mod lists;
+mod memberships;
 mod messages;
 mod named_consumers;
+mod partitions;
 mod publishing;
 mod schedules;
 pub mod statuses;
@@ -146,8 +148,10 @@ pub use self::consuming::*;
 pub use self::dead_letters::*;
 pub use self::groups::*;
 pub use self::lists::*;
+pub use self::memberships::*;
 pub use self::messages::*;
 pub use self::named_consumers::*;
+pub use self::partitions::*;
 pub use self::publishing::*;
 pub use self::schedules::*;
 pub use self::statuses::*;
@@ -321,6 +325,28 @@ pub enum Command {
     AdvanceSchedule(AdvanceSchedule),
     /// Publishes a schedule's message now.
     RunSchedule(RunSchedule),
+    /// Stores a record batch in a partition of a stream.
+    Produce(Produce),
+    /// Removes the oldest messages of partitions.
+    TrimPartitions(TrimPartitions),
+    /// Tells the keys of records that a group is about to lease.
+    LoadKeys(LoadKeys),
+    /// Forgets those keys again.
+    UnloadKeys(UnloadKeys),
+    /// Adds a member to a group that shares out partitions.
+    JoinGroup(JoinGroup),
+    /// Stores the assignments of such a group's members.
+    SyncGroup(SyncGroup),
+    /// Extends a member's session.
+    RenewMember(RenewMember),
+    /// Removes a member.
+    LeaveGroup(LeaveGroup),
+    /// Forgets a group without members.
+    DeleteMembership(DeleteMembership),
+    /// Stores a group's positions in partitions.
+    CommitPositions(CommitPositions),
+    /// Removes such positions.
+    DeletePositions(DeletePositions),
     /// A node's process started.
     NodeBooted(NodeBooted),
     /// A node's process is gone, as the leader sees it.

@@ -4,6 +4,8 @@
 
 pub(crate) mod deduplication;
 mod fates;
+pub(crate) mod memberships;
+pub(crate) mod positions;
 pub(crate) mod reasons;
 pub(crate) mod session;
 pub(crate) mod statuses;
@@ -71,6 +73,12 @@ pub(crate) struct ApplyContext {
     pub(crate) deduplication: RememberedIds,
     /// The status records of all queues.
     pub(crate) statuses: statuses::Statuses,
+    /// The groups that have members.
+    pub(crate) memberships: memberships::Memberships,
+    /// The positions of groups in partitions.
+    pub(crate) positions: positions::Positions,
+    /// See [`crate::State::streams_wanting_keys`].
+    pub(crate) wanting_keys: Vec<QueueId>,
     /// The events of the entry being applied.
     pub(crate) events: Vec<Event>,
     /// The trace of the entry being applied.

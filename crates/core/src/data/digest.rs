@@ -277,6 +277,10 @@ impl Fold {
             Outcome::Schedule { revision, changed } => {
                 self.words([29, *revision, u64::from(*changed)])
             }
+            Outcome::Produced { offset, duplicate } => {
+                self.words([31, *offset, (*duplicate).into()])
+            }
+            Outcome::Joined { generation } => self.words([32, (*generation).into()]),
             Outcome::Advanced { count, outcome } => {
                 self.words([30, *count]);
                 self.words(match *outcome {
@@ -538,6 +542,20 @@ impl Fold {
                 self.each(differs, |fold, name| fold.text(name));
             }
             Rejection::ScheduleElsewhere => self.word(53),
+            Rejection::PartitionNotFound { stream, partition } => {
+                self.words([54, (*partition).into()]);
+                self.text(stream);
+            }
+            Rejection::WrongGroupType {
+                stream,
+                group,
+                has_positions,
+            } => {
+                self.words([55, (*has_positions).into()]);
+                self.text(stream);
+                self.text(group);
+            }
+            Rejection::Member(refusal) => self.words([56, *refusal as u64]),
             Rejection::LastAdmin => self.word(46),
             Rejection::ProducerOfOtherUser { name } => {
                 self.word(47);

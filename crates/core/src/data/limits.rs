@@ -344,6 +344,48 @@ pub const SURVEY_MOVES_MAX: usize = 1 << 20;
 pub const SPAN_CHUNK: u64 = 256;
 /// The approximate size of a chunk of packed runs, in bytes: finding a message unpacks half of one.
 pub const RUN_CHUNK_BYTES: usize = 256;
+/// Records in one batch.
+pub const BATCH_RECORDS_MAX: u32 = 250_000;
+/// Pieces of a partition in one row.
+pub const PIECE_CHUNK: usize = 128;
+/// How many messages ahead of a group the leader loads keys.
+pub const KEYS_AHEAD: u64 = 8_192;
+/// How many bytes of messages ahead of a group it does so at most.
+pub const KEYS_AHEAD_BYTES: u128 = 16 << 20;
+/// How many keys the leader loads or unloads by one command.
+pub const KEY_BLOCK: u64 = 4_096;
+/// The batches that a partition remembers of each idempotent producer. Kafka's clients have no more in flight.
+pub const SEQUENCE_BATCHES: usize = 5;
+/// How long a partition remembers an idle producer, in wall time.
+pub const SEQUENCE_MEMORY_MS: u64 = 7 * 24 * 3_600_000;
+/// The precision of such a producer's last use.
+pub const SEQUENCE_USE_STEP_MS: u64 = 1_000;
+/// The producers that all partitions remember together.
+pub const SEQUENCES_MAX: usize = 1_000_000;
+/// Members of all groups, and also groups that have or had members.
+pub const MEMBERS_MAX: usize = 100_000;
+/// Members of one group.
+pub const GROUP_MEMBERS_MAX: usize = 5_000;
+/// Protocols that one member offers.
+pub const MEMBER_PROTOCOLS_MAX: usize = 16;
+/// The size of one member's profile.
+pub const MEMBER_BYTES_MAX: usize = 1 << 20;
+/// The size of all members' profiles and assignments stays below this.
+pub const ALL_MEMBERS_BYTES_MAX: usize = 256 << 20;
+/// What each name in a member's profile counts beside its bytes.
+pub const NAME_OVERHEAD_BYTES: usize = 32;
+/// The members that the timers of groups may look at in one entry.
+pub const MEMBERS_VISITED_PER_ENTRY_MAX: usize = 10_000;
+/// The shortest time that a rebalance waits for a member.
+pub const REBALANCE_TIMEOUT_MS_MIN: u32 = 1_000;
+/// How long a group without members is remembered, apart from its positions.
+pub const EMPTY_MEMBERSHIP_MS: u64 = 600_000;
+/// The text that a client keeps with a position.
+pub const POSITION_METADATA_BYTES_MAX: usize = 4_096;
+/// What each position counts beside its text.
+pub const POSITION_OVERHEAD_BYTES: usize = 96;
+/// The size of all positions stays below this.
+pub const ALL_POSITIONS_BYTES_MAX: usize = 256 << 20;
 
 const _: () = {
     assert!(PRODUCER_WINDOW_MIN <= PRODUCER_WINDOW_MAX);

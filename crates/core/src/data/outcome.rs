@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use crate::data::fate::SettleFate;
 use crate::data::grant::Grant;
 use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId, SecretId};
+use crate::data::membership::MemberRefusal;
 use crate::data::places::{Located, TimedOffset};
 use crate::data::schedule::{OccurrenceOutcome, ScheduleName};
 use crate::data::user::UserRow;
@@ -204,6 +205,18 @@ pub enum Outcome {
         count: u64,
         /// What became of them.
         outcome: OccurrenceOutcome,
+    },
+    /// A record batch is stored.
+    Produced {
+        /// The offset of its first record in the partition.
+        offset: u64,
+        /// Whether an earlier command stored it.
+        duplicate: bool,
+    },
+    /// A member has joined its group.
+    Joined {
+        /// The generation that it joins: the current one if the join needs no rebalance, else the next.
+        generation: u32,
     },
     /// A transaction took effect, through this command or an earlier one with the same request id.
     Transacted {
@@ -512,8 +525,8 @@ pub enum Rejection {
     /// A cap of the cluster is reached.
     TooMany {
         /// The limited resource: `producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`,
-        /// `jobs`, `bytes of labels`, `users`, `secrets` (of one user), `schedules`, `bytes of scheduled messages`, or
-        /// `bytes of progress notes`.
+        /// `jobs`, `bytes of labels`, `users`, `secrets` (of one user), `schedules`, `bytes of scheduled messages`,
+        /// `bytes of progress notes`, `groups with members`, `members`, `members of one group`, `bytes of members`, or `bytes of positions`.
         what: &'static str,
         /// The cap.
         limit: u64,
@@ -574,6 +587,24 @@ pub enum Rejection {
     },
     /// The schedule has changed or moved on since the step was computed, or the step is early.
     ScheduleElsewhere,
+    /// The stream has no such partition.
+    PartitionNotFound {
+        /// The stream's name.
+        stream: String,
+        /// The first partition of the command that is missing.
+        partition: u32,
+    },
+    /// The command needs a group that leases, and this one has positions, or the reverse.
+    WrongGroupType {
+        /// The stream's name.
+        stream: String,
+        /// The group's own name.
+        group: String,
+        /// Whether the group has positions.
+        has_positions: bool,
+    },
+    /// The call of a group's member is refused.
+    Member(MemberRefusal),
     /// The quota of a namespace has no room for a message.
     QuotaFull {
         /// The namespace's name.
@@ -583,6 +614,12 @@ pub enum Rejection {
         /// See [`Rejection::QueueFull`].
         never_fits: bool,
     },
+}
+
+impl From<MemberRefusal> for Rejection {
+    fn from(refusal: MemberRefusal) -> Self {
+        Self::Member(refusal)
+    }
 }
 
 /// Messages that a purge left over.

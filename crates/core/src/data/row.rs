@@ -34,6 +34,8 @@ use crate::data::id::{
 };
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
+use crate::data::membership::{GroupName, MemberRow, MembershipRow};
+use crate::data::partitions::{Piece, PositionRow, SequenceKey, SequenceRow};
 use crate::data::quota::Quota;
 use crate::data::schedule::{ScheduleName, ScheduleRow};
 use crate::data::status::StatusRecord;
@@ -143,6 +145,22 @@ pub enum RowKey {
     Statuses(QueueId, Offset),
     /// A schedule: [`Row::Schedule`].
     Schedule(ScheduleName),
+    /// Neighbouring pieces of a stream's partition, by their first offset there: [`Row::Pieces`].
+    Pieces(QueueId, u32, u64),
+    /// A partition that was trimmed: [`Row::PartitionStart`].
+    PartitionStart(QueueId, u32),
+    /// The records of batches whose keys are not in `KeptKeySpans`: [`Row::Spans`]. The value is 0.
+    UnloadedKeySpans(QueueId, Offset),
+    /// The records of batches whose keys are there, in the same form.
+    LoadedKeySpans(QueueId, Offset),
+    /// An idempotent producer in one partition: [`Row::Sequence`].
+    Sequence(SequenceKey),
+    /// A group's position in one partition: [`Row::Position`].
+    Position(QueueId, u32),
+    /// A group that has members, or had some lately: [`Row::Membership`].
+    Membership(alloc::boxed::Box<GroupName>),
+    /// A member, by its group and its id: [`Row::Member`].
+    Member(alloc::boxed::Box<(GroupName, String)>),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -215,6 +233,18 @@ pub enum Row {
     Statuses(Vec<(Offset, StatusRecord)>),
     /// A schedule. Boxed because it is much larger than the other variants.
     Schedule(alloc::boxed::Box<ScheduleRow>),
+    /// 1 to [`crate::data::limits::PIECE_CHUNK`] pieces, ascending.
+    Pieces(Vec<Piece>),
+    /// The offset below which a partition was trimmed.
+    PartitionStart(u64),
+    /// The last batches of a producer.
+    Sequence(SequenceRow),
+    /// A position.
+    Position(PositionRow),
+    /// A group, without its members.
+    Membership(MembershipRow),
+    /// A member.
+    Member(MemberRow),
 }
 
 /// An exchange.

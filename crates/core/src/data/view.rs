@@ -140,6 +140,8 @@ pub struct GroupView {
     pub lag: u64,
     /// When the oldest pending message entered the stream, if there is one.
     pub oldest_pending_time: Option<WallTime>,
+    /// Whether its consumers commit positions instead of leasing: see [`crate::command::CommitPositions`].
+    pub has_positions: bool,
 }
 
 /// A key that has pending messages in a queue or consumer group.

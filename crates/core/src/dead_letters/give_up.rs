@@ -279,6 +279,9 @@ impl State {
             shared: message.shared || targets.len() > 1,
         };
         for target in targets {
+            if let Some(old_place) = history.deaths.last().and_then(|death| death.offset) {
+                self.load_key_of_letter(*target, old_place, key);
+            }
             let Some((queue, context)) = self.change(*target) else {
                 return self.context.halt("a dead-letter target is gone");
             };

@@ -80,7 +80,7 @@ impl State {
             if left == 0 || self.delete_part_of_queue(group).is_some() {
                 return Some(deleted(0, 0));
             }
-            left = left.saturating_sub(self.queues.get(&group)?.effort_to_remove());
+            left = left.saturating_sub(self.queues.get(&group)?.effort_to_remove(&self.context));
             self.remove_with_all(group);
         }
     }

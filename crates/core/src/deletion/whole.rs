@@ -60,8 +60,7 @@ impl State {
         }
         self.labels.remove(&LabelsOf::Queue(queue.id));
         if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
-            namespace.queues.remove(&*queue.name);
-            namespace.groups.remove(&*queue.name);
+            namespace.unindex(&queue);
         }
         // Recheck the queues that were about to move parked messages: the deleted queue may have been their target.
         let unparking: Vec<QueueId> = self.unparking.iter().copied().collect();

@@ -139,6 +139,9 @@ impl MessageStore {
             }
             if let Some(stream) = self[source].stream.as_deref_mut() {
                 stream.freed_below = stop;
+                if let Some(partitions) = stream.partitions.existing_mut() {
+                    partitions.free_below(stop);
+                }
             }
         }
     }
@@ -161,7 +164,13 @@ impl MessageStore {
                 return false;
             }
         }
-        self[source].runs.all_live() && self[source].weigh()
+        let partitions = self[source]
+            .stream
+            .as_deref_mut()
+            .and_then(|stream| stream.partitions.existing_mut());
+        partitions.is_none_or(|partitions| partitions.derive(row.end_offset))
+            && self[source].runs.all_live()
+            && self[source].weigh()
     }
 
     /// Releases all messages of a stream whose groups are already deleted, and adds the keys of their stored rows to `gone`.
@@ -174,6 +183,7 @@ impl MessageStore {
         self.watch_age(source, None);
         let owner = self[source].owner;
         self.freeing.remove(&owner);
+        self.with_batch_keys.remove(&owner);
         self[source].stored_keys(gone);
         self.close(source);
     }

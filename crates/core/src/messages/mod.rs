@@ -3,11 +3,14 @@
 //!
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
 //! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `places` finds them by time and offset. `meters` adds up the bytes of each namespace.
+//! `partitions` and `batch_keys` have what a stream needs for Kafka's records.
 
+mod batch_keys;
 pub(crate) mod freeing;
 pub(crate) mod keys;
 mod live_counts;
 pub(crate) mod meters;
+mod partitions;
 mod places;
 pub(crate) mod priority;
 mod rows;
@@ -198,7 +201,13 @@ impl Messages {
             self.keys.remove(first, end);
         }
         match &mut self.stream {
-            Some(stream) => stream.expiries.remove(first, end),
+            Some(stream) => {
+                stream.expiries.remove(first, end);
+                if let Some(keys) = stream.batch_keys.existing_mut() {
+                    keys.unloaded.remove(first, end);
+                    keys.loaded.remove(first, end);
+                }
+            }
             None => self.expiries.remove(first, end, self.owner, times),
         }
         Ok(())

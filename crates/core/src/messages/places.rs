@@ -17,7 +17,7 @@ pub(super) const DELETED: WallTime = WallTime(0);
 
 impl Messages {
     /// The kept messages that are deleted.
-    pub(super) fn deleted(&self) -> &Spans<()> {
+    pub(crate) fn deleted(&self) -> &Spans<()> {
         let stream = self.stream.as_deref();
         stream.map_or(Spans::EMPTY, |stream| &stream.deleted)
     }

@@ -3,6 +3,7 @@
 use alloc::vec::Vec;
 
 use super::{Messages, runs};
+use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId};
 use crate::data::limits::SERIES_PER_HELD_ROW;
 use crate::data::row::{Row, RowKey};
@@ -26,6 +27,14 @@ impl Messages {
         }
     }
 
+    fn batch_key_spans(&self) -> [(Key, &Spans<()>); 2] {
+        let keys = self.batch_keys();
+        [
+            (RowKey::UnloadedKeySpans, &keys.unloaded),
+            (RowKey::LoadedKeySpans, &keys.loaded),
+        ]
+    }
+
     pub(crate) fn rows(&self, rows: &mut Vec<(RowKey, Row)>) {
         let (queue, (runs_key, deaths_key)) = (self.owner, self.keys());
         for (at, chunk) in self.runs.chunks.iter() {
@@ -46,6 +55,15 @@ impl Messages {
         for (at, row) in self.stream_expiries().chunks.rows() {
             rows.push((RowKey::KeptExpirySpans(queue, at), Row::Spans(row)));
         }
+        for (key, spans) in self.batch_key_spans() {
+            rows.extend(
+                spans
+                    .chunks
+                    .rows()
+                    .map(|(at, row)| (key(queue, at), Row::Spans(row))),
+            );
+        }
+        self.partitions().rows(queue, rows);
     }
 
     /// Appends the keys of the rows that were stored as of the last `drain_changes`.
@@ -61,6 +79,10 @@ impl Messages {
         add(RowKey::ExpirySpans, self.expiries.stored_keys());
         let kept_expiries = self.stream_expiries().chunks.stored_keys();
         add(RowKey::KeptExpirySpans, kept_expiries);
+        for (key, spans) in self.batch_key_spans() {
+            add(key, spans.chunks.stored_keys());
+        }
+        self.partitions().stored_keys(self.owner, keys);
     }
 
     /// Reports every row that changed since the last call, with its current value.
@@ -92,6 +114,17 @@ impl Messages {
             stream.expiries.chunks.drain_dirty(rows_left, |at, row| {
                 tell(RowKey::KeptExpirySpans(queue, at), row.map(Row::Spans))
             });
+            if let Some(keys) = stream.batch_keys.existing_mut() {
+                keys.unloaded.chunks.drain_dirty(rows_left, |at, row| {
+                    tell(RowKey::UnloadedKeySpans(queue, at), row.map(Row::Spans))
+                });
+                keys.loaded.chunks.drain_dirty(rows_left, |at, row| {
+                    tell(RowKey::LoadedKeySpans(queue, at), row.map(Row::Spans))
+                });
+            }
+            if let Some(partitions) = stream.partitions.existing_mut() {
+                partitions.drain_changes(queue, rows_left, tell);
+            }
         }
     }
 

@@ -50,6 +50,8 @@ pub(crate) struct MessageStore {
     pub(crate) freeing: BTreeSet<QueueId>,
     /// Streams that have freed messages in the present entry because their last leases ended.
     pub(crate) freed: BTreeSet<QueueId>,
+    /// Streams that have had batches with keys since the state was loaded. It differs between nodes, and no outcome depends on it.
+    pub(crate) with_batch_keys: BTreeSet<QueueId>,
     /// The exact time at which each stream's oldest message reaches the maximum age.
     pub(crate) aging: BTreeSet<(WallTime, QueueId)>,
 }

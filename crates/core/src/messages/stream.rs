@@ -5,10 +5,13 @@
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 
+use super::batch_keys::BatchKeys;
+use super::partitions::Partitions;
 use super::places::DELETED;
 use super::store::{MessageStore, Source};
 use super::{Messages, RunPart};
 use crate::collections::on_demand::Empty;
+use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
 use crate::data::places::TimedOffset;
@@ -31,6 +34,8 @@ pub(crate) struct Stream {
     pub(crate) expiries: Spans<WallTime>,
     /// The kept messages that are deleted. Derived from `expiries`: see `places`.
     pub(super) deleted: Spans<()>,
+    pub(crate) partitions: OnDemand<Partitions>,
+    pub(crate) batch_keys: OnDemand<BatchKeys>,
     /// The number of the stream's consumer groups.
     pub(crate) groups: u64,
     /// For each message that the stream has trimmed, how many groups still have it leased.

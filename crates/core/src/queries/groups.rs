@@ -56,6 +56,10 @@ impl State {
             return Err(not_a_group);
         };
         let to = self.offset_of(queue.source, to)?;
+        if queue.has_positions() {
+            queue.check_unused(&self.context)?;
+            return Ok(queue.preview_seek_of_positions(to, &self.context));
+        }
         queue.preview_seek(to, &self.context).ok_or(not_a_group)
     }
 

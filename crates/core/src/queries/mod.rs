@@ -1,9 +1,12 @@
 //! Reading the state without changing it. The answers are in `data/view.rs`.
 
+mod batch_keys;
 pub(crate) mod explain_route;
 mod groups;
 pub(crate) mod holders;
 mod keys;
+mod memberships;
+mod partitions;
 pub(crate) mod places;
 pub(crate) mod runs;
 pub(crate) mod status;

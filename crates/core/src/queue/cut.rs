@@ -153,7 +153,9 @@ impl Queue {
     pub(crate) fn has_grantable(&mut self, context: &mut ApplyContext) -> bool {
         let has_passed = self.pass_over_all(context);
         !has_passed
-            || self.group.ready.len() > self.group.ready.aside_len() && context.sweep_left > 0
+            || self.group.ready.len() > self.group.ready.aside_len()
+                && context.sweep_left > 0
+                && !self.waits_for_keys(&context.messages)
     }
 
     /// Like `pass_over_all`, but only for ordinary messages or only for those granted `alone`. If the sweep budget runs out, the next entry

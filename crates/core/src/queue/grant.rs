@@ -12,6 +12,7 @@ use crate::data::event::Event;
 use crate::data::grant::Grant;
 use crate::data::id::{Fence, LeaseTime, Offset, SessionId};
 use crate::data::limits;
+use crate::data::partitions::KeyWait;
 use crate::data::row::{AttemptRow, LeaseRow, SessionRow};
 use crate::data::trace::Recipient;
 use crate::data::version::{DEAD_LETTERS, EVEN_TURNS, SHORT_ENTRIES};
@@ -26,6 +27,7 @@ impl Queue {
     /// Returns false if this is a group whose stream must be cut before it can grant.
     pub(crate) fn hand_out(&mut self, context: &mut ApplyContext) -> bool {
         self.catch_up(&context.messages);
+        self.set_key_wait(KeyWait::No);
         let is_single = self.settings.single_active_consumer;
         if is_single {
             self.group.ensure_active(context);
@@ -41,6 +43,7 @@ impl Queue {
         while context.broken.is_none()
             && self.may_grant(context)
             && self.left_to_hand_out(context) > 0
+            && !self.waits_for_keys(&context.messages)
             && let Some((id, alone)) = self.group.next_turn(context)
         {
             if self.overdue_stream(context).is_some() {
@@ -54,6 +57,9 @@ impl Queue {
             } else {
                 self.group.leave_line(id, context);
             }
+        }
+        if self.waits_for_keys(&context.messages) && !self.group.line.is_empty() {
+            self.set_key_wait(KeyWait::Waiting);
         }
         self.hand_out_followers(context)
     }
@@ -225,6 +231,7 @@ impl Queue {
         let mut count = run_part.count;
         if self.is_group() {
             count = self.in_one_grant(first, count);
+            count = self.with_loaded_keys(&context.messages, first, count);
             count = self.with_free_keys(&context.messages, first, count);
             count = self.unexpired(first, count, context);
             context.wake_left = context.wake_left.saturating_sub(1);
@@ -407,6 +414,7 @@ impl Queue {
             && self.allowed(context.lease_now) > 0
             && (aside == 0 || aside < self.ready_count(&context.messages))
             && self.group.seeking().is_none()
+            && !self.waits_for_keys(&context.messages)
     }
 }
 

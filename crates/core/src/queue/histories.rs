@@ -84,11 +84,12 @@ impl Queue {
             &store[self.source],
         );
         let (letter, kept) = (from.message(store, letter_at)?, stream.get(at)?);
+        let key = from.key_of(store, letter_at);
         // Check that the dead letter is this message or a correction of it: a recreated stream has different messages at the same offsets.
         let is_its_correction = context.has(GROUP_REPAIRS)
             && letter.id > kept.id
             && letter.published_at == kept.published_at
-            && from.key_of(store, letter_at) == self.key_of(store, at);
+            && key == self.key_or(store, at, key);
         let is_free = (stream.first_offset..self.group.cursor_row()?.position).contains(&at)
             && !self.group.contains(at)
             && (kept.id == letter.id || is_its_correction)

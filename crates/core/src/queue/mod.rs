@@ -3,8 +3,9 @@
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
 //! Start here, then read `grant`, which leases messages. `tail`, `cut`, `seek` and `corrections` have what is special about the group of a stream.
 //! `keys` and `followers` keep the order of each key. `places` and `pending` serve lists and named consumers.
-//! `statuses` records what becomes of single messages.
+//! `statuses` records what becomes of single messages. `positions` has the groups of Kafka's consumers, and `batch_keys` the wait for the keys of its records.
 
+mod batch_keys;
 pub(crate) mod capacity;
 mod corrections;
 pub(crate) mod credit;
@@ -22,6 +23,7 @@ pub(crate) mod keys;
 pub(crate) mod peek;
 mod pending;
 pub(crate) mod places;
+mod positions;
 pub(crate) mod purge;
 pub(crate) mod rate;
 pub(crate) mod retry;
@@ -149,6 +151,7 @@ impl Queue {
         };
         match self.kept {
             Some(kept) => context.messages[kept].stream_view(view),
+            None if self.has_positions() => self.view_with_positions(view, context),
             None => view,
         }
     }
@@ -159,7 +162,7 @@ impl Queue {
             return self.stream_is_conserved(&store[kept]);
         }
         if self.is_group() {
-            return self.is_conserved_as_group();
+            return self.has_positions() || self.is_conserved_as_group();
         }
         let c = &self.counters;
         let accounted_for = [
@@ -292,6 +295,7 @@ impl Queue {
         }
         self.group.stored_keys(&mut context.gone);
         if self.is_group() {
+            context.positions.remove_group(self.id);
             self.release_corrections(&mut context.messages);
             let held = self.leases_of_cut();
             return held.for_each(|(first, end)| self.let_go(first, end, context));

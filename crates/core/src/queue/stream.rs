@@ -2,9 +2,11 @@
 //!
 //! A stream's own `source` and `group` fields hold only its delayed messages, which wait there as in a work queue.
 
+use crate::command::Produce;
 use crate::context::ApplyContext;
 use crate::data::history::History;
 use crate::data::id::{KeyHash, Offset, QueueId, WallTime};
+use crate::data::partitions::Piece;
 use crate::data::row::{QueueRow, Run};
 use crate::data::settings::QueueKind;
 use crate::data::trace::MovedTo;
@@ -40,9 +42,46 @@ impl Queue {
             published_at: context.wall_now,
             ..run
         };
+        context.messages[kept].place(self.settings.partition_count(), &run, keys);
         let first = context.messages[kept].next_offset;
         context.messages.keep(kept, run, expires_at);
         context.messages[kept].set_keys(first, keys);
+        self.note_kept(context);
+    }
+
+    /// Appends the records of a batch to the stream. Returns their first offset in the partition.
+    pub(crate) fn keep_batch(
+        &mut self,
+        kept: Source,
+        run: Run,
+        batch: &Produce,
+        context: &mut ApplyContext,
+    ) -> u64 {
+        let messages = &mut context.messages[kept];
+        let (stream_offset, count) = (messages.next_offset, u64::from(run.count));
+        let piece = Piece {
+            offset: 0,
+            stream_offset,
+            count,
+            max_time_ms: batch.max_time_ms,
+            is_batch: true,
+        };
+        let offset = messages.append_piece(batch.partition, piece);
+        if let Some(stream) = messages.stream.as_deref_mut().filter(|_| batch.has_keys) {
+            stream.batch_keys.unloaded.insert(stream_offset, count, ());
+            context
+                .wanting_keys
+                .extend((stream.groups > 0).then_some(self.id));
+            context.messages.with_batch_keys.insert(self.id);
+        }
+        context.messages.keep(kept, run, None);
+        self.counters.published = self.counters.published.saturating_add(count);
+        self.counters.published_bytes = self.counters.published_bytes.saturating_add(run.bytes);
+        self.note_kept(context);
+        offset
+    }
+
+    fn note_kept(&mut self, context: &mut ApplyContext) {
         context.changed_streams.insert(self.id);
         self.group.became_ready = true;
         self.retain(context);

@@ -6,6 +6,7 @@
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
 use crate::data::limits::PRIORITY_DEFAULT;
+use crate::data::partitions::KeyWait;
 use crate::data::row::{Counters, CursorRow};
 use crate::data::view::GroupView;
 use crate::group::cursor::ReaderIndexEntry;
@@ -26,6 +27,9 @@ struct StreamDelta {
 
 impl StreamDelta {
     fn of(cursor: &CursorRow, stream: &Messages) -> Self {
+        if cursor.has_positions {
+            return Self::default();
+        }
         Self {
             published: stream.next_offset.0.saturating_sub(cursor.seen_end.0),
             cut: stream.first_offset.0.saturating_sub(cursor.position.0),
@@ -113,7 +117,7 @@ impl Queue {
         self.group.ready.at_or_after(at).or_else(|| {
             let first = at.max(self.group.cursor_row()?.seen_end);
             let count = store[self.source].next_offset.0.saturating_sub(first.0);
-            (count > 0).then_some((first, count))
+            (count > 0 && !self.has_positions()).then_some((first, count))
         })
     }
 
@@ -152,6 +156,7 @@ impl Queue {
         let message = oldest.and_then(|at| store[self.source].get(at));
         Some(GroupView {
             stream: cursor.stream,
+            has_positions: cursor.has_positions,
             next_offset,
             oldest_pending_offset: oldest.unwrap_or(next_offset),
             lag: self.message_count(store) - group.parked.len(),
@@ -164,9 +169,13 @@ impl Queue {
         let (cursor, group) = (self.group.cursor_row()?, &self.group);
         let waits = !group.line.is_empty() && !self.settings.paused;
         let exception = group.exception_at_or_after(cursor.cut_below);
+        let position_if = |wait| (cursor.key_wait == wait).then_some(cursor.position);
         Some(ReaderIndexEntry {
-            waits_at: waits.then_some(cursor.seen_end),
-            exception: exception.map(|(first, _)| first),
+            waits_at: waits.then(|| position_if(KeyWait::Loaded).unwrap_or(cursor.seen_end)),
+            // A cut of the message whose key is missing ends the wait, too.
+            exception: exception
+                .map(|(first, _)| first)
+                .or(position_if(KeyWait::Waiting)),
             seeks: cursor.seeking.is_some(),
         })
     }
@@ -182,9 +191,11 @@ impl Queue {
     }
 
     /// Estimates the work to delete or seek a group. Messages that the group has not reached are removed in one step.
-    pub(crate) fn effort_to_remove(&self) -> u64 {
+    pub(crate) fn effort_to_remove(&self, context: &ApplyContext) -> u64 {
         let group = &self.group;
-        let others = (group.sessions.len() + group.attempts.len()) as u64;
+        let others = (group.sessions.len()
+            + group.attempts.len()
+            + context.positions.of(self.id).count()) as u64;
         let keyed = group.keys.len() + group.ready.aside_len();
         EMPTY_GROUP_EFFORT
             + group.in_flight

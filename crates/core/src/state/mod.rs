@@ -3,6 +3,7 @@
 //! The methods that change the state are in other folders. `apply/entry.rs` has [`State::apply`].
 
 mod audit;
+mod batch_keys;
 pub(crate) mod label_rows;
 pub(crate) mod namespace;
 pub(crate) mod producer;
@@ -12,6 +13,7 @@ pub(crate) mod request_log;
 pub(crate) mod requests;
 mod routing;
 mod schedules;
+mod sequences;
 mod transactions;
 pub(crate) mod users;
 
@@ -95,6 +97,7 @@ pub struct State {
     pub(crate) jobs: Tracked<JobId, Box<JobRow>>,
     pub(crate) next_job: JobId,
     pub(crate) schedules: schedules::Schedules,
+    pub(crate) sequences: sequences::Sequences,
     pub(crate) meta_dirty: bool,
     pub(crate) context: ApplyContext,
 }

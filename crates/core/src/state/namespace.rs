@@ -13,6 +13,7 @@ use crate::data::version::STREAMS;
 use crate::data::view::BindingCursor;
 use crate::messages::meters::Meter;
 use crate::messages::store::Source;
+use crate::queue::Queue;
 use crate::state::State;
 
 /// A namespace: its row, and its indexes.
@@ -22,6 +23,8 @@ pub(crate) struct Namespace {
     pub(crate) queues: BTreeMap<String, QueueId>,
     /// The consumer groups, by their names from `join_group`. Kept separate from `queues`, so that no message is routed to a group.
     pub(crate) groups: BTreeMap<String, QueueId>,
+    /// The groups with positions, by their own names.
+    pub(crate) with_positions: BTreeMap<String, BTreeSet<QueueId>>,
     pub(crate) exchanges: BTreeMap<String, ExchangeId>,
     /// How many bindings its exchanges have.
     pub(crate) bindings: u64,
@@ -68,12 +71,24 @@ impl State {
     pub(crate) fn find_consumed(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
         let id = self.find_queue(namespace, name)?;
         match self.queues.get(&id).is_some_and(|queue| queue.is_stream()) {
-            false => Ok(id),
+            false => self.of_group_type(id, false),
             true => Err(Rejection::GroupRequired {
                 namespace: namespace.into(),
                 stream: name.into(),
             }),
         }
+    }
+
+    /// Returns `id`, unless a command needs a group with positions and this is none, or the reverse.
+    pub(crate) fn of_group_type(
+        &self,
+        id: QueueId,
+        needs_positions: bool,
+    ) -> Result<QueueId, Rejection> {
+        let queue = self.queues.get(&id);
+        queue
+            .map_or(Ok(()), |queue| queue.check_group_type(needs_positions))
+            .map(|()| id)
     }
 
     /// Finds a stream by name. Returns its id and the handle of its retained messages.
@@ -166,6 +181,33 @@ impl State {
 }
 
 impl Namespace {
+    /// Lists a queue, a stream or a group under its name. Returns false if the name was taken.
+    pub(crate) fn index(&mut self, queue: &Queue) -> bool {
+        if let Some(group) = split_group(&queue.name).1.filter(|_| queue.has_positions()) {
+            self.with_positions
+                .entry(group.into())
+                .or_default()
+                .insert(queue.id);
+        }
+        let names = match queue.is_group() {
+            true => &mut self.groups,
+            false => &mut self.queues,
+        };
+        names.insert(queue.name.clone().into(), queue.id).is_none()
+    }
+
+    pub(crate) fn unindex(&mut self, queue: &Queue) {
+        self.queues.remove(&*queue.name);
+        self.groups.remove(&*queue.name);
+        if let (_, Some(group)) = split_group(&queue.name)
+            && let Some(ids) = self.with_positions.get_mut(group)
+            && ids.remove(&queue.id)
+            && ids.is_empty()
+        {
+            self.with_positions.remove(group);
+        }
+    }
+
     /// Looks up a queue by name, or a consumer group by its name from `join_group`.
     pub(crate) fn find(&self, name: &str) -> Option<QueueId> {
         self.queues

@@ -54,7 +54,7 @@ impl State {
         if queue.is_abandoned() {
             return queue.wait_for_letters(context);
         }
-        let is_used = queue.group.consumers > 0
+        let is_used = queue.consumers(context) > 0
             || queue.group.in_flight > 0
             || has_pending
             || queue.ends_when_empty() && !is_disposable;
@@ -83,7 +83,7 @@ impl State {
             return 0;
         };
         if queue.is_group() {
-            let effort = queue.effort_to_remove();
+            let effort = queue.effort_to_remove(context);
             self.remove_with_all(id);
             return effort as usize;
         }

@@ -46,7 +46,10 @@ impl State {
             let left = due.0.saturating_sub(self.context.wall_now.0);
             now.plus_ms(left)
         });
-        let by_lease_time = timer.into_iter().chain(end);
+        let by_lease_time = timer
+            .into_iter()
+            .chain(end)
+            .chain(self.context.memberships.next_deadline());
         let by_lease_time = by_lease_time.chain(self.context.deduplication.next_deadline(now));
         let next = by_lease_time.chain(by_wall_time).min()?;
         Some(next.max(now))
@@ -84,6 +87,7 @@ impl State {
         }
         self.end_queues(left);
         self.remove_unbound_exchanges();
+        self.context.memberships.fire_due(self.context.lease_now);
     }
 
     /// Fires a timer and returns its cost: 1 per message, or 1 for a session without messages.
@@ -225,6 +229,7 @@ impl State {
             left = left.saturating_sub(forgotten);
         }
         self.forget_transactions();
+        self.sequences.forget_due(self.context.wall_now);
     }
 
     /// Forgets up to `max` rows by one cleanup. Returns the work done, at least 1.

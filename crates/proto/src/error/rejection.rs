@@ -1,7 +1,7 @@
 use std::time::Duration;
 
-use ticketrail_core::Rejection;
 use ticketrail_core::settings::Setting;
+use ticketrail_core::{Rejection, split_group};
 
 use super::{Problem, Reason, capacity, routing, streams, users};
 
@@ -62,6 +62,11 @@ impl From<&Rejection> for Problem {
                 format!("the queue is not empty (messages: {messages}); delete it with its messages, or empty it first: a purge leaves messages in flight, parked ones and, by default, delayed ones"),
             )
             .with("messages", messages),
+            Rejection::PartitionNotFound { stream, partition } => streams::partition_not_found(stream, *partition),
+            Rejection::WrongGroupType { stream, group, has_positions } => streams::wrong_group_type(stream, group, *has_positions),
+            // Kafka's port answers these with codes of their own.
+            Rejection::Member(refusal) => Problem::new(Reason::Internal, format!("the member of a group was refused: {refusal:?}")),
+            Rejection::QueueInUse { queue, consumers } if split_group(queue).1.is_some() => streams::group_in_use(queue, *consumers),
             Rejection::QueueInUse { queue, consumers } => Problem::new(
                 Reason::QueueInUse,
                 format!("queue `{queue}` is in use (consumers: {consumers}), and either this request or its consumer needs it alone; stop its consumers first"),

@@ -125,6 +125,43 @@ fn some_of(groups: &[String], total: u64) -> Option<String> {
     })
 }
 
+pub(super) fn partition_not_found(stream: &str, partition: u32) -> Problem {
+    Problem::new(
+        Reason::QueueNotFound,
+        format!("stream `{stream}` has no partition {partition}"),
+    )
+    .with("queue", stream)
+}
+
+pub(super) fn wrong_group_type(stream: &str, group: &str, has_positions: bool) -> Problem {
+    let why = match has_positions {
+        true => {
+            "belongs to Kafka's consumers, which commit positions and lease nothing; use a group with another name"
+        }
+        false => {
+            "leases its messages, so Kafka's consumers cannot commit to it; give them another `group.id`"
+        }
+    };
+    Problem::new(
+        Reason::WrongGroupType,
+        format!("group `{group}` of stream `{stream}` {why}"),
+    )
+    .with("queue", stream)
+    .with("group", group)
+}
+
+pub(super) fn group_in_use(joined_name: &str, consumers: u64) -> Problem {
+    let (stream, group) = ticketrail_core::split_group(joined_name);
+    let group = group.unwrap_or_default();
+    let message = format!(
+        "group `{group}` of stream `{stream}` is in use (consumers: {consumers}); stop its consumers first"
+    );
+    Problem::new(Reason::QueueInUse, message)
+        .with("queue", stream)
+        .with("group", group)
+        .with("consumers", consumers)
+}
+
 #[cfg(test)]
 mod tests {
     use ticketrail_core::{Offset, Rejection, join_group};

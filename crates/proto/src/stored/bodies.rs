@@ -1,11 +1,16 @@
+use std::ops::Range;
+
 use bytes::Bytes;
 use ticketrail_core::command::PublishRun;
 
 use super::message::correction_of;
+use crate::batch::{Batch, BatchError, Records};
 use crate::store;
 
 /// The message bodies of one entry, addressed by `place` (the command's index in the entry) and `item` (the message's index in the
 /// command). Holds slices of the entry's payload, and so keeps the payload in memory.
+///
+/// The records of a batch are not among the messages, since unpacking them takes time and memory: see [`Self::batch`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Bodies {
     /// Sorted by the command's index in the entry, then by the index of the first message.
@@ -14,6 +19,16 @@ pub struct Bodies {
     messages: Vec<Bytes>,
     /// The exchanges and routing keys of all runs. One text for all, since an entry may have a thousand runs.
     names: String,
+    /// Sorted by the command's index in the entry.
+    batches: Vec<StoredBatch>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct StoredBatch {
+    place: u32,
+    /// Where in `Bodies::names` the stream's name is.
+    stream: Range<usize>,
+    bytes: Bytes,
 }
 
 /// Consecutive messages of a publish with the same exchange and routing key.
@@ -71,16 +86,63 @@ impl Bodies {
         })
     }
 
+    /// The record batch of the command at index `place`, with the name of its stream. [`Self::of_records`] turns it into messages.
+    #[must_use]
+    #[inline]
+    pub fn batch(&self, place: u32) -> Option<(&str, Batch)> {
+        let stored = &self.batches[self
+            .batches
+            .binary_search_by_key(&place, |batch| batch.place)
+            .ok()?];
+        Some((
+            &self.names[stored.stream.clone()],
+            Batch::new(stored.bytes.clone()).ok()?,
+        ))
+    }
+
+    /// Iterates over the record batches, as (command's index in the entry, stream's name, batch).
+    pub fn batches(&self) -> impl Iterator<Item = (u32, &str, Batch)> {
+        self.batches.iter().filter_map(|it| {
+            self.batch(it.place)
+                .map(|(stream, batch)| (it.place, stream, batch))
+        })
+    }
+
+    /// The bodies of one batch alone, as if its records had been published to the stream as messages.
+    ///
+    /// # Errors
+    /// The records are malformed.
+    pub fn of_records(place: u32, stream: &str, records: &Records) -> Result<Self, BatchError> {
+        let mut bodies = Self {
+            messages: records.messages()?,
+            ..Self::default()
+        };
+        bodies.add_run(place, 0, bodies.messages.len() as u32, "", stream);
+        Ok(bodies)
+    }
+
+    /// Whether there is such a message, or such a record in a batch.
+    #[must_use]
+    pub fn contains(&self, place: u32, item: u32) -> bool {
+        self.get(place, item).is_some()
+            || self
+                .batch(place)
+                .is_some_and(|(_, batch)| item < batch.count())
+    }
+
     /// Whether there are no messages.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.messages.is_empty()
+        self.messages.is_empty() && self.batches.is_empty()
     }
 
     /// The memory that this index takes beside the entry's payload.
     #[must_use]
     pub fn index_bytes(&self) -> usize {
-        size_of_val(&*self.runs) + size_of_val(&*self.messages) + self.names.len()
+        size_of_val(&*self.runs)
+            + size_of_val(&*self.messages)
+            + size_of_val(&*self.batches)
+            + self.names.len()
     }
 
     fn names_of(&self, run: &Run) -> (&str, &str) {
@@ -110,6 +172,19 @@ impl Bodies {
             item += run.count;
         }
         self.messages.extend(messages);
+    }
+
+    /// Adds the record batch of the command at index `place`, in ascending order.
+    pub(super) fn add_batch(&mut self, place: u32, stream: &str, bytes: Bytes) {
+        if !self.names.ends_with(stream) {
+            self.names.push_str(stream);
+        }
+        let stream = self.names.len() - stream.len()..self.names.len();
+        self.batches.push(StoredBatch {
+            place,
+            stream,
+            bytes,
+        });
     }
 
     /// Appends a run of messages that compaction kept. Returns false if the run is empty, out of range or out of order.

@@ -178,6 +178,16 @@ fn own_words(call: &mut StoredCommand, swap: &mut impl FnMut(u64) -> u64) {
             publish_words(&mut transact.publish, swap);
         }
         Command::Push(push) => publish_words(&mut push.publish, swap),
+        Command::Produce(produce) => {
+            produce.partition = swap(produce.partition.into()) as u32;
+            produce.count = swap(produce.count.into()) as u32;
+            produce.bytes = swap(produce.bytes);
+            produce.max_time_ms = swap(produce.max_time_ms as u64) as i64;
+            if let Some(sequence) = &mut produce.sequence {
+                sequence.producer = swap(sequence.producer);
+                sequence.first_sequence = swap(sequence.first_sequence.into()) as u32;
+            }
+        }
         Command::AcknowledgePending(acknowledge) => {
             if let Some(first) = acknowledge.messages.first_mut() {
                 first.time.0 = swap(first.time.0);

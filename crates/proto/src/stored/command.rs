@@ -35,7 +35,7 @@ use super::parts::{
     client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
 };
 use super::tls::{set_tls_policy, set_tls_policy_from};
-use super::users;
+use super::{membership, partitions, users};
 use crate::store;
 use crate::store::advance_schedule::Step;
 use crate::store::command::Kind;
@@ -59,7 +59,7 @@ pub struct StoredCommand {
     /// What the state machine sees.
     pub command: Command,
     /// The encoded messages of [`Command::publish`], as many as the sum of its runs' counts, or the output of a `SettleWithOutput`.
-    /// Empty for other commands.
+    /// A `Produce` has its one batch here. Empty for other commands.
     pub messages: Vec<Bytes>,
     /// Who requested the command, for the audit log.
     pub act: Option<Box<Act>>,
@@ -102,6 +102,9 @@ impl StoredCommand {
                 }
                 (Command::Push(c), None) => lists::push_bytes_max(c) + messages.sum::<usize>(),
                 (Command::Pop(c), None) => lists::pop_bytes_max(c),
+                (Command::Produce(c), None) => {
+                    c.namespace.len() + c.stream.len() + messages.sum::<usize>()
+                }
                 (Command::AsConsumer(c), None) if !matches!(c.action, ConsumerAction::Claim(_)) => {
                     c.namespace.len() + c.stream.len() + c.group.len() + c.consumer.len()
                 }
@@ -117,7 +120,7 @@ impl StoredCommand {
 }
 
 /// Encodes a command. If it has a [`Command::publish`], `messages` holds its encoded messages, as many as the sum of its runs' counts.
-/// For a `SettleWithOutput` it holds the output, and for any other command it is empty.
+/// For a `SettleWithOutput` it holds the output, for a `Produce` the batch, and for any other command it is empty.
 #[must_use]
 pub fn encode_command(command: &Command, origin: Option<Origin>, messages: &[Bytes]) -> Bytes {
     let stored = store::Command {
@@ -154,6 +157,7 @@ pub(super) fn stored_command_from(
             _ => None,
         },
         Some(Kind::RunSchedule(run)) => run.publish.as_mut().map(take),
+        Some(Kind::Produce(produce)) => Some(std::mem::take(&mut produce.messages)),
         _ => None,
     };
     Ok(StoredCommand {
@@ -187,6 +191,9 @@ pub(super) fn runs_of(command: &Command) -> &[PublishRun] {
 }
 
 pub(super) fn message_count(command: &Command) -> u64 {
+    if let Command::Produce(_) = command {
+        return 1;
+    }
     runs_of(command)
         .iter()
         .map(|run| u64::from(run.count))
@@ -345,6 +352,17 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::DeleteSchedule(c) => Kind::DeleteSchedule(schedules::delete(c)),
         Command::AdvanceSchedule(c) => Kind::AdvanceSchedule(schedules::advance(c, messages)),
         Command::RunSchedule(c) => Kind::RunSchedule(schedules::run(c, messages)),
+        Command::Produce(c) => Kind::Produce(partitions::produce(c, messages)),
+        Command::TrimPartitions(c) => Kind::TrimPartitions(partitions::trim_partitions(c)),
+        Command::LoadKeys(c) => Kind::LoadKeys(partitions::load_keys(c)),
+        Command::UnloadKeys(c) => Kind::UnloadKeys(partitions::unload_keys(c)),
+        Command::JoinGroup(c) => Kind::JoinGroup(membership::join_group(c)),
+        Command::SyncGroup(c) => Kind::SyncGroup(membership::sync_group(c)),
+        Command::RenewMember(c) => Kind::RenewMember(membership::renew_member(c)),
+        Command::LeaveGroup(c) => Kind::LeaveGroup(membership::leave_group(c)),
+        Command::DeleteMembership(c) => Kind::DeleteMembership(membership::delete_membership(c)),
+        Command::CommitPositions(c) => Kind::CommitPositions(membership::commit_positions(c)),
+        Command::DeletePositions(c) => Kind::DeletePositions(membership::delete_positions(c)),
         Command::NodeBooted(c) => Kind::NodeBooted(store::NodeBooted {
             node_id: c.node.0,
             boot_id: c.boot.0,
@@ -513,6 +531,19 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         Kind::DeleteSchedule(c) => Command::DeleteSchedule(schedules::delete_from(c)?),
         Kind::AdvanceSchedule(c) => Command::AdvanceSchedule(schedules::advance_from(c)?),
         Kind::RunSchedule(c) => Command::RunSchedule(schedules::run_from(c)?),
+        Kind::Produce(c) => Command::Produce(partitions::produce_from(c)),
+        Kind::TrimPartitions(c) => Command::TrimPartitions(partitions::trim_partitions_from(c)),
+        Kind::LoadKeys(c) => Command::LoadKeys(partitions::load_keys_from(c)),
+        Kind::UnloadKeys(c) => Command::UnloadKeys(partitions::unload_keys_from(c)),
+        Kind::JoinGroup(c) => Command::JoinGroup(membership::join_group_from(c)?),
+        Kind::SyncGroup(c) => Command::SyncGroup(membership::sync_group_from(c)?),
+        Kind::RenewMember(c) => Command::RenewMember(membership::renew_member_from(c)?),
+        Kind::LeaveGroup(c) => Command::LeaveGroup(membership::leave_group_from(c)?),
+        Kind::DeleteMembership(c) => {
+            Command::DeleteMembership(membership::delete_membership_from(c)?)
+        }
+        Kind::CommitPositions(c) => Command::CommitPositions(membership::commit_positions_from(c)?),
+        Kind::DeletePositions(c) => Command::DeletePositions(membership::delete_positions_from(c)?),
         Kind::NodeBooted(c) => Command::NodeBooted(NodeBooted {
             node: NodeId(c.node_id),
             boot: BootId(c.boot_id),

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 use prost::Message as _;
-use ticketrail_core::{Entry, LeaseTime, Stamps, WallTime};
+use ticketrail_core::{Command, Entry, LeaseTime, Stamps, WallTime};
 
 use super::bodies::Bodies;
 use super::calls;
@@ -29,6 +29,9 @@ pub fn encode_entry(stamps: Stamps, commands: Vec<StoredCommand>, state_version:
         version: ENTRY_VERSION,
         lease_now_ms: stamps.lease_now.0,
         wall_now_ms: stamps.wall_now.0,
+        has_batches: commands
+            .iter()
+            .any(|call| matches!(call.command, Command::Produce(_))),
         commands: calls::merge(commands, state_version),
     };
     entry.encode_to_vec().into()
@@ -49,7 +52,12 @@ pub fn decode_entry(payload: Bytes) -> Result<StoredEntry, DecodeError> {
     for command in stored.commands {
         calls::split(command, |call, messages| {
             let place = commands.len() as u32;
-            bodies.add(place, runs_of(&call.command), messages);
+            match &call.command {
+                Command::Produce(produce) => {
+                    messages.for_each(|batch| bodies.add_batch(place, &produce.stream, batch))
+                }
+                other => bodies.add(place, runs_of(other), messages),
+            }
             acts.extend(call.act.map(|act| (place, *act)));
             origins.push(call.origin);
             commands.push(call.command);

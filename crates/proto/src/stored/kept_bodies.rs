@@ -6,7 +6,8 @@ use prost::Message as _;
 use super::bodies::Bodies;
 use super::entry::decode_entry;
 use super::error::{DecodeError, known_version};
-use crate::store::{KeptBodies, KeptRun};
+use crate::batch::{Batch, UNPACKED_BYTES_MAX};
+use crate::store::{KeptBatch, KeptBodies, KeptRun};
 
 /// The first byte of a compacted payload, as written by `keep_bodies`.
 const KEPT: u8 = 2;
@@ -35,8 +36,15 @@ pub fn decode_bodies(payload: Bytes) -> Result<Bodies, DecodeError> {
     }
 }
 
+/// Whether a payload may have record batches, without decoding it. Their records can be compressed, so its bytes need not contain their text.
+#[must_use]
+pub fn may_have_batches(payload: &[u8]) -> bool {
+    // The field `has_batches` of an `Entry` or of `KeptBodies`.
+    payload.ends_with(&[15 << 3, 1])
+}
+
 /// Returns a payload with only the `wanted` messages, which must be in ascending order. They keep their `place` and `item` indexes,
-/// and [`decode_bodies`] finds no others. `payload` may itself be the result of an earlier call.
+/// and [`decode_bodies`] finds no others, except that a record batch may be kept whole. `payload` may itself be the result of an earlier call.
 ///
 /// # Errors
 /// When `payload` is not an entry of a known version, or lacks one of the wanted messages. The caller
@@ -45,18 +53,70 @@ pub fn keep_bodies(payload: Bytes, wanted: &[Items]) -> Result<Bytes, DecodeErro
     let bodies = decode_bodies(payload)?;
     let mut kept = KeptBodies {
         version: KEPT_VERSION,
-        runs: Vec::new(),
+        ..KeptBodies::default()
     };
-    for items in wanted {
-        for k in 0..items.count {
-            let item = items.first_item.saturating_add(k);
-            keep_one(&bodies, items.place, item, &mut kept)?;
+    for wanted in wanted.chunk_by(|one, next| one.place == next.place) {
+        match bodies.batch(wanted[0].place) {
+            Some((stream, batch)) => keep_records(stream, &batch, wanted, &mut kept)?,
+            None => keep_all(&bodies, wanted, &mut kept)?,
         }
     }
     let mut bytes = BytesMut::with_capacity(1 + kept.encoded_len());
     bytes.put_u8(KEPT);
     kept.encode(&mut bytes).expect("a BytesMut grows");
     Ok(bytes.freeze())
+}
+
+/// Keeps a batch whole while its stream may still have it, which is so until its last record is cut. After that, a few dead letters are kept
+/// as single messages.
+fn keep_records(
+    stream: &str,
+    batch: &Batch,
+    wanted: &[Items],
+    kept: &mut KeptBodies,
+) -> Result<(), DecodeError> {
+    let (place, last) = (wanted[0].place, each_item(wanted).next_back().unwrap_or(0));
+    if last >= batch.count() {
+        return Err(DecodeError::MissingBody { place, item: last });
+    }
+    let size = |bodies: &Bodies| {
+        each_item(wanted)
+            .filter_map(|item| bodies.get(place, item))
+            .map(|body| body.message.len())
+            .sum::<usize>()
+    };
+    if last + 1 < batch.count()
+        && let Ok(records) = batch.unpack(UNPACKED_BYTES_MAX)
+        && let Ok(bodies) = Bodies::of_records(place, stream, &records)
+        && size(&bodies) < batch.bytes().len()
+    {
+        let before = kept.runs.len();
+        keep_all(&bodies, wanted, kept)?;
+        // A slice would keep all unpacked records in memory, for each batch of the entry.
+        let messages = kept.runs[before..]
+            .iter_mut()
+            .flat_map(|run| &mut run.messages);
+        messages.for_each(|message| *message = Bytes::copy_from_slice(message));
+    } else {
+        kept.batches.push(KeptBatch {
+            place,
+            stream: stream.to_owned(),
+            batch: batch.bytes().clone(),
+        });
+        kept.has_batches = true;
+    }
+    Ok(())
+}
+
+/// Keeps messages of one publish.
+fn keep_all(bodies: &Bodies, wanted: &[Items], kept: &mut KeptBodies) -> Result<(), DecodeError> {
+    each_item(wanted).try_for_each(|item| keep_one(bodies, wanted[0].place, item, kept))
+}
+
+fn each_item(wanted: &[Items]) -> impl DoubleEndedIterator<Item = u32> {
+    wanted
+        .iter()
+        .flat_map(|items| (0..items.count).map(|k| items.first_item.saturating_add(k)))
 }
 
 fn keep_one(
@@ -99,6 +159,9 @@ fn decode_kept(bytes: Bytes) -> Result<Bodies, DecodeError> {
                 field: "KeptBodies.runs",
             });
         }
+    }
+    for batch in kept.batches {
+        bodies.add_batch(batch.place, &batch.stream, batch.batch);
     }
     Ok(bodies)
 }

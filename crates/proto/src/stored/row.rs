@@ -29,6 +29,7 @@ use super::row_statuses::{statuses, statuses_from};
 use super::schedule::{schedule, schedule_from};
 use super::tls::{tls_rule, tls_rule_from};
 use super::users::{audit, audit_from, user, user_from};
+use super::{membership, partitions};
 use crate::store;
 use crate::store::binding_row::To;
 use crate::store::row::Kind;
@@ -86,6 +87,12 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Audit(row) => Kind::Audit(audit(row)),
         Row::Statuses(all) => Kind::Statuses(statuses(all)),
         Row::Schedule(row) => Kind::Schedule(schedule(row)),
+        Row::Pieces(row) => Kind::Pieces(partitions::pieces(row)),
+        &Row::PartitionStart(offset) => Kind::PartitionStart(store::PartitionStartRow { offset }),
+        Row::Sequence(row) => Kind::Sequence(partitions::sequence(row)),
+        Row::Position(row) => Kind::Position(membership::position(row)),
+        Row::Membership(row) => Kind::Membership(membership::membership(row)),
+        Row::Member(row) => Kind::Member(membership::member(row)),
         Row::Node(row) => Kind::Node(store::NodeRow {
             disk_id: Some(id128(row.disk.0)),
             retired: row.retired,
@@ -276,6 +283,12 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Audit(row) => Row::Audit(Box::new(audit_from(row)?)),
         Kind::Statuses(row) => Row::Statuses(statuses_from(row)?),
         Kind::Schedule(row) => Row::Schedule(Box::new(schedule_from(row)?)),
+        Kind::Pieces(row) => Row::Pieces(partitions::pieces_from(&row)?),
+        Kind::PartitionStart(row) => Row::PartitionStart(row.offset),
+        Kind::Sequence(row) => Row::Sequence(partitions::sequence_from(&row)),
+        Kind::Position(row) => Row::Position(membership::position_from(row)),
+        Kind::Membership(row) => Row::Membership(membership::membership_from(row)?),
+        Kind::Member(row) => Row::Member(membership::member_from(row)?),
         Kind::Node(row) => Row::Node(NodeRow {
             disk: DiskId(id128_from(required(row.disk_id, "NodeRow.disk_id")?)),
             retired: row.retired,

@@ -3,8 +3,8 @@
 
 use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{
-    ExchangeId, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, ScheduleName, SessionId,
-    UserId,
+    ExchangeId, GroupName, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, ScheduleName,
+    SequenceKey, SessionId, UserId,
 };
 
 use super::DecodeError;
@@ -54,6 +54,14 @@ const USER: u8 = 47;
 const AUDIT: u8 = 48;
 const STATUSES: u8 = 49;
 const SCHEDULE: u8 = 50;
+const PIECES: u8 = 51;
+const PARTITION_START: u8 = 52;
+const UNLOADED_KEY_SPANS: u8 = 53;
+const LOADED_KEY_SPANS: u8 = 54;
+const SEQUENCE: u8 = 55;
+const POSITION: u8 = 56;
+const MEMBERSHIP: u8 = 57;
+const MEMBER: u8 = 58;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -119,10 +127,23 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::User(user) => numbers(USER, &[user.0]),
         RowKey::Audit(number) => numbers(AUDIT, &[*number]),
         RowKey::Statuses(queue, offset) => numbers(STATUSES, &[queue.0, offset.0]),
-        // No name contains a zero byte.
-        RowKey::Schedule(ScheduleName { namespace, name }) => {
-            joined(SCHEDULE, &[namespace.as_bytes(), &[0], name.as_bytes()])
+        RowKey::Schedule(ScheduleName { namespace, name }) => named(SCHEDULE, &[namespace, name]),
+        RowKey::Pieces(stream, partition, offset) => {
+            of_partition(PIECES, *stream, *partition, &[*offset])
         }
+        RowKey::PartitionStart(stream, partition) => {
+            of_partition(PARTITION_START, *stream, *partition, &[])
+        }
+        RowKey::UnloadedKeySpans(queue, offset) => {
+            numbers(UNLOADED_KEY_SPANS, &[queue.0, offset.0])
+        }
+        RowKey::LoadedKeySpans(queue, offset) => numbers(LOADED_KEY_SPANS, &[queue.0, offset.0]),
+        RowKey::Sequence(it) => {
+            of_partition(SEQUENCE, it.stream, it.partition, &[it.user.0, it.producer])
+        }
+        RowKey::Position(group, partition) => of_partition(POSITION, *group, *partition, &[]),
+        RowKey::Membership(group) => named(MEMBERSHIP, &[&group.namespace, &group.name]),
+        RowKey::Member(it) => named(MEMBER, &[&it.0.namespace, &it.0.name, &it.1]),
     }
 }
 
@@ -142,10 +163,26 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
             RowKey::Namespace(name.to_owned())
         }
         SCHEDULE => {
-            let names = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
-            let (namespace, name) = names.split_once('\0').ok_or(BAD)?;
+            let [namespace, name] = names(rest).ok_or(BAD)?;
             RowKey::Schedule(ScheduleName::new(namespace, name))
         }
+        MEMBERSHIP => {
+            let [namespace, name] = names(rest).ok_or(BAD)?;
+            RowKey::Membership(GroupName::new(namespace, name).into())
+        }
+        MEMBER => {
+            let [namespace, name, id] = names(rest).ok_or(BAD)?;
+            RowKey::Member((GroupName::new(namespace, name), id.to_owned()).into())
+        }
+        PIECES => RowKey::Pieces(QueueId(number(rest)?), partition(rest)?, number(rest)?),
+        PARTITION_START => RowKey::PartitionStart(QueueId(number(rest)?), partition(rest)?),
+        POSITION => RowKey::Position(QueueId(number(rest)?), partition(rest)?),
+        SEQUENCE => RowKey::Sequence(SequenceKey {
+            stream: QueueId(number(rest)?),
+            partition: partition(rest)?,
+            user: UserId(number(rest)?),
+            producer: number(rest)?,
+        }),
         PRODUCER => RowKey::Producer(ProducerId(id(rest)?)),
         PRODUCER_CHUNK => RowKey::ProducerChunk(ProducerId(id(rest)?), number(rest)?),
         QUEUE => RowKey::Queue(QueueId(number(rest)?)),
@@ -215,6 +252,8 @@ fn by_offset(kind: u8) -> Option<fn(QueueId, Offset) -> RowKey> {
         FOLLOWER_SPANS => RowKey::FollowerSpans,
         HELD => RowKey::Held,
         STATUSES => RowKey::Statuses,
+        UNLOADED_KEY_SPANS => RowKey::UnloadedKeySpans,
+        LOADED_KEY_SPANS => RowKey::LoadedKeySpans,
         _ => return None,
     })
 }
@@ -233,6 +272,26 @@ fn numbers(kind: u8, numbers: &[u64]) -> Vec<u8> {
         .iter()
         .for_each(|number| key.extend_from_slice(&number.to_be_bytes()));
     key
+}
+
+fn of_partition(kind: u8, queue: QueueId, partition: u32, numbers: &[u64]) -> Vec<u8> {
+    let mut key = joined(kind, &[&queue.0.to_be_bytes(), &partition.to_be_bytes()]);
+    key.extend(numbers.iter().flat_map(|number| number.to_be_bytes()));
+    key
+}
+
+/// No name contains a zero byte.
+fn named(kind: u8, names: &[&str]) -> Vec<u8> {
+    joined(kind, &[names.join("\0").as_bytes()])
+}
+
+fn names<'a, const N: usize>(rest: &mut &'a [u8]) -> Option<[&'a str; N]> {
+    let all = std::str::from_utf8(std::mem::take(rest)).ok()?;
+    all.splitn(N, '\0').collect::<Vec<_>>().try_into().ok()
+}
+
+fn partition(rest: &mut &[u8]) -> Result<u32, DecodeError> {
+    take(rest).map(u32::from_be_bytes)
 }
 
 fn take<const N: usize>(rest: &mut &[u8]) -> Result<[u8; N], DecodeError> {

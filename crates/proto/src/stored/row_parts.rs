@@ -6,6 +6,7 @@ use ticketrail_core::{
 };
 
 use super::DecodeError;
+use super::partitions::{key_wait, key_wait_from};
 use crate::store;
 
 pub(crate) fn reason(reason: DeathReason) -> store::DeathReason {
@@ -171,6 +172,8 @@ pub(crate) fn cursor(row: CursorRow) -> store::CursorRow {
         stream_id: row.stream.0,
         position: row.position.0,
         seen_end: row.seen_end.0,
+        key_wait: key_wait(row.key_wait).into(),
+        has_positions: row.has_positions,
         cut_below: row.cut_below.0,
         first_fence: row.first_fence.0,
         seeking: row.seeking.map(|offset| offset.0),
@@ -182,6 +185,8 @@ pub(crate) fn cursor_from(row: store::CursorRow) -> CursorRow {
         stream: QueueId(row.stream_id),
         position: Offset(row.position),
         seen_end: Offset(row.seen_end),
+        key_wait: key_wait_from(row.key_wait()),
+        has_positions: row.has_positions,
         cut_below: Offset(row.cut_below),
         first_fence: Fence(row.first_fence),
         seeking: row.seeking.map(Offset),

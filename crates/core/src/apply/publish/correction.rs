@@ -59,8 +59,13 @@ impl State {
         };
         let old = queue.message(&context.messages, at);
         let old = old.ok_or(Rejection::DeadLetterNotFound)?;
+        let key = queue.key_or(
+            &context.messages,
+            at,
+            from.key_of(&context.messages, letter.offset),
+        );
         check(
-            command.key(0) == queue.key_of(&context.messages, at),
+            command.key(0) == key,
             "group_key",
             "stay the same in a group, since the message keeps its place",
         )?;
@@ -89,6 +94,7 @@ impl State {
         };
         if group != letter.queue {
             self.delete_message(letter);
+            self.load_key_of_letter(group, at, key);
         }
         if let Some((queue, context)) = self.change(group) {
             if group == letter.queue {

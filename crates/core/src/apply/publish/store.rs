@@ -120,7 +120,7 @@ impl State {
         stored
     }
 
-    pub(super) fn take_ids(&mut self, count: u32) -> MessageId {
+    pub(crate) fn take_ids(&mut self, count: u32) -> MessageId {
         let id = self.next_message_id;
         match id.0.checked_add(u64::from(count)) {
             Some(next) => self.next_message_id = MessageId(next),

@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId, WallTime};
+use crate::data::partitions::KeyWait;
 use crate::data::places::End;
 use crate::data::settings::{QueueKind, QueueSettings};
 
@@ -126,6 +127,10 @@ pub struct CursorRow {
     pub first_fence: Fence,
     /// The target offset of a seek in progress, which can take several entries.
     pub seeking: Option<Offset>,
+    /// Whether the group's consumers wait for keys.
+    pub key_wait: KeyWait,
+    /// Whether the group has positions in partitions instead of messages. Its offsets here then stay 0.
+    pub has_positions: bool,
 }
 
 /// The token bucket of a queue's `rate`, as of the last deliveries.

@@ -93,6 +93,12 @@ impl Setting {
 }
 
 impl QueueSettings {
+    /// The number of a stream's partitions.
+    #[must_use]
+    pub fn partition_count(&self) -> u32 {
+        self.partitions.map_or(1, crate::data::id::saturating_u32)
+    }
+
     /// Whether the setting has a value other than its default.
     #[must_use]
     pub fn is_set(&self, setting: Setting) -> bool {

@@ -1,0 +1,155 @@
+//! `Produce`, `TrimPartitions`, `LoadKeys` and `UnloadKeys`. The tests are in `stories/partitions.rs` and `stories/batch_keys.rs`.
+
+use super::trim::counted;
+use super::{Answer, check, check_places};
+use crate::command::{LoadKeys, Produce, TrimPartitions, UnloadKeys};
+use crate::data::id::{BodyRef, Position, QueueId};
+use crate::data::limits::BATCH_RECORDS_MAX;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::partitions::{SequenceKey, SequencedBatch};
+use crate::data::row::Run;
+use crate::messages::store::Source;
+use crate::state::State;
+
+impl State {
+    pub(super) fn produce(&mut self, position: Position, command: &Produce) -> Answer {
+        let &Produce {
+            partition,
+            count,
+            bytes,
+            ..
+        } = command;
+        check(
+            (1..=BATCH_RECORDS_MAX).contains(&count),
+            "count",
+            "be 1 to 250,000",
+        )?;
+        let (stream, kept) =
+            self.find_partitions(&command.namespace, &command.stream, [partition])?;
+        let claim = command.sequence.map(|claim| {
+            (
+                SequenceKey {
+                    stream,
+                    partition,
+                    user: claim.user,
+                    producer: claim.producer,
+                },
+                claim,
+            )
+        });
+        if let Some((key, claim)) = claim
+            && let Some(offset) = self.sequences.check(key, &claim, count)?
+        {
+            return Ok(Outcome::Produced {
+                offset,
+                duplicate: true,
+            });
+        }
+        self.check_byte_quota(&command.namespace, bytes)?;
+        let now = self.context.wall_now;
+        let run = Run {
+            count,
+            first_message_id: self.take_ids(count),
+            body: BodyRef { position, item: 0 },
+            published_at: now,
+            bytes,
+            shared: false,
+        };
+        let (queue, context) = self.change(stream).ok_or(Rejection::MessageNotFound)?;
+        let offset = queue.keep_batch(kept, run, command, context);
+        if let Some((key, claim)) = claim {
+            let batch = SequencedBatch {
+                first_sequence: claim.first_sequence,
+                count,
+                offset,
+            };
+            self.sequences.remember(key, claim.epoch, batch, now);
+        }
+        Ok(Outcome::Produced {
+            offset,
+            duplicate: false,
+        })
+    }
+
+    pub(super) fn trim_partitions(&mut self, command: &TrimPartitions) -> Answer {
+        check_places("starts", command.starts.len())?;
+        let partitions = command.starts.iter().map(|(partition, _)| *partition);
+        let (id, kept) = self.find_partitions(&command.namespace, &command.stream, partitions)?;
+        let (queue, context) = self.change(id).ok_or(Rejection::MessageNotFound)?;
+        let messages = &mut context.messages[kept];
+        for &(partition, start) in &command.starts {
+            let view = messages.partition(partition);
+            if let Some(stream) = messages
+                .stream
+                .as_deref_mut()
+                .filter(|_| start > view.start)
+            {
+                stream
+                    .partitions
+                    .trimmed
+                    .insert(partition, start.min(view.end));
+            }
+        }
+        let first_kept =
+            |partition| messages.stream_offset(partition, messages.partition(partition).start);
+        let oldest = (0..queue.settings.partition_count())
+            .filter_map(first_kept)
+            .min();
+        let below = oldest.unwrap_or(messages.next_offset);
+        Ok(counted(queue.purge_below(below, context)))
+    }
+
+    pub(super) fn load_keys(&mut self, command: &LoadKeys) -> Answer {
+        check_places("keys", command.keys.len())?;
+        self.load_keys_of(command.stream, command.first, &command.keys);
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn unload_keys(&mut self, command: &UnloadKeys) -> Answer {
+        check_places("count", command.count as usize)?;
+        if let Some(kept) = self
+            .queues
+            .get(&command.stream)
+            .and_then(|queue| queue.kept)
+        {
+            let first = command.first.max(self.context.messages[kept].first_offset);
+            let end = command.first.plus(command.count.into());
+            if !self.has_exception_in(command.stream, first, end) {
+                self.context.messages[kept].unload_keys(first, end);
+                self.context.dirty.insert(command.stream);
+            }
+        }
+        Ok(Outcome::Done)
+    }
+
+    /// Finds a stream that has all these partitions.
+    pub(super) fn find_partitions(
+        &self,
+        namespace: &str,
+        stream: &str,
+        partitions: impl IntoIterator<Item = u32>,
+    ) -> Result<(QueueId, Source), Rejection> {
+        let (id, kept) = self.find_stream(namespace, stream)?;
+        let count = self.partition_count(id);
+        match partitions.into_iter().find(|partition| *partition >= count) {
+            Some(partition) => Err(Rejection::PartitionNotFound {
+                stream: stream.into(),
+                partition,
+            }),
+            None => Ok((id, kept)),
+        }
+    }
+
+    fn check_byte_quota(&self, name: &str, bytes: u64) -> Result<(), Rejection> {
+        let namespace = self.find_namespace(name)?;
+        let limit = namespace.row.quota.max_bytes;
+        if limit == 0 || self.bytes_in(namespace) + u128::from(bytes) <= u128::from(limit) {
+            return Ok(());
+        }
+        Err(Rejection::QuotaFull {
+            namespace: name.into(),
+            limit,
+            never_fits: bytes > limit,
+        })
+    }
+}

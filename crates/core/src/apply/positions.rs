@@ -1,0 +1,114 @@
+//! `CommitPositions`, `DeletePositions`, and the seek of a group with positions. The tests are in `stories/positions.rs`.
+
+use super::{Answer, check, check_cap, check_name, check_places};
+use crate::command::{CommitPositions, DeletePositions, NewPosition};
+use crate::context::positions::position_bytes;
+use crate::data::group_name::join_group;
+use crate::data::id::{Offset, QueueId};
+use crate::data::limits::{ALL_POSITIONS_BYTES_MAX, POSITION_METADATA_BYTES_MAX};
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::row::{Counters, CursorRow};
+use crate::data::settings::QueueSettings;
+use crate::state::State;
+
+impl State {
+    pub(super) fn commit_positions(&mut self, command: &CommitPositions) -> Answer {
+        let (group, positions) = (&command.group, &command.positions);
+        check_name("group", &group.name)?;
+        check_places("positions", positions.len())?;
+        let is_short = |new: &NewPosition| new.metadata.len() <= POSITION_METADATA_BYTES_MAX;
+        check(
+            positions.iter().all(is_short),
+            "positions.metadata",
+            "be up to 4,096 bytes",
+        )?;
+        self.context
+            .memberships
+            .check_commit(group, command.member.as_ref())?;
+        let partitions = positions.iter().map(|new| new.partition);
+        let (stream, source) =
+            self.find_partitions(&group.namespace, &command.stream, partitions)?;
+        let name = join_group(&command.stream, &group.name);
+        let found = self.find_queue(&group.namespace, &name).ok();
+        self.check_room_for(found.unwrap_or(self.next_queue), positions)?;
+        let id = match found {
+            Some(id) => self.of_group_type(id, true)?,
+            None => {
+                let settings = QueueSettings {
+                    idle_expiry_ms: command.idle_expiry_ms,
+                    ..QueueSettings::default()
+                };
+                self.check_group_settings(&command.stream, &settings)?;
+                let cursor = CursorRow {
+                    stream,
+                    has_positions: true,
+                    ..CursorRow::default()
+                };
+                self.add_group(&group.namespace, &name, settings, cursor, source)?
+            }
+        };
+        self.set_positions(id, positions, |counters| &mut counters.acknowledged);
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn delete_positions(&mut self, command: &DeletePositions) -> Answer {
+        check_places("partitions", command.partitions.len())?;
+        let name = join_group(&command.stream, &command.group.name);
+        let id = self.of_group_type(self.find_queue(&command.group.namespace, &name)?, true)?;
+        self.queues
+            .get(&id)
+            .map_or(Ok(()), |queue| queue.check_unused(&self.context))?;
+        if let Some((queue, context)) = self.change(id) {
+            for partition in &command.partitions {
+                let passed = queue.set_position(*partition, None, context);
+                queue.counters.skipped = queue.counters.skipped.saturating_add(passed);
+            }
+        }
+        if self.context.positions.of(id).next().is_none() {
+            self.remove_with_all(id);
+        }
+        Ok(Outcome::Done)
+    }
+
+    pub(super) fn seek_positions(&mut self, id: QueueId, to: Offset) -> Result<(), Rejection> {
+        let Some(queue) = self.queues.get(&id) else {
+            return Ok(());
+        };
+        let partitions = self.partition_count(self.context.messages[queue.source].owner);
+        let positions = queue.positions_at(to, partitions, &self.context);
+        self.check_room_for(id, &positions)?;
+        self.set_positions(id, &positions, |counters| &mut counters.skipped);
+        Ok(())
+    }
+
+    /// `counter` chooses what the passed messages count as.
+    fn set_positions(
+        &mut self,
+        id: QueueId,
+        positions: &[NewPosition],
+        counter: fn(&mut Counters) -> &mut u64,
+    ) {
+        if let Some((queue, context)) = self.change(id) {
+            for new in positions {
+                let passed = queue.set_position(new.partition, Some(new), context);
+                let counter = counter(&mut queue.counters);
+                *counter = counter.saturating_add(passed);
+            }
+            queue.note_use(context);
+        }
+    }
+
+    fn check_room_for(&self, id: QueueId, positions: &[NewPosition]) -> Result<(), Rejection> {
+        let all = &self.context.positions;
+        let growth = positions.iter().map(|new| {
+            let old = all.rows.get(&(id, new.partition));
+            position_bytes(&new.metadata)
+                .saturating_sub(old.map_or(0, |old| position_bytes(&old.metadata)))
+        });
+        check_cap(
+            "bytes of positions",
+            all.bytes + growth.sum::<usize>(),
+            ALL_POSITIONS_BYTES_MAX,
+        )
+    }
+}

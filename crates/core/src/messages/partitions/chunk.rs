@@ -1,0 +1,95 @@
+//! Neighbouring pieces of one partition, packed into a few bytes each. A chunk is one stored row.
+
+use alloc::vec::Vec;
+
+use crate::collections::varint::{put_varint, varint};
+use crate::data::limits::PIECE_CHUNK;
+use crate::data::partitions::Piece;
+
+pub(super) struct PieceChunk {
+    /// All pieces but the last, each as its differences from the one before it.
+    packed: Vec<u8>,
+    last_packed: Piece,
+    /// The last piece is not packed, since it can still grow.
+    pub(super) last: Piece,
+    pub(super) max_time_ms: i64,
+    len: usize,
+}
+
+impl PieceChunk {
+    pub(super) fn new(first: Piece) -> Self {
+        Self {
+            packed: Vec::new(),
+            last_packed: Piece::default(),
+            last: first,
+            max_time_ms: first.max_time_ms,
+            len: 1,
+        }
+    }
+
+    /// The chunk of a stored row; `None` if the pieces are out of order or too many.
+    pub(super) fn load(pieces: &[Piece]) -> Option<Self> {
+        let (first, others) = pieces.split_first()?;
+        let mut chunk = Self::new(*first);
+        let mut follows = |next: &Piece| {
+            chunk.last.end() <= next.offset
+                && chunk.last.stream_end() <= next.stream_offset
+                && chunk.push(*next)
+        };
+        others.iter().all(&mut follows).then_some(chunk)
+    }
+
+    /// Appends a piece. Returns false if the chunk is full.
+    pub(super) fn push(&mut self, next: Piece) -> bool {
+        let last = &mut self.last;
+        let continues = (last.end(), last.stream_end()) == (next.offset, next.stream_offset);
+        if continues && !last.is_batch && !next.is_batch {
+            last.count = last.count.saturating_add(next.count);
+            last.max_time_ms = next.max_time_ms;
+        } else if self.len < PIECE_CHUNK {
+            self.pack_last();
+            (self.last, self.len) = (next, self.len + 1);
+        } else {
+            return false;
+        }
+        self.max_time_ms = self.max_time_ms.max(next.max_time_ms);
+        true
+    }
+
+    pub(super) fn pieces(&self) -> impl Iterator<Item = Piece> {
+        let (mut bytes, mut before) = (self.packed.as_slice(), Piece::default());
+        let packed = core::iter::from_fn(move || {
+            let mut next = || varint(&mut bytes);
+            let (count, gap, stream_gap, time) = (next()?, next()?, next()?, next()?);
+            before = Piece {
+                offset: before.end() + gap,
+                stream_offset: before.stream_end().plus(stream_gap),
+                count: count >> 1,
+                max_time_ms: before
+                    .max_time_ms
+                    .wrapping_add((time >> 1) as i64 ^ -((time & 1) as i64)),
+                is_batch: count & 1 == 1,
+            };
+            Some(before)
+        });
+        packed.chain([self.last])
+    }
+
+    fn pack_last(&mut self) {
+        let (piece, before) = (self.last, self.last_packed);
+        let time = piece.max_time_ms.wrapping_sub(before.max_time_ms);
+        let numbers = [
+            piece.count << 1 | u64::from(piece.is_batch),
+            piece.offset - before.end(),
+            piece.stream_offset.0 - before.stream_end().0,
+            (time << 1 ^ time >> 63) as u64,
+        ];
+        numbers
+            .into_iter()
+            .for_each(|number| put_varint(&mut self.packed, number));
+        self.last_packed = piece;
+        if self.len + 1 == PIECE_CHUNK {
+            self.packed.shrink_to_fit();
+        }
+    }
+}

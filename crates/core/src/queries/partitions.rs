@@ -1,0 +1,128 @@
+//! Reading the partitions of a stream: their offsets, their messages, and the search by time.
+
+use alloc::vec::Vec;
+
+use crate::data::id::{QueueId, WallTime, saturating_u32};
+use crate::data::outcome::Rejection;
+use crate::data::partitions::{PartitionRun, PartitionView};
+use crate::data::row::share;
+use crate::messages::Messages;
+use crate::state::State;
+
+impl State {
+    /// The id of a stream.
+    ///
+    /// # Errors
+    /// `NamespaceNotFound`, `QueueNotFound`, `NotAStream`.
+    pub fn find_stream_id(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
+        self.find_stream(namespace, name).map(|(id, _)| id)
+    }
+
+    /// How many partitions a stream has; 0 if there is no such stream.
+    #[must_use]
+    pub fn partition_count(&self, stream: QueueId) -> u32 {
+        let queue = self.queues.get(&stream).filter(|queue| queue.is_stream());
+        queue.map_or(0, |queue| queue.settings.partition_count())
+    }
+
+    /// The offsets that a partition keeps; `None` if there is no such partition.
+    #[must_use]
+    pub fn partition(&self, stream: QueueId, partition: u32) -> Option<PartitionView> {
+        let messages = self
+            .kept_by(stream)
+            .filter(|_| partition < self.partition_count(stream))?;
+        Some(PartitionView {
+            start: messages.partition_offset(partition, self.first_within_max_age(stream)),
+            end: messages.partition_end(partition),
+        })
+    }
+
+    /// A partition's messages from an offset on, which must not be before its start. The list ends with the run that reaches `bytes_max`,
+    /// or at `runs_max`.
+    #[must_use]
+    pub fn partition_runs(
+        &self,
+        stream: QueueId,
+        partition: u32,
+        from: u64,
+        bytes_max: u64,
+        runs_max: usize,
+    ) -> Vec<PartitionRun> {
+        let (mut found, mut bytes) = (Vec::new(), 0_u64);
+        let Some(messages) = self.kept_by(stream) else {
+            return found;
+        };
+        let mut has_room = runs_max > 0;
+        for piece in messages.pieces(partition, from) {
+            let (mut at, end) = (piece.in_stream(from), piece.stream_end());
+            // A batch of which a message is deleted cannot be passed on as it is.
+            let is_batch =
+                piece.is_batch && messages.deleted().alike(piece.stream_offset, end) == (None, end);
+            while at < end && has_room {
+                let (deleted, stop) = messages.deleted().alike(at, end);
+                messages.runs.each_run_in(at, stop, |start, run| {
+                    let first = start.max(at);
+                    let count = saturating_u32(start.plus(run.count.into()).min(stop).0 - first.0);
+                    let run = PartitionRun {
+                        offset: piece.in_partition(first),
+                        stream_offset: first,
+                        count,
+                        body: deleted.is_none().then(|| run.body_at(first.0 - start.0)),
+                        bytes: if is_batch {
+                            run.bytes
+                        } else {
+                            share(run.bytes, count, run.count)
+                        },
+                        published_at: run.published_at,
+                        is_batch,
+                    };
+                    bytes = bytes.saturating_add(run.body.map_or(0, |_| run.bytes));
+                    found.push(run);
+                    has_room = bytes < bytes_max && found.len() < runs_max;
+                    has_room
+                });
+                at = stop;
+            }
+            if !has_room {
+                break;
+            }
+        }
+        found
+    }
+
+    /// A partition's first offset from `from` on that may have this time or a later one. In a batch, only its records tell which one does.
+    #[must_use]
+    pub fn partition_offset_at_time(
+        &self,
+        stream: QueueId,
+        partition: u32,
+        from: u64,
+        time_ms: i64,
+    ) -> Option<u64> {
+        let messages = self.kept_by(stream)?;
+        let piece = messages.piece_at_time(partition, from, time_ms)?;
+        let first = match piece.is_batch {
+            true => piece.offset,
+            false => {
+                piece.in_partition(messages.offset_at(WallTime(time_ms.try_into().unwrap_or(0))))
+            }
+        };
+        Some(first.max(from))
+    }
+
+    /// The greatest time of a partition's messages from an offset on, and of the others in their batches.
+    #[must_use]
+    pub fn partition_max_time_ms(&self, stream: QueueId, partition: u32, from: u64) -> Option<i64> {
+        self.kept_by(stream)?.max_time_ms(partition, from)
+    }
+
+    /// How many idempotent producers the partitions remember, counting a producer once for each of its partitions.
+    #[must_use]
+    pub fn sequences(&self) -> usize {
+        self.sequences.rows.len()
+    }
+
+    pub(super) fn kept_by(&self, stream: QueueId) -> Option<&Messages> {
+        Some(&self.context.messages[self.queues.get(&stream)?.kept?])
+    }
+}
