@@ -49,6 +49,7 @@ pub struct Replica {
     engine: Arc<dyn Engine>,
     log: Log,
     body_reads: DiskReads,
+    unpacking: DiskReads,
     compactions: Arc<CompactionCounts>,
     transfers: Arc<Transfers>,
     rollback: Arc<RollbackGuard>,
@@ -237,6 +238,7 @@ impl Replica {
             rollback,
             log: storage.log,
             body_reads: DiskReads::new::<R>(),
+            unpacking: DiskReads::new::<R>(),
             compactions,
             transfers,
             dead_bytes_max,
@@ -369,6 +371,18 @@ impl Replica {
         read: impl FnOnce(Stretch) -> T + Send + 'static,
     ) -> std::io::Result<T> {
         self.body_reads.run(stretch, read).await
+    }
+
+    /// Runs `work`, which unpacks up to `bytes`, outside the runtime's threads. It has a budget like that of reads, but never waits for a disk.
+    ///
+    /// # Errors
+    /// The runtime ends.
+    pub async fn unpack<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> std::io::Result<T> {
+        self.unpacking.run_for(bytes, work).await
     }
 
     /// The disk space used by the log and the message bodies. Measuring it blocks apply only briefly.

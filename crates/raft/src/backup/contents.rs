@@ -118,7 +118,7 @@ impl Opened {
             for items in items {
                 for item in (items.first_item..).take(items.count as usize) {
                     let place = items.place;
-                    if bodies.get(place, item).is_none() {
+                    if !bodies.contains(place, item) {
                         return Err(DecodeError::MissingBody { place, item }.into());
                     }
                 }

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use ticketrail_core::LiveRun;
 use ticketrail_storage::{Holder, Holders, Log};
 
+use super::estimates::Estimates;
+
 /// The maximum overhead of a stored run of messages: its record, key and place.
 const RUN_OVERHEAD_BYTES: u64 = 96;
 /// The overhead of each message.
@@ -78,6 +80,14 @@ impl Files {
         }
     }
 
+    pub(super) fn live_bytes_of(&self, holders: &BTreeSet<Holder>) -> u64 {
+        holders
+            .iter()
+            .filter_map(|holder| self.weights.get(holder))
+            .map(|weight| weight.live_bytes)
+            .sum()
+    }
+
     pub(super) fn add(&mut self, run: LiveRun) {
         if run.body.position.index > self.purged {
             return;
@@ -98,10 +108,17 @@ impl Files {
 /// the budget.
 pub(super) fn choose(
     files: &Files,
+    estimates: &Estimates,
     stuck: &BTreeSet<Holder>,
     dead_bytes_max: u64,
 ) -> BTreeSet<Holder> {
-    let mut chosen = emptiest(&files.weights, stuck, dead_bytes_max);
+    let mut weights = files.weights.clone();
+    for (holder, weight) in &mut weights {
+        if let Holder::Bodies(id) = holder {
+            weight.live_bytes = weight.live_bytes.saturating_mul(estimates.factor(*id));
+        }
+    }
+    let mut chosen = emptiest(&weights, stuck, dead_bytes_max);
     if !chosen.is_empty() {
         chosen.extend(small_files(files, stuck));
     }

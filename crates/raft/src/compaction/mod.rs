@@ -16,6 +16,7 @@
 //! at most half live are compacted, so a message that stays for ever is moved O(log) times.
 
 mod choose;
+mod estimates;
 mod job;
 
 use std::collections::BTreeSet;
@@ -27,6 +28,7 @@ use ticketrail_core::SurveyCursor;
 use ticketrail_storage::{Holder, Log};
 
 use self::choose::{Files, choose};
+use self::estimates::Estimates;
 pub(crate) use self::job::normalise;
 use self::job::{Job, Progress};
 use crate::state::applied::ReplicaState;
@@ -67,6 +69,7 @@ pub(crate) struct Compactor {
     unproductive_upto: u64,
     /// Files that could not be compacted. They are skipped until there is nothing else to compact.
     stuck: BTreeSet<Holder>,
+    estimates: Estimates,
     counts: Arc<CompactionCounts>,
 }
 
@@ -103,6 +106,7 @@ impl Compactor {
             installs: 0,
             unproductive_upto: 0,
             stuck: BTreeSet::new(),
+            estimates: Estimates::default(),
             counts,
         }
     }
@@ -164,7 +168,7 @@ impl Compactor {
     }
 
     fn choose(&mut self, files: &Files) {
-        let chosen = choose(files, &self.stuck, self.dead_bytes_max);
+        let chosen = choose(files, &self.estimates, &self.stuck, self.dead_bytes_max);
         if chosen.is_empty() {
             // Another survey is only worthwhile after more bodies have died.
             self.unproductive_upto = self.dead_bytes() + self.dead_bytes_max / 4;
@@ -172,6 +176,8 @@ impl Compactor {
             return;
         }
         self.unproductive_upto = 0;
+        self.estimates
+            .job_begins(&self.log, files.live_bytes_of(&chosen));
         let cursor = self.shared.lock().state.begin_survey();
         self.phase = Phase::Working(Box::new(Job::new(cursor, chosen, &self.log)));
     }
@@ -182,6 +188,7 @@ impl Compactor {
             Ok(Progress::Overtaken) => self.count(&self.counts.failures, 1),
             Ok(Progress::Done { moved, freed, left }) => {
                 self.stuck.extend(left);
+                self.estimates.job_ends(&self.log, moved);
                 self.count(&self.counts.jobs, 1);
                 self.count(&self.counts.bytes_moved, moved);
                 self.count(&self.counts.bytes_freed, freed);

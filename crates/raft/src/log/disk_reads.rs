@@ -39,14 +39,22 @@ impl DiskReads {
         stretch: Stretch,
         read: impl FnOnce(Stretch) -> T + Send + 'static,
     ) -> io::Result<T> {
-        let bytes = stretch.bytes();
+        self.run_for(stretch.bytes(), move || read(stretch)).await
+    }
+
+    /// Like `run`, for any work that needs this many bytes.
+    pub(crate) async fn run_for<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> io::Result<T> {
         let share = bytes.clamp(READ_BYTES_MAX / READ_THREADS_MAX, READ_BYTES_MAX);
         let share = self.budget.clone().acquire_many_owned(share as u32).await;
         let share = share.map_err(io::Error::other)?;
         let (done, result) = oneshot::channel();
         // The thread owns the permit. A hanging read keeps it even if the caller gives up, so threads do not pile up.
         let job = move || {
-            drop(done.send(read(stretch)));
+            drop(done.send(work()));
             drop(share);
         };
         (self.blocking)(Box::new(job)).await?;
