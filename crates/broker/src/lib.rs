@@ -26,6 +26,8 @@
 //! | `schedules` | calls on schedules, and the leader's work on them: it publishes or skips each occurrence |
 //! | `streams` | consumer groups, positions, and reading without a group |
 //! | `operations` | lists and streams by the places of their messages: several [`Operation`]s in one entry, and waiting in line |
+//! | `partitions` | record batches in the partitions of streams: storing, fetching and trimming them, and the leader's work on their keys |
+//! | `memberships` | groups whose members share out partitions, and their positions |
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
 //! | `users` | calls on users, their secrets and the audit log |
@@ -42,6 +44,7 @@
 //! | consume | [`AuthorizedBroker::consumer`], then [`Consumer::next`] and [`Consumer::settle`] |
 //! | do either in single calls | [`AuthorizedBroker::publish`], [`AuthorizedBroker::receive`], [`AuthorizedBroker::settle`], [`AuthorizedBroker::transact`] |
 //! | push, pop and read without receipts | [`AuthorizedBroker::perform_together`], and [`AuthorizedBroker::wait_for`] to block |
+//! | store and fetch record batches | [`BatchPublisher`], [`AuthorizedBroker::fetch`] |
 //! | declare a queue | [`Name::to_create`] and [`Valid::queue_settings`], then [`AuthorizedBroker::create_queue`] |
 //!
 //! Start reading at `log/mod.rs` and `hub/mod.rs`, then the calls: `publishing/publish.rs`, `consumer/mod.rs`.
@@ -61,9 +64,11 @@ mod input;
 #[doc(hidden)]
 pub mod internals;
 mod log;
+mod memberships;
 mod needed_version;
 mod operations;
 mod overload;
+mod partitions;
 mod publishing;
 mod runtime;
 mod schedules;
@@ -116,12 +121,14 @@ pub use input::{check, limits, queue_settings};
 pub use log::peers::PeerProcess;
 pub use log::proposer::ACKS_HELD_MAX;
 pub use log::route::{Forward, Link, LinkError, Urgency};
+pub use memberships::*;
 pub use needed_version::needed_version;
 pub use operations::*;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
     MessageShare, PublishBudget, RefusalCounts, Share,
 };
+pub use partitions::*;
 pub use publishing::publish::{Producer, PublishBatch, Published};
 pub use publishing::publisher::{Pause, Publisher, PublisherEvent};
 pub use publishing::transact::{Transacted, Transaction};

@@ -2,7 +2,9 @@
 //! for a backlog it is read back from the disk (`cold`). Nothing here blocks a runtime thread on the disk.
 //!
 //! Start at [`Bodies`]. `throttle` limits how fast a backlog is read. `text_search` finds the messages that contain a text.
+//! `batches` turns Kafka's record batches into messages.
 
+mod batches;
 mod cold;
 mod recent;
 mod text_search;
@@ -13,12 +15,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ticketrail_core::exchange::Headers;
-use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, QueueId};
+use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, Position, QueueId};
+use ticketrail_proto::batch::{Records, UNPACKED_BYTES_MAX};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Bodies as EntryBodies, StoredBody};
 use ticketrail_raft::Replica;
 use tokio::time::{Instant, timeout_at};
 
+pub(crate) use self::batches::{UNPACKED_RATIO_MAX, with_records};
 use self::cold::Cold;
 pub(crate) use self::recent::RecentEntries;
 pub(crate) use self::text_search::{Scanner, Scanners};
@@ -37,6 +41,8 @@ pub(crate) struct Bodies {
     pub(crate) replica: Replica,
     recent: Arc<RecentEntries>,
     cold: Cold,
+    /// The record batches that were last turned into messages.
+    unpacked: RecentEntries<Position>,
     pub(crate) scanners: Scanners,
 }
 
@@ -46,7 +52,9 @@ pub(crate) struct Entry {
     pub(crate) messages: Arc<EntryBodies>,
     /// Whether the entry was read from the disk.
     pub(crate) is_cold: bool,
-    bytes: usize,
+    pub(crate) bytes: usize,
+    /// Set if `messages` are only the records of the batch at this place in the entry.
+    batch_place: Option<u32>,
 }
 
 /// Why a message was not read.
@@ -76,7 +84,7 @@ pub(crate) struct Unreadable {
 /// Reads messages one by one. Caches the last log entry, since consecutive messages usually share an entry.
 pub(crate) struct Browser<'a> {
     bodies: &'a Bodies,
-    last: Option<(u64, Arc<EntryBodies>)>,
+    last: Option<(u64, Entry)>,
     /// The total size of the log entries read so far.
     bytes: usize,
     /// Whether any entry was read from the disk.
@@ -90,6 +98,7 @@ impl Bodies {
     pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<RecentEntries>) -> Self {
         Self {
             cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
+            unpacked: RecentEntries::new(recent.bytes_max() / 2),
             scanners: Scanners::default(),
             replica,
             recent,
@@ -107,8 +116,21 @@ impl Bodies {
         }
     }
 
-    /// Returns an entry if it is available without waiting.
-    pub(crate) fn at_hand(&self, index: u64) -> Option<Entry> {
+    /// Returns the messages of the command at `at`, if they are available without waiting.
+    pub(crate) fn at_hand(&self, at: Position) -> Option<Entry> {
+        let entry = self.stored_at_hand(at.index)?;
+        let Some((stream, batch)) = entry.messages.batch(at.place) else {
+            return Some(entry);
+        };
+        self.unpacked.get(at).or_else(|| {
+            let records = batches::unpack_small(&batch, UNPACKED_BYTES_MAX)?;
+            let unpacked = Entry::of_records(at, stream, &records, entry.is_cold).ok()?;
+            self.unpacked.keep(at, unpacked.clone());
+            Some(unpacked)
+        })
+    }
+
+    fn stored_at_hand(&self, index: u64) -> Option<Entry> {
         if let Some(entry) = self.recent.get(index) {
             return Some(entry);
         }
@@ -128,7 +150,7 @@ impl Bodies {
         grant: &Grant,
         until: Instant,
     ) -> Result<Option<Entry>, NotRead> {
-        match self.read(grant.body.position.index, until).await {
+        match self.read(grant.body.position, until).await {
             Err(_) if !self.any_is_live(grant) => Ok(None),
             read => read.map(Some),
         }
@@ -178,9 +200,30 @@ impl Bodies {
         }
     }
 
-    /// Reads an entry, from the disk if need be.
-    pub(crate) async fn read(&self, index: u64, until: Instant) -> Result<Entry, NotRead> {
-        if let Some(entry) = self.at_hand(index) {
+    /// Reads the messages of the command at `at`, from the disk if need be.
+    pub(crate) async fn read(&self, at: Position, until: Instant) -> Result<Entry, NotRead> {
+        let entry = self.read_stored(at.index, until).await?;
+        let Some((stream, batch)) = entry.messages.batch(at.place) else {
+            return Ok(entry);
+        };
+        if let Some(unpacked) = self.unpacked.get(at) {
+            return Ok(unpacked);
+        }
+        let (stream, is_cold) = (stream.to_owned(), entry.is_cold);
+        let convert = move |records: &Records| Entry::of_records(at, &stream, records, is_cold);
+        let unpacked = Box::pin(timeout_at(
+            until,
+            with_records(&self.replica, &batch, UNPACKED_BYTES_MAX, convert),
+        ));
+        let unpacked = unpacked.await.ok().flatten().ok_or(NotRead::Late)?;
+        let unpacked = unpacked.map_err(|error| NotRead::unreadable(at.index, error))?;
+        self.unpacked.keep(at, unpacked.clone());
+        Ok(unpacked)
+    }
+
+    /// Reads an entry as it is stored, without unpacking its record batches.
+    pub(crate) async fn read_stored(&self, index: u64, until: Instant) -> Result<Entry, NotRead> {
+        if let Some(entry) = self.stored_at_hand(index) {
             return Ok(entry);
         }
         let read = timeout_at(until, self.cold.read(index)).await;
@@ -188,7 +231,7 @@ impl Bodies {
         read.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))
     }
 
-    fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
+    pub(crate) fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
         self.replica
             .with_state(|state| state.is_live(queue, offset))
     }
@@ -222,6 +265,7 @@ impl Entry {
             messages: Arc::new(messages),
             is_cold,
             bytes,
+            batch_place: None,
         })
     }
 }
@@ -234,26 +278,30 @@ impl Browser<'_> {
         offset: Offset,
         body: BodyRef,
     ) -> Result<Option<StoredBody<'_>>, NotRead> {
-        let index = body.position.index;
-        if self.last.as_ref().is_none_or(|(last, _)| *last != index) {
-            let entry = match self.bodies.read(index, self.until).await {
+        let Position { index, place } = body.position;
+        if self
+            .last
+            .as_ref()
+            .is_none_or(|(last, entry)| *last != index || !entry.covers(place))
+        {
+            let entry = match self.bodies.read(body.position, self.until).await {
                 Err(_) if !self.bodies.is_live(queue, offset) => return Ok(None),
                 read => read?,
             };
             self.bytes = self.bytes.saturating_add(entry.bytes);
             self.is_cold |= entry.is_cold;
-            self.last = Some((index, entry.messages));
+            self.last = Some((index, entry));
         }
         let Some((_, entry)) = &self.last else {
             return Ok(None);
         };
-        let found = self.bodies.find(entry, queue, offset, body);
+        let found = self.bodies.find(&entry.messages, queue, offset, body);
         found.map_err(NotRead::Unreadable)
     }
 
     /// The headers of the message that was just read, in the form that exchanges match on.
     pub(crate) fn headers(&self, body: BodyRef) -> Headers {
-        let entry = self.last.as_ref().map(|(_, entry)| entry);
+        let entry = self.last.as_ref().map(|(_, entry)| &entry.messages);
         let headers = entry.map(|entry| entry.headers(body.position.place, body.item));
         headers.unwrap_or_default()
     }
@@ -270,6 +318,11 @@ impl Browser<'_> {
 }
 
 impl NotRead {
+    pub(crate) fn unreadable(index: u64, why: impl ToString) -> Self {
+        let why = why.to_string();
+        Self::Unreadable(Unreadable { index, why })
+    }
+
     /// Converts this into an error for a client.
     pub(crate) fn into_problem(self) -> Problem {
         match self {

@@ -12,20 +12,33 @@ use crate::runtime::lock;
 const ENTRIES_MAX: usize = 4 * 1_024;
 
 /// A cache of decoded new entries. The entry that was added first is evicted first.
-pub(crate) struct RecentEntries {
-    kept: Mutex<Kept>,
+pub(crate) struct RecentEntries<K = u64> {
+    kept: Mutex<Kept<K>>,
     bytes_max: usize,
 }
 
 #[derive(Default)]
-struct Kept {
-    entries: BTreeMap<u64, Entry>,
-    order: VecDeque<u64>,
+struct Kept<K> {
+    entries: BTreeMap<K, Entry>,
+    order: VecDeque<K>,
     bytes: usize,
 }
 
 impl RecentEntries {
-    /// Creates a cache of at most `bytes_max` bytes.
+    /// Keeps the messages that were decoded to apply an entry, so that its deliveries need not decode it again.
+    pub(crate) fn keep_applied(&self, applied: &mut AppliedEntry<'_>) {
+        let entry = Entry {
+            messages: Arc::new(std::mem::take(&mut applied.bodies)),
+            is_cold: false,
+            batch_place: None,
+            bytes: applied.payload.len(),
+        };
+        self.keep(applied.index, entry);
+    }
+}
+
+impl<K: Copy + Ord + Default> RecentEntries<K> {
+    /// Creates a cache of at most `bytes_max` bytes, or of one larger entry.
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self {
             kept: Mutex::default(),
@@ -33,17 +46,7 @@ impl RecentEntries {
         }
     }
 
-    /// Keeps the messages that were decoded to apply an entry, so that its deliveries need not decode it again.
-    pub(crate) fn keep_applied(&self, applied: &mut AppliedEntry<'_>) {
-        let entry = Entry {
-            messages: Arc::new(std::mem::take(&mut applied.bodies)),
-            is_cold: false,
-            bytes: applied.payload.len(),
-        };
-        self.keep(applied.index, entry);
-    }
-
-    pub(crate) fn get(&self, index: u64) -> Option<Entry> {
+    pub(crate) fn get(&self, index: K) -> Option<Entry> {
         lock(&self.kept).entries.get(&index).cloned()
     }
 
@@ -51,14 +54,15 @@ impl RecentEntries {
         self.bytes_max
     }
 
-    pub(super) fn keep(&self, index: u64, entry: Entry) {
+    pub(super) fn keep(&self, index: K, entry: Entry) {
         let (mut kept, bytes) = (lock(&self.kept), memory_of(&entry));
         if kept.entries.insert(index, entry).is_some() {
             return;
         }
         kept.bytes += bytes;
         kept.order.push_back(index);
-        while kept.order.len() > ENTRIES_MAX || kept.bytes > self.bytes_max {
+        while kept.order.len() > ENTRIES_MAX || kept.bytes > self.bytes_max && kept.order.len() > 1
+        {
             let Some(oldest) = kept.order.pop_front() else {
                 return;
             };

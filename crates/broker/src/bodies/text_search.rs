@@ -1,6 +1,7 @@
 //! Finds the messages in the log that contain a search text.
 //!
-//! A scanner reads a short range of the log at a time on a blocking thread, and decodes only entries whose raw bytes may match. It records
+//! A scanner reads a short range of the log at a time on a blocking thread, and decodes only entries that have record batches or
+//! whose raw bytes may match. It records
 //! the result for every message in the range, whatever its queue. Entries never change, so the node keeps these results for the search's
 //! next call. The log is therefore read only once, even if thousands of queues share its entries.
 
@@ -10,8 +11,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ticketrail_core::{BodyRef, Position};
+use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::stored::{StoredBody, decode_bodies, decode_message};
+use ticketrail_proto::stored::{
+    Bodies, StoredBody, decode_bodies, decode_message, may_have_batches,
+};
 use ticketrail_raft::{Replica, Stretch};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
@@ -117,6 +121,17 @@ impl Scanner<'_> {
     /// Scans a log entry, and any following entries that the same disk read fetches.
     pub(crate) async fn scan(&mut self, index: u64, until: Instant) -> Result<(), NotRead> {
         let scanned = match self.replica.cached_body(index) {
+            Some(payload) if may_have_batches(&payload) => {
+                let text = Arc::clone(&self.text);
+                let scan = self.replica.unpack(UNPACKED_BYTES_MAX, move || {
+                    Scanned::of([(index, payload)], &text)
+                });
+                timeout_at(until, scan)
+                    .await
+                    .ok()
+                    .and_then(Result::ok)
+                    .ok_or(NotRead::Late)?
+            }
             Some(payload) => Scanned::of([(index, payload)], &self.text),
             None => {
                 let read = timeout_at(until, self.read(index)).await;
@@ -168,22 +183,37 @@ impl Scanned {
     ) -> Result<Self, String> {
         let (mut scanned, mut window) = (Self::default(), Vec::new());
         for (index, payload) in entries {
-            if text.may_be_in(&payload, &mut window) {
+            if may_have_batches(&payload) || text.may_be_in(&payload, &mut window) {
                 let bodies = match decode_bodies(payload) {
                     Ok(bodies) => bodies,
                     Err(error) if scanned.indexes.is_empty() => return Err(error.to_string()),
                     Err(_) => continue,
                 };
-                for (place, item, stored) in bodies.iter() {
-                    if is_match(text, stored, &mut window) {
-                        let position = Position { index, place };
-                        scanned.matches.push(BodyRef { position, item });
-                    }
+                scanned.add(index, &bodies, text, &mut window);
+                for (place, stream, batch) in bodies.batches() {
+                    let records = batch
+                        .unpack(UNPACKED_BYTES_MAX)
+                        .and_then(|records| Bodies::of_records(place, stream, &records));
+                    scanned.add(
+                        index,
+                        &records.map_err(|error| error.to_string())?,
+                        text,
+                        &mut window,
+                    );
                 }
             }
             scanned.indexes.push(index);
         }
         Ok(scanned)
+    }
+
+    fn add(&mut self, index: u64, bodies: &Bodies, text: &SearchText, window: &mut Vec<u8>) {
+        for (place, item, stored) in bodies.iter() {
+            if is_match(text, stored, window) {
+                let position = Position { index, place };
+                self.matches.push(BodyRef { position, item });
+            }
+        }
     }
 }
 

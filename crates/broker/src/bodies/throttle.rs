@@ -22,6 +22,8 @@ const BURST_MS: u64 = 360;
 const LOW_RATE: u64 = 2 << 20;
 /// The fixed cost of a message, expressed in body bytes.
 const MESSAGE_BYTES: u64 = 512;
+/// How many bytes of a record batch that is passed on whole cost as much as one byte of a message.
+const BATCH_DISCOUNT: u64 = 16;
 /// How long after the last publish backlogs return to full speed.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
 /// How often the publish rate is measured, and queues that are no longer read are forgotten.
@@ -49,13 +51,22 @@ struct Rates {
 }
 
 /// The cost, in bytes, of messages that were delivered from the disk.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub(crate) struct Cost(u64);
 
 impl Cost {
     pub(crate) fn of<'a>(messages: impl Iterator<Item = &'a Bytes>) -> Self {
         let bytes = |message: &Bytes| MESSAGE_BYTES + message.len() as u64;
         Self(messages.map(bytes).sum())
+    }
+
+    /// The cost of record batches that are passed on whole. A rate that the operator has fixed counts their true size.
+    pub(crate) fn of_batch(bytes: usize, fixed_rate: Option<u64>) -> Self {
+        Self((MESSAGE_BYTES + bytes as u64) / fixed_rate.map_or(BATCH_DISCOUNT, |_| 1))
+    }
+
+    pub(crate) fn add(&mut self, other: Self) {
+        self.0 += other.0;
     }
 }
 
@@ -65,7 +76,11 @@ impl BacklogThrottle {
         let publishes = commands.iter().filter_map(Command::publish);
         let runs = publishes.flat_map(|publish| &publish.runs);
         let bytes = runs.map(|run| run.bytes + u64::from(run.count) * MESSAGE_BYTES);
-        self.published(bytes.sum(), lease_now, now);
+        let batches = commands.iter().map(|command| match command {
+            Command::Produce(batch) => batch.bytes + u64::from(batch.count) * MESSAGE_BYTES,
+            _ => 0,
+        });
+        self.published(bytes.chain(batches).sum(), lease_now, now);
     }
 
     /// Charges a read to a queue, and returns the time until which its reader must pause, if any.

@@ -155,6 +155,18 @@ fn description(command: &Command) -> Option<Description> {
         Command::PauseSchedule(c) => Description::of_schedule("ResumeSchedule", &c.schedule),
         Command::RunSchedule(c) => Description::of_schedule("RunSchedule", &c.schedule),
         Command::DeleteSchedule(c) => Description::of_schedule("DeleteSchedule", &c.schedule),
+        Command::TrimPartitions(c) => Description::new("DeleteRecords", &c.namespace, &c.stream)
+            .with(
+                c.starts
+                    .iter()
+                    .map(|(partition, start)| format!("partition {partition} below {start}")),
+            ),
+        Command::DeletePositions(c) => Description::new(
+            "DeletePositions",
+            &c.group.namespace,
+            &join_group(&c.stream, &c.group.name),
+        )
+        .with([format!("partitions {:?}", c.partitions)]),
         // Lists come and go with their elements, and trims are part of how programs use them.
         Command::Push(c) if c.end.is_none() && c.create.is_some() => {
             Description::new("CreateQueue", &c.publish.namespace, &c.queue)

@@ -244,6 +244,10 @@ impl AuthorizedBroker {
                 none.pushing(&c.queue, stores, c.create.is_some() || !stores)
             }
             Command::Pop(c) => RequiredRights::to_pop(c),
+            Command::TrimPartitions(c) => operate(&c.namespace, &c.stream),
+            Command::DeletePositions(c) => {
+                operate(&c.group.namespace, &join_group(&c.stream, &c.group.name))
+            }
             Command::TrimList(c) => operate(&c.namespace, &c.queue),
             Command::TrimStream(c) => operate(&c.namespace, &c.stream),
             Command::DeleteFromStream(c) => operate(&c.namespace, &c.stream),

@@ -14,6 +14,7 @@ pub(crate) mod dead_letter_news;
 pub(crate) mod event_ring;
 pub(crate) mod given_up_log;
 pub(crate) mod lines;
+mod partition_news;
 mod progress;
 pub(crate) mod queue_signal;
 pub(crate) mod recent_losses;
@@ -36,6 +37,7 @@ use self::counts::Counts;
 use self::dead_letter_news::News;
 use self::event_ring::EventRing;
 use self::lines::Lines;
+use self::partition_news::PartitionNews;
 use self::progress::NO_DEADLINE;
 use self::recent_losses::RecentLosses;
 use self::sessions::SessionEvent;
@@ -92,6 +94,8 @@ pub(crate) struct Hub {
     pub(crate) events: EventRing,
     /// Notifications for the dead-letter worker.
     pub(crate) letters: News,
+    /// Notifications about groups' members and the keys of record batches.
+    pub(crate) partitions: PartitionNews,
     /// How much the cluster delivers.
     pub(crate) traffic: Traffic,
     /// How fast backlogs are delivered.
@@ -132,6 +136,7 @@ impl Hub {
             losses: RecentLosses::default(),
             events: EventRing::default(),
             letters: News::default(),
+            partitions: PartitionNews::default(),
             traffic: Traffic::default(),
             throttle: BacklogThrottle::default(),
             recent: Arc::new(RecentEntries::new(DELIVERED_BYTES_MAX)),
@@ -273,6 +278,7 @@ impl AppliedSink for Hub {
         // Entries that really are old do no harm, since their sessions belong to earlier processes.
         self.tell_sessions(&applied, state, now);
         self.letters.applied(&applied.entry.commands);
+        self.partitions.applied(state);
         self.losses.applied(state, applied.events);
         self.events.applied(state, &applied);
         self.note_progress(state, applied.term);
@@ -289,6 +295,7 @@ impl AppliedSink for Hub {
         self.note_progress(state, replaced.term);
         self.lines.replaced(state);
         self.letters.parked_somewhere();
+        self.partitions.replaced(state);
         self.losses.replaced(state);
         self.events.replaced(state);
         lock(&self.waiters).replaced(replaced.term);

@@ -5,14 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ticketrail_core::{Located, State};
+use ticketrail_core::{Located, Position, State};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::stored::Bodies as EntryBodies;
 use ticketrail_proto::v1;
 use ticketrail_raft::Pinned;
 use tokio::time::Instant;
 
-use crate::bodies::{Bodies, NotRead, Unreadable};
+use crate::bodies::{Bodies, Entry, NotRead, Unreadable};
 use crate::input::message::read_message;
 
 /// How long the disk may take for one entry. A message that was popped cannot be asked for again, so this is generous.
@@ -23,7 +22,7 @@ pub struct FoundMessages {
     pinned: Pinned,
     bodies: Arc<Bodies>,
     /// The entry that was read last, with its index. Neighbours usually share one.
-    last: Option<(u64, Arc<EntryBodies>)>,
+    last: Option<(u64, Entry)>,
 }
 
 impl FoundMessages {
@@ -52,10 +51,10 @@ impl FoundMessages {
             body.ok_or_else(|| Problem::new(Reason::MessageNotFound, "the message is deleted"))?;
         let index = body.position.index;
         let entry = match self.last.take() {
-            Some((last, entry)) if last == index => entry,
-            _ => self.entry(index).await?,
+            Some((last, entry)) if last == index && entry.covers(body.position.place) => entry,
+            _ => self.entry(body.position).await?,
         };
-        let stored = entry.get(body.position.place, body.item);
+        let stored = entry.messages.get(body.position.place, body.item);
         let stored = stored.map(|stored| stored.message.clone());
         self.last = Some((index, entry));
         read_message(stored.ok_or_else(|| {
@@ -65,13 +64,10 @@ impl FoundMessages {
     }
 
     #[inline(never)]
-    fn entry(&self, index: u64) -> BoxFuture<'_, Result<Arc<EntryBodies>, Problem>> {
+    fn entry(&self, at: Position) -> BoxFuture<'_, Result<Entry, Problem>> {
         Box::pin(async move {
-            let entry = self
-                .bodies
-                .read(index, Instant::now() + DISK_WAIT_MAX)
-                .await;
-            Ok(entry.map_err(|why| self.problem(why))?.messages)
+            let entry = self.bodies.read(at, Instant::now() + DISK_WAIT_MAX).await;
+            entry.map_err(|why| self.problem(why))
         })
     }
 

@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::publish::{self, KnownBy, Producer, Published, Publishing};
 use super::targets;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::hub::waiters::AppliedCommand;
 use crate::input::message::NewMessage;
 use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
@@ -74,7 +75,7 @@ struct Frame {
 enum FrameState {
     Waiting,
     Lost,
-    Done(Result<Published, Problem>),
+    Done(Result<AppliedCommand, Problem>),
 }
 
 impl Pipeline {
@@ -146,6 +147,15 @@ impl Pipeline {
             state_version: self.log.state_version(),
         };
         let (command, bodies) = publish::command(&self.namespace, publishing, messages);
+        self.append(first_sequence, count, command, bodies);
+    }
+
+    /// Appends any command of the publishes' lane, to a pipeline without a producer. The caller must have checked its rights.
+    pub(crate) fn send_command(&mut self, command: Command, bodies: Vec<Bytes>) {
+        self.append(0, 0, command, bodies);
+    }
+
+    fn append(&mut self, first_sequence: u64, count: u32, command: Command, bodies: Vec<Bytes>) {
         let frame = Arc::new(Frame { command, bodies });
         let state = match self.log.check_command(&frame.command) {
             Err(problem) => FrameState::Done(Err(problem)),
@@ -168,6 +178,12 @@ impl Pipeline {
 
     /// The outcome of the oldest unconfirmed frame; `None`: nothing is unconfirmed. Cancel safe.
     pub async fn next(&mut self) -> Option<Result<Published, Problem>> {
+        let applied = self.next_applied().await?;
+        Some(applied.and_then(|applied| publish::published(applied.position, applied.outcome)))
+    }
+
+    /// Like [`Self::next`], for any command.
+    pub(crate) async fn next_applied(&mut self) -> Option<Result<AppliedCommand, Problem>> {
         loop {
             if let Some(confirm) = self.confirm() {
                 return Some(confirm);
@@ -208,7 +224,7 @@ impl Pipeline {
             Ok(Attempt::Lost | Attempt::InDoubt) => FrameState::Lost,
             Ok(Attempt::Applied(applied)) => match applied.outcome {
                 Outcome::Rejected(rejection) => FrameState::Done(Err(Problem::from(&rejection))),
-                outcome => FrameState::Done(publish::published(applied.position, outcome)),
+                _ => FrameState::Done(Ok(applied)),
             },
             // Sequences make it safe to send a frame again whose outcome is not known.
             Err(_) if self.producer.is_some() => FrameState::Lost,
@@ -260,7 +276,7 @@ impl Pipeline {
     }
 
     /// Removes the oldest frame and returns its outcome, if that is final.
-    fn confirm(&mut self) -> Option<Result<Published, Problem>> {
+    fn confirm(&mut self) -> Option<Result<AppliedCommand, Problem>> {
         let sent = self.window.front_mut()?;
         let FrameState::Done(result) = &sent.state else {
             return None;
@@ -285,10 +301,12 @@ impl Pipeline {
     }
 }
 
-fn refused_for_gap(result: &Result<Published, Problem>) -> bool {
-    let Ok(published) = result else { return false };
-    published
-        .refused
+fn refused_for_gap(result: &Result<AppliedCommand, Problem>) -> bool {
+    let Ok(Outcome::Published { refused, .. }) = result.as_ref().map(|applied| &applied.outcome)
+    else {
+        return false;
+    };
+    refused
         .iter()
         .any(|item| matches!(item.rejection, Rejection::OutOfSequence { .. }))
 }

@@ -32,6 +32,7 @@ use crate::log::Log;
 use crate::log::peers::Peers;
 use crate::log::route::Link;
 use crate::overload::{self, Admission};
+use crate::partitions;
 use crate::schedules;
 use crate::streams::largest;
 
@@ -135,6 +136,8 @@ impl Broker {
         spawn("word of what is given up", given_up.boxed());
         let letters = dead_letters::work(Arc::clone(&log), Arc::clone(&browsed));
         spawn("work on dead letters", letters.boxed());
+        let keys = partitions::keys::work(Arc::clone(&log), Arc::clone(&deliverer.bodies));
+        spawn("work on the keys of records", keys.boxed());
         let schedules = schedules::work(Arc::clone(&log), Arc::clone(&admission));
         spawn("work on schedules", schedules.boxed());
         let looks = health::watch(Arc::clone(&cluster));

@@ -323,10 +323,12 @@ impl Attachment {
             let used_up = if seen.is_over(grant) && !self.prefetches_keys {
                 true // Its lease is over: whoever gets it next shall not share it.
             } else {
-                let index = grant.body.position.index;
+                let at = grant.body.position;
                 let entry = match &read {
-                    Some((at, entry)) if *at == index => Some(entry.clone()),
-                    _ => deliverer.bodies.at_hand(index),
+                    Some((index, entry)) if *index == at.index && entry.covers(at.place) => {
+                        Some(entry.clone())
+                    }
+                    _ => deliverer.bodies.at_hand(at),
                 };
                 let Some(entry) = entry else {
                     if batch.is_empty() {

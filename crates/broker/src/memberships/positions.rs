@@ -1,0 +1,92 @@
+//! Commits and deletes a group's positions. [`CommitPositions`] has the rules.
+
+use ticketrail_core::command::{CommitPositions, DeletePositions, NewPosition};
+use ticketrail_core::{Command, Right, State, join_group};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::GroupError;
+use crate::access::Resource;
+use crate::broker::AuthorizedBroker;
+use crate::broker::state::done;
+use crate::log::route::Urgency;
+
+impl AuthorizedBroker {
+    /// Stores positions on a majority of the nodes. Returns the number of the stream's partitions; positions beyond them are left out.
+    ///
+    /// A member needs `consume` on the stream's group. Anybody else needs that or `operate`.
+    ///
+    /// # Errors
+    /// The right is missing; the rejections of [`CommitPositions`]; no leader in time; outcome unknown.
+    pub async fn commit_positions(
+        &self,
+        mut commit: CommitPositions,
+        deadline: Instant,
+    ) -> Result<u32, GroupError> {
+        let resource = Resource::group(&commit.group.namespace, &commit.stream, &commit.group.name);
+        if commit.member.is_some() || !self.caller().may(Right::Operate, resource) {
+            self.caller().require(Right::Consume, resource).await?;
+        }
+        let look = |state: &State| {
+            let stream = state.find_stream_id(&commit.group.namespace, &commit.stream);
+            (
+                stream.map_or(0, |id| state.partition_count(id)),
+                changes_nothing(state, &commit),
+            )
+        };
+        let (mut partitions, mut is_stored) = self.replica().with_state(look);
+        if is_stored
+            || commit
+                .positions
+                .iter()
+                .any(|new| new.partition >= partitions)
+        {
+            (partitions, is_stored) = self.broker().read(deadline, look).await?;
+        }
+        commit.positions.retain(|new| new.partition < partitions);
+        if !is_stored && !commit.positions.is_empty() {
+            self.submit_for_group(Command::CommitPositions(commit), Urgency::Now, deadline)
+                .await?;
+        }
+        Ok(partitions)
+    }
+
+    /// Removes positions.
+    ///
+    /// # Errors
+    /// The caller lacks `operate` on the stream's group; the rejections of [`DeletePositions`]; no leader in time; outcome unknown.
+    pub async fn delete_positions(
+        &self,
+        delete: DeletePositions,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let namespace = delete.group.namespace.clone();
+        self.perform(
+            &namespace,
+            &Command::DeletePositions(delete),
+            deadline,
+            done,
+        )
+        .await
+        .map(drop)
+    }
+}
+
+/// Whether a commit would succeed without any effect. An idle consumer repeats its commit every few seconds.
+fn changes_nothing(state: &State, commit: &CommitPositions) -> bool {
+    let Ok(id) = state.find_queue(
+        &commit.group.namespace,
+        &join_group(&commit.stream, &commit.group.name),
+    ) else {
+        return false;
+    };
+    let is_same = |new: &NewPosition| {
+        state
+            .position(id, new.partition)
+            .is_some_and(|old| (old.offset, &old.metadata) == (new.offset, &new.metadata))
+    };
+    commit.positions.iter().all(is_same)
+        && state.check_commit(&commit.group, commit.member.as_ref()).is_ok()
+        // Without members, only commits keep a group from its idle expiry.
+        && (commit.member.is_some() || state.queue_by_id(id).is_some_and(|view| view.unused_at.is_none()))
+}

@@ -1,0 +1,259 @@
+//! Reads the records that a fetch has chosen. A stored batch is passed on whole; other messages are written into new batches.
+//!
+//! The bytes are copied, since a slice would keep its whole entry in memory until the client has read the answer.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use ticketrail_core::{BodyRef, PartitionRun, QueueId};
+use ticketrail_proto::batch::BatchWriter;
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::stored::decode_message;
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep_until};
+
+use super::fetch::Fetch;
+use crate::bodies::{Bodies, Cost, Entry, NotRead};
+use crate::broker::AuthorizedBroker;
+use crate::input::limits::ANSWER_BYTES_MAX;
+use crate::overload::Share;
+
+/// The size of the entries that one answer reads, however little of them is for it.
+const READ_BYTES_MAX: usize = 32 << 20;
+/// How many bytes of entries are read before other tasks get a turn.
+const TURN_BYTES: usize = 1 << 20;
+
+/// A run for the partition at the index `slot` of the request.
+pub(super) struct Planned {
+    pub(super) slot: usize,
+    pub(super) stream: QueueId,
+    pub(super) run: PartitionRun,
+}
+
+/// The batches of each partition, by its slot.
+type Read = BTreeMap<usize, Result<Bytes, Problem>>;
+
+pub(super) struct Assembly<'a> {
+    bodies: &'a Bodies,
+    until: Instant,
+    fixed_rate: Option<u64>,
+    /// The entry that was read last, with its index.
+    last: Option<(u64, Entry)>,
+    read_bytes: usize,
+    /// The size of all records so far.
+    bytes: usize,
+    bytes_max: usize,
+    /// The cost of what came from the disk.
+    cold: BTreeMap<QueueId, Cost>,
+}
+
+#[derive(Default)]
+struct Partition {
+    out: Vec<u8>,
+    writer: Option<BatchWriter>,
+    bytes_max: usize,
+    /// Whether it has a record.
+    has_begun: bool,
+    /// Whether a record was left out, so that no later one may follow.
+    is_closed: bool,
+    error: Option<Problem>,
+}
+
+impl<'a> Assembly<'a> {
+    /// Reads the runs in the order of the log, subject to the memory budgets and to the rate limit for backlogs.
+    pub(super) async fn read(
+        broker: &'a AuthorizedBroker,
+        request: &Fetch<'_>,
+        mut runs: Vec<Planned>,
+        deadline: Instant,
+    ) -> Result<(Read, Option<Share>), Problem> {
+        let (admission, now) = (broker.admission(), Instant::now());
+        let until = now + deadline.saturating_duration_since(now) / 2;
+        runs.sort_by_key(|it| (it.run.published_at, it.stream, it.run.stream_offset));
+        let oldest = runs
+            .iter()
+            .filter_map(|it| Some(it.run.body?.position.index))
+            .min();
+        let from_disk = match oldest.filter(|index| broker.replica().cached_body(*index).is_none())
+        {
+            Some(_) => Some(admission.answer_from_disk(until).await?),
+            None => None,
+        };
+        let mut share = admission.answer(until).await?;
+        let mut assembly = Self {
+            bodies: broker.broker().delivered(),
+            until,
+            fixed_rate: admission.config().backlog_bytes_per_second,
+            last: None,
+            read_bytes: 0,
+            bytes: 0,
+            bytes_max: request.bytes_max.min(ANSWER_BYTES_MAX),
+            cold: BTreeMap::new(),
+        };
+        let read = assembly.read_all(request, &runs).await;
+        share.shrink_to(assembly.bytes);
+        drop((from_disk, assembly.last));
+        let pause = |(stream, cost)| {
+            broker
+                .log()
+                .hub
+                .throttle
+                .pause(stream, cost, assembly.fixed_rate, Instant::now())
+        };
+        if let Some(due) = assembly.cold.into_iter().filter_map(pause).max() {
+            sleep_until(due.min(until)).await;
+        }
+        Ok((read, Some(share)))
+    }
+
+    async fn read_all(&mut self, request: &Fetch<'_>, runs: &[Planned]) -> Read {
+        let mut sizes: BTreeMap<usize, usize> = BTreeMap::new();
+        runs.iter()
+            .for_each(|it| *sizes.entry(it.slot).or_default() += it.run.bytes as usize);
+        let (mut partitions, mut turn_at) = (BTreeMap::new(), TURN_BYTES);
+        for planned in runs {
+            let partition = partitions.entry(planned.slot).or_insert_with(|| {
+                let bytes_max = request.partitions[planned.slot].bytes_max;
+                Partition {
+                    out: Vec::with_capacity(sizes[&planned.slot].min(bytes_max)),
+                    bytes_max,
+                    ..Partition::default()
+                }
+            });
+            if partition.is_closed {
+                continue;
+            }
+            let added = self.add(planned, partition).await;
+            partition.is_closed = !matches!(added, Ok(true));
+            // Retention may have removed the messages meanwhile. The next fetch tells that.
+            if let Err(not_read) = added
+                && !partition.has_begun
+                && self
+                    .bodies
+                    .is_live(planned.stream, planned.run.stream_offset)
+            {
+                partition.error = Some(not_read.into_problem());
+            }
+            if self.read_bytes >= READ_BYTES_MAX {
+                break;
+            }
+            if self.read_bytes >= turn_at {
+                turn_at = self.read_bytes + TURN_BYTES;
+                yield_now().await;
+            }
+        }
+        partitions
+            .into_iter()
+            .map(|(slot, partition)| (slot, partition.finish()))
+            .collect()
+    }
+
+    /// Returns whether the whole run was added.
+    async fn add(
+        &mut self,
+        &Planned { stream, run, .. }: &Planned,
+        to: &mut Partition,
+    ) -> Result<bool, NotRead> {
+        let Some(body) = run.body else {
+            to.writer
+                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out))
+                .skip(run.count);
+            return Ok(true);
+        };
+        let (index, place) = (body.position.index, body.position.place);
+        let missing = || NotRead::unreadable(index, "no such message in the entry");
+        if run.is_batch {
+            to.end_batch();
+            if to.out.len() + run.bytes as usize > self.len_max(to) {
+                return Ok(false);
+            }
+            let entry = self.entry(body, true).await?;
+            let (_, batch) = entry.messages.batch(place).ok_or_else(missing)?;
+            batch.write_at(run.offset - u64::from(body.item), &mut to.out);
+            let bytes = batch.bytes().len();
+            self.note_added(
+                to,
+                bytes,
+                entry
+                    .is_cold
+                    .then(|| (stream, Cost::of_batch(bytes, self.fixed_rate))),
+            );
+            return Ok(true);
+        }
+        let entry = self.entry(body, false).await?;
+        for item in body.item..body.item + run.count {
+            let stored = entry.messages.get(place, item).ok_or_else(missing)?.message;
+            let message = decode_message(stored.clone())
+                .map_err(|error| NotRead::unreadable(index, error))?;
+            let (before, len_max) = (to.out.len(), self.len_max(to));
+            let writer = to
+                .writer
+                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out));
+            if !writer.push(&message, run.published_at.0 as i64, len_max, &mut to.out) {
+                return Ok(false);
+            }
+            self.note_added(
+                to,
+                to.out.len() - before,
+                entry
+                    .is_cold
+                    .then(|| (stream, Cost::of([stored].into_iter()))),
+            );
+        }
+        Ok(true)
+    }
+
+    /// How long a partition's records may become. The first batch always fits, or a consumer could never get past it.
+    fn len_max(&self, partition: &Partition) -> usize {
+        let in_answer = partition.out.len() + self.bytes_max.saturating_sub(self.bytes);
+        match (self.bytes, partition.has_begun) {
+            (0, _) => usize::MAX,
+            (_, false) => in_answer,
+            (_, true) => in_answer.min(partition.bytes_max),
+        }
+    }
+
+    fn note_added(&mut self, to: &mut Partition, bytes: usize, cold: Option<(QueueId, Cost)>) {
+        (self.bytes, to.has_begun) = (self.bytes + bytes, true);
+        if let Some((stream, cost)) = cold {
+            self.cold.entry(stream).or_default().add(cost);
+        }
+    }
+
+    /// The entry that has the batch at `body`, or else the message.
+    async fn entry(
+        &mut self,
+        BodyRef { position, .. }: BodyRef,
+        for_batch: bool,
+    ) -> Result<Entry, NotRead> {
+        if let Some((index, entry)) = &self.last
+            && *index == position.index
+            && if for_batch {
+                entry.messages.batch(position.place).is_some()
+            } else {
+                entry.covers(position.place)
+            }
+        {
+            return Ok(entry.clone());
+        }
+        let entry = match for_batch {
+            true => self.bodies.read_stored(position.index, self.until).await?,
+            false => self.bodies.read(position, self.until).await?,
+        };
+        self.read_bytes += entry.bytes;
+        Ok(self.last.insert((position.index, entry)).1.clone())
+    }
+}
+
+impl Partition {
+    fn end_batch(&mut self) {
+        if let Some(writer) = self.writer.take() {
+            writer.finish(None, &mut self.out);
+        }
+    }
+
+    fn finish(mut self) -> Result<Bytes, Problem> {
+        self.end_batch();
+        self.error.map_or(Ok(self.out.into()), Err)
+    }
+}

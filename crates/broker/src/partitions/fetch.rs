@@ -1,0 +1,217 @@
+//! Fetches the records of many partitions at once, from this node's own state and disk. It writes nothing to the log.
+//!
+//! Records need no read barrier, since no committed entry is taken back. The news that something is missing does: from a node that lags, it
+//! would make a consumer skip or repeat records.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use ticketrail_core::{PartitionView, QueueId, Right, State};
+use ticketrail_proto::error::Problem;
+use tokio::time::{Instant, sleep_until};
+
+use super::assemble::{Assembly, Planned};
+use super::{PartitionRef, out_of_range};
+use crate::access::Resource;
+use crate::broker::AuthorizedBroker;
+use crate::hub::queue_signal::QueueSignal;
+use crate::input::limits::ANSWER_BYTES_MAX;
+use crate::log::submit::not_proposed;
+use crate::overload::Share;
+
+/// The batches and publishes that one answer reads, unless it has more partitions.
+const RUNS_MAX: usize = 4_096;
+/// How often a fetch that has some records looks whether it has `bytes_min`.
+const RECOUNT_EVERY: Duration = Duration::from_millis(5);
+
+/// A request for records.
+#[derive(Clone, Debug)]
+pub struct Fetch<'a> {
+    /// What to read.
+    pub partitions: Vec<FetchFrom<'a>>,
+    /// The bytes for which the fetch waits.
+    pub bytes_min: usize,
+    /// The size of all records. Only the first batch may exceed it.
+    pub bytes_max: usize,
+    /// How long it waits.
+    pub wait: Duration,
+}
+
+/// Where a fetch reads one partition.
+#[derive(Clone, Copy, Debug)]
+pub struct FetchFrom<'a> {
+    /// The partition.
+    pub partition: PartitionRef<'a>,
+    /// The first offset that is wanted. Its batch may begin earlier.
+    pub offset: u64,
+    /// The size of this partition's records. Only its first batch may exceed it.
+    pub bytes_max: usize,
+}
+
+/// The answer to a fetch.
+#[derive(Debug)]
+pub struct Fetched {
+    /// The partitions, in the order of the request.
+    pub partitions: Vec<Result<PartitionRecords, Problem>>,
+    /// The records' permit from the memory budget. Hold it until the client has them.
+    pub share: Option<Share>,
+}
+
+/// What a fetch has read of one partition.
+#[derive(Clone, Debug)]
+pub struct PartitionRecords {
+    /// The offsets that the partition keeps.
+    pub view: PartitionView,
+    /// Whole record batches.
+    pub batches: Bytes,
+}
+
+struct Plan {
+    partitions: Vec<Result<(QueueId, PartitionView), Problem>>,
+    runs: Vec<Planned>,
+    /// Whether waiting for more records would not help.
+    is_enough: bool,
+}
+
+impl Plan {
+    fn has_error(&self) -> bool {
+        self.partitions.iter().any(Result::is_err)
+    }
+}
+
+impl AuthorizedBroker {
+    /// Reads records from partitions, on whose streams the caller needs `peek`.
+    ///
+    /// # Errors
+    /// No leader in time; overloaded by other answers. Other errors are those of single partitions.
+    pub async fn fetch(&self, request: &Fetch<'_>, deadline: Instant) -> Result<Fetched, Problem> {
+        let until = deadline.min(Instant::now() + request.wait);
+        let mut plan = self.plan_fetch(request, false);
+        if !plan.is_enough && !plan.has_error() {
+            plan = self.wait_for_records(request, &plan, until).await;
+        }
+        if plan.runs.is_empty() || plan.has_error() {
+            self.log().read_barrier(deadline).await?;
+            plan = self.plan_fetch(request, true);
+        }
+        let (mut read, share) = match plan.runs.is_empty() {
+            true => (BTreeMap::new(), None),
+            false => Assembly::read(self, request, plan.runs, deadline).await?,
+        };
+        let partitions = plan.partitions.into_iter().enumerate().map(|(k, found)| {
+            let batches = read.remove(&k).transpose()?.unwrap_or_default();
+            found.map(|(_, view)| PartitionRecords { view, batches })
+        });
+        Ok(Fetched {
+            partitions: partitions.collect(),
+            share,
+        })
+    }
+
+    async fn wait_for_records(&self, request: &Fetch<'_>, plan: &Plan, until: Instant) -> Plan {
+        let streams: BTreeSet<QueueId> = plan
+            .partitions
+            .iter()
+            .flatten()
+            .map(|(id, _)| *id)
+            .collect();
+        let signal = |(k, stream)| match k {
+            0 => QueueSignal::of(&self.log().hub, stream),
+            _ => QueueSignal::second(&self.log().hub, stream),
+        };
+        let signals: Vec<_> = streams.into_iter().enumerate().map(signal).collect();
+        loop {
+            let mut notified: FuturesUnordered<_> =
+                signals.iter().map(QueueSignal::notified).collect();
+            let plan = self.plan_fetch(request, false);
+            if plan.is_enough || plan.has_error() || Instant::now() >= until {
+                return plan;
+            }
+            if !plan.runs.is_empty() {
+                sleep_until(until.min(Instant::now() + RECOUNT_EVERY)).await;
+            }
+            tokio::select! {
+                biased;
+                Some(()) = notified.next() => {}
+                () = sleep_until(until) => {}
+            }
+        }
+    }
+
+    /// Unless this node `is_current`, a missing right is not recorded, and its error is only a reason to plan again.
+    fn plan_fetch(&self, request: &Fetch<'_>, is_current: bool) -> Plan {
+        let of_one_stream = request
+            .partitions
+            .chunk_by(|one, next| one.partition.stream == next.partition.stream);
+        let rights = of_one_stream.flat_map(|all| {
+            let resource = Resource::name(all[0].partition.namespace, all[0].partition.stream);
+            let right = match is_current || self.caller().may(Right::Peek, resource) {
+                true => self.caller().check(Right::Peek, resource),
+                false => Err(not_proposed()),
+            };
+            std::iter::repeat_n(right, all.len())
+        });
+        let (rights, turn) = (rights.collect::<Vec<_>>(), self.broker().random() as usize);
+        self.replica().with_state(|state| {
+            let partitions = request.partitions.iter().zip(rights).map(|(from, right)| {
+                right?;
+                let found = from.partition.find(state).and_then(|(id, view)| {
+                    (view.start..=view.end)
+                        .contains(&from.offset)
+                        .then_some((id, view))
+                        .ok_or_else(|| out_of_range(view))
+                });
+                found.map_err(|rejection| Problem::from(&rejection))
+            });
+            let mut plan = Plan {
+                partitions: partitions.collect(),
+                runs: Vec::new(),
+                is_enough: false,
+            };
+            choose_runs(state, request, turn, &mut plan);
+            plan
+        })
+    }
+}
+
+/// Gives each partition that has records an equal part of the answer. So they stay close in the log, and one read of the disk serves all.
+/// If not even their first batches fit, `turn` decides which come first, so that none starves.
+fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan) {
+    let found = plan
+        .partitions
+        .iter()
+        .enumerate()
+        .filter_map(|(k, found)| Some((k, *found.as_ref().ok()?)));
+    let mut filled: Vec<_> = found
+        .filter(|(k, (_, view))| request.partitions[*k].offset < view.end)
+        .collect();
+    let (count, bytes_max) = (filled.len(), request.bytes_max.min(ANSWER_BYTES_MAX));
+    filled.rotate_left(turn % count.max(1));
+    let mut bytes = 0;
+    for (before, (slot, (stream, view))) in filled.into_iter().enumerate() {
+        let from = &request.partitions[slot];
+        let part = from
+            .bytes_max
+            .min(bytes_max.saturating_sub(bytes) / (count - before));
+        let runs = state.partition_runs(
+            stream,
+            from.partition.partition,
+            from.offset,
+            part as u64,
+            RUNS_MAX.div_ceil(count),
+        );
+        plan.is_enough |= runs
+            .last()
+            .is_some_and(|last| last.offset + u64::from(last.count) < view.end);
+        bytes += runs.iter().map(|run| run.bytes as usize).sum::<usize>();
+        plan.runs
+            .extend(runs.into_iter().map(|run| Planned { slot, stream, run }));
+        if bytes >= bytes_max {
+            break;
+        }
+    }
+    plan.is_enough |= bytes >= request.bytes_min.min(bytes_max.max(1));
+}

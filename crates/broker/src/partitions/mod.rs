@@ -1,0 +1,50 @@
+//! Record batches in the partitions of streams, as Kafka's clients write and read them. Any node serves each call.
+//!
+//! `produce` stores batches. `fetch` chooses what an answer gets, and `assemble` reads it. `offsets` finds and trims offsets. `keys` is the
+//! leader's work for the groups that lease such records.
+
+mod assemble;
+mod fetch;
+pub(crate) mod keys;
+mod offsets;
+mod produce;
+
+use ticketrail_core::{Offset, PartitionView, QueueId, Rejection, State};
+
+pub use self::fetch::{Fetch, FetchFrom, Fetched, PartitionRecords};
+pub use self::offsets::{FoundOffset, OffsetQuery, Offsets};
+pub use self::produce::{BatchPublisher, BatchRefusal, BatchRules, SentBatch};
+
+/// A partition of a stream.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PartitionRef<'a> {
+    /// The stream's namespace.
+    pub namespace: &'a str,
+    /// The stream's name.
+    pub stream: &'a str,
+    /// The partition, from 0.
+    pub partition: u32,
+}
+
+impl PartitionRef<'_> {
+    fn find(self, state: &State) -> Result<(QueueId, PartitionView), Rejection> {
+        let Self {
+            namespace,
+            stream,
+            partition,
+        } = self;
+        let id = state.find_stream_id(namespace, stream)?;
+        let missing = || Rejection::PartitionNotFound {
+            stream: stream.to_owned(),
+            partition,
+        };
+        Ok((id, state.partition(id, partition).ok_or_else(missing)?))
+    }
+}
+
+fn out_of_range(view: PartitionView) -> Rejection {
+    Rejection::PositionOutOfRange {
+        first_offset: Offset(view.start),
+        end_offset: Offset(view.end),
+    }
+}

@@ -1,0 +1,227 @@
+//! Checks record batches, and stores them as they came, in the order in which they were sent.
+
+use bytes::Bytes;
+use ticketrail_core::command::{BatchSequence, Produce};
+use ticketrail_core::limits::BATCH_RECORDS_MAX;
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::{Command, Labels, Outcome, Right, State};
+use ticketrail_proto::batch::{Batch, BatchError, Records, UNPACKED_BYTES_MAX};
+use ticketrail_proto::error::Problem;
+use tokio::time::Instant;
+
+use super::PartitionRef;
+use crate::access::Resource;
+use crate::bodies::{UNPACKED_RATIO_MAX, with_records};
+use crate::broker::AuthorizedBroker;
+use crate::input::limits::HEADERS_BYTES_MAX;
+use crate::log::submit::{stopped, unexpected};
+use crate::publishing::pipeline::Pipeline;
+
+/// The headers of one record.
+const RECORD_HEADERS_MAX: u32 = 10_000;
+
+/// What a stream demands of its batches.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct BatchRules {
+    /// The largest batch, as it is sent.
+    pub bytes_max: usize,
+    /// Whether the time of arrival replaces the producer's times.
+    pub has_log_append_time: bool,
+}
+
+/// Why a batch is not stored.
+#[derive(Debug, thiserror::Error)]
+pub enum BatchRefusal {
+    /// It is damaged or malformed.
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+    /// It exceeds a limit.
+    #[error("{what} is {found}, and may be {max}; {remedy}")]
+    TooLarge {
+        /// What is limited.
+        what: &'static str,
+        /// The batch's value.
+        found: usize,
+        /// The limit.
+        max: usize,
+        /// What to do.
+        remedy: &'static str,
+    },
+    /// The cause is not in the batch.
+    #[error(transparent)]
+    Problem(#[from] Problem),
+}
+
+/// A batch that is on its way to the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SentBatch {
+    /// The number of its records.
+    pub records: u32,
+    /// The time that replaces the producer's, if the stream asks for that.
+    pub append_time_ms: Option<i64>,
+    /// The start of its partition.
+    pub partition_start: u64,
+}
+
+/// The batches of one connection, all in one namespace. They advance while [`Self::next`] is awaited, and keep their order across a change
+/// of leader. After an unknown outcome, drop it: a later batch could otherwise be stored without an earlier one.
+#[derive(Default)]
+pub struct BatchPublisher(Option<Pipeline>);
+
+/// What the state and the limits need to know of a batch's records.
+#[derive(Default)]
+struct Summary {
+    max_time_ms: Option<i64>,
+    has_keys: bool,
+    record_bytes: usize,
+    headers: u32,
+}
+
+impl AuthorizedBroker {
+    /// A random id for an idempotent producer of batches. Nothing is stored until its first batch.
+    #[must_use]
+    pub fn new_producer_id(&self) -> i64 {
+        self.broker().random() as i64 & i64::MAX
+    }
+}
+
+impl BatchPublisher {
+    /// Checks a batch, and sends it after those before it. `rules` reads the stream's labels.
+    ///
+    /// # Errors
+    /// The caller lacks the `publish` right; no such partition; the batch is wrong or too large. Nothing is stored then.
+    pub async fn send(
+        &mut self,
+        broker: &AuthorizedBroker,
+        to: PartitionRef<'_>,
+        batch: Bytes,
+        rules: &(dyn Fn(&Labels) -> BatchRules + Sync),
+        deadline: Instant,
+    ) -> Result<SentBatch, BatchRefusal> {
+        broker
+            .caller()
+            .require(Right::Publish, Resource::name(to.namespace, to.stream))
+            .await?;
+        let look = |state: &State| {
+            to.find(state)
+                .map(|(id, view)| (rules(&state.labels(&LabelsOf::Queue(id))), view))
+        };
+        let (rules, view) = match broker.replica().with_state(look) {
+            Ok(found) => found,
+            Err(_) => broker
+                .broker()
+                .read(deadline, look)
+                .await?
+                .map_err(|missing| Problem::from(&missing))?,
+        };
+        at_most(
+            "the size of the batch",
+            batch.len(),
+            rules.bytes_max,
+            "raise the topic's `max.message.bytes`",
+        )?;
+        let mut batch = Batch::new(batch)?;
+        let producer = batch.check()?;
+        let summary = check_records(broker, &batch, rules).await?;
+        let append_time_ms = rules
+            .has_log_append_time
+            .then(|| broker.log().wall_now().0 as i64);
+        if let Some(time_ms) = append_time_ms {
+            batch = batch.with_append_time(time_ms);
+        }
+        let command = Command::Produce(Produce {
+            namespace: to.namespace.to_owned(),
+            stream: to.stream.to_owned(),
+            partition: to.partition,
+            count: batch.count(),
+            bytes: batch.bytes().len() as u64,
+            max_time_ms: append_time_ms.or(summary.max_time_ms).unwrap_or(-1),
+            has_keys: summary.has_keys,
+            sequence: producer.map(|it| BatchSequence {
+                user: broker.caller().user(),
+                producer: it.id,
+                epoch: it.epoch.into(),
+                first_sequence: it.first_sequence,
+            }),
+        });
+        let pipeline = match &mut self.0 {
+            Some(pipeline) => pipeline,
+            none => none.insert(Pipeline::open(broker, to.namespace, None).await?),
+        };
+        pipeline.send_command(command, vec![batch.bytes().clone()]);
+        Ok(SentBatch {
+            records: batch.count(),
+            append_time_ms,
+            partition_start: view.start,
+        })
+    }
+
+    /// The first offset of the oldest unconfirmed batch, once a majority has it on disk; `None`: nothing is unconfirmed. Cancel safe.
+    pub async fn next(&mut self) -> Option<Result<u64, Problem>> {
+        let applied = self.0.as_mut()?.next_applied().await?;
+        Some(applied.and_then(|applied| match applied.outcome {
+            Outcome::Produced { offset, .. } => Ok(offset),
+            other => Err(unexpected(&other)),
+        }))
+    }
+}
+
+/// Walks through all records, since the state trusts their count, and every consumer must be able to read them.
+async fn check_records(
+    broker: &AuthorizedBroker,
+    batch: &Batch,
+    rules: BatchRules,
+) -> Result<Summary, BatchRefusal> {
+    let unpacked_max = rules
+        .bytes_max
+        .max(batch.bytes().len() * UNPACKED_RATIO_MAX)
+        .min(UNPACKED_BYTES_MAX);
+    let summary = with_records(broker.replica(), batch, unpacked_max, summarize)
+        .await
+        .ok_or_else(stopped)??;
+    at_most(
+        "the number of records in the batch",
+        batch.count() as usize,
+        BATCH_RECORDS_MAX as usize,
+        "lower the producer's `batch.size`",
+    )?;
+    let record_max = broker.admission().config().body_bytes_max + HEADERS_BYTES_MAX;
+    at_most(
+        "the size of a record",
+        summary.record_bytes,
+        record_max,
+        "raise `limits.body_bytes_max` on the nodes",
+    )?;
+    at_most(
+        "the number of a record's headers",
+        summary.headers as usize,
+        RECORD_HEADERS_MAX as usize,
+        "move them into its value",
+    )?;
+    Ok(summary)
+}
+
+fn summarize(records: &Records) -> Result<Summary, BatchError> {
+    let mut all = Summary::default();
+    records.each(|record| {
+        all.max_time_ms = all.max_time_ms.max(Some(record.time_ms));
+        all.has_keys |= record.key.is_some_and(|key| !key.is_empty());
+        all.record_bytes = all.record_bytes.max(record.bytes);
+        all.headers = all.headers.max(record.header_count);
+    })?;
+    Ok(all)
+}
+
+fn at_most(
+    what: &'static str,
+    found: usize,
+    max: usize,
+    remedy: &'static str,
+) -> Result<(), BatchRefusal> {
+    (found <= max).then_some(()).ok_or(BatchRefusal::TooLarge {
+        what,
+        found,
+        max,
+        remedy,
+    })
+}
