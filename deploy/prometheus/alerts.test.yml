@@ -496,6 +496,21 @@ tests:
                 Group billing of events is 40m 0s behind, and does not catch up: `ticketrail group show` says whether it has workers, is paused,
                 or fails at one message
 
+  - name: a Kafka group that is behind is called one
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_group_lag_seconds{job="ticketrail",instance="a",namespace="default",queue="events",group="search"}', values: "0+60x60"}
+      - {series: 'ticketrail_group_kafka_members{job="ticketrail",instance="a",namespace="default",queue="events",group="search"}', values: "0x60"}
+    alert_rule_test:
+      - eval_time: 40m
+        alertname: TicketrailGroupBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: events, group: search}
+            exp_annotations:
+              summary: >-
+                Group search of events is 40m 0s behind, and does not catch up: it is a Kafka group, and `ticketrail group show` lists its members
+                and the lag of each partition
+
   - name: a stream that will fill the disk is named, one that reaches a limit before is not
     interval: 1m
     input_series:

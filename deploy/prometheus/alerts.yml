@@ -390,7 +390,11 @@ groups:
         annotations:
           summary: >-
             Group {{ $labels.group }} of {{ $labels.queue }} is {{ $value | humanizeDuration }} behind, and does not catch up:
+            {{ if printf "ticketrail_group_kafka_members{job=%q,namespace=%q,queue=%q,group=%q}" $labels.job $labels.namespace $labels.queue $labels.group | query -}}
+            it is a Kafka group, and `ticketrail group show` lists its members and the lag of each partition
+            {{- else -}}
             `ticketrail group show` says whether it has workers, is paused, or fails at one message
+            {{- end }}
 
       - alert: TicketrailGroupNearCut
         expr: max by (job, namespace, queue, group) (ticketrail_group_retention_used_ratio) > 0.75

@@ -20,6 +20,7 @@ use crate::input::limits::{
 };
 use crate::input::names::QueueRef;
 use crate::overload::Share;
+use crate::streams::group_type::refuse_positions;
 
 /// How many keys are examined per lock of the state. No entry is applied meanwhile.
 const LOOK_KEYS: usize = 512;
@@ -38,9 +39,9 @@ impl AuthorizedBroker {
         let mut first = TopKeys::new(request)?;
         let (namespace, queue) = (queue.namespace(), &*queue.joined());
         let id = self.read_queue(Right::Peek, namespace, queue, deadline, |_, view| {
-            view.stream.is_none().then_some(view.id)
+            refuse_positions(&view).map(|()| view.stream.is_none().then_some(view.id))
         });
-        let id = id.await?;
+        let id = id.await??;
         let id = id.ok_or_else(|| {
             self.log()
                 .no_deliveries_for(&self.visibility(), namespace, queue)

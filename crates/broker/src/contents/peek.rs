@@ -21,6 +21,7 @@ use crate::input::names::QueueRef;
 use crate::input::valid::{PageSize, Valid};
 use crate::overload::Share;
 use crate::runtime::half_way;
+use crate::streams::group_type::refuse_positions;
 
 /// Messages that a `Peek` looks up at a time.
 const PEEK_AT_ONCE: usize = 16;
@@ -199,8 +200,10 @@ impl AuthorizedBroker {
             if count == 0 {
                 break Some(from);
             }
-            let queue = self.read_queue(Right::Peek, namespace, name, deadline, |_, view| view.id);
-            let (queue, broker) = (queue.await?, self.broker());
+            let queue = self.read_queue(Right::Peek, namespace, name, deadline, |_, view| {
+                refuse_positions(&view).map(|()| view.id)
+            });
+            let (queue, broker) = (queue.await??, self.broker());
             let part = broker.scan(queue, filter, from, count, deadline).await?;
             let is_empty = part.messages.is_empty();
             for peeked in part.messages {

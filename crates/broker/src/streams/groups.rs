@@ -7,6 +7,7 @@ use ticketrail_core::{
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
+use super::group_type::refuse_positions;
 use super::position::{StartPosition, Stream};
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::state::Committed;
@@ -94,6 +95,7 @@ impl AuthorizedBroker {
             let Some(there) = stream.state.queue(namespace, &name) else {
                 return start.map(Some);
             };
+            refuse_positions(&there)?;
             let found =
                 Fit::of(&settings, &there).map_err(|names| Problem::group_exists(&names))?;
             settings.clone_from(&fit.insert(found).settings);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
-    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, Right,
+    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, QueueView, Right,
     ScheduleSettings, State, StreamPosition, split_group,
 };
 use ticketrail_proto::error::Problem;
@@ -16,6 +16,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::names::Namespace;
 use crate::log::visibility::Visibility;
+use crate::streams::group_type::has_positions;
 use crate::streams::position::StartPosition;
 
 /// Queues, exchanges, bindings and schedules of a namespace. The headers of a binding come in the order of their names.
@@ -87,8 +88,7 @@ impl DeclaredTopology {
             let what = format!("more than {max} queues, exchanges, bindings and schedules");
             return Err(Problem::topology_too_large(&what));
         }
-        if visibility
-            .groups(state, namespace, None, None)
+        if declarable_groups(state, visibility, namespace)
             .nth(TOPOLOGY_GROUPS_MAX)
             .is_some()
         {
@@ -147,13 +147,23 @@ impl DeclaredTopology {
     }
 }
 
+/// The groups that belong to a topology. Those of Kafka's consumers do not: their commits create them.
+pub(super) fn declarable_groups<'a>(
+    state: &'a State,
+    visibility: &'a Visibility,
+    namespace: &'a str,
+) -> impl Iterator<Item = QueueView<'a>> {
+    let all = visibility.groups(state, namespace, None, None);
+    all.filter(|view| !has_positions(view))
+}
+
 fn groups(
     state: &State,
     visibility: &Visibility,
     namespace: &str,
 ) -> BTreeMap<String, Vec<DeclaredGroup>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for view in visibility.groups(state, namespace, None, None) {
+    for view in declarable_groups(state, visibility, namespace) {
         let (stream, name) = split_group(view.name);
         groups
             .entry(stream.to_owned())

@@ -103,6 +103,7 @@ pub(super) fn group(
         stats: Some(stats(state, view, now)),
         active_consumer: active_consumer(state, view),
         first_failing: first_failing(visibility, view),
+        has_positions: group.has_positions,
         ..v1::Group::default()
     }
 }

@@ -40,6 +40,12 @@ pub(super) fn group_changes(
     let mut changes = Vec::new();
     for (at, stream, group) in each_group(declared) {
         let (namespace, name) = (namespace.to_owned(), join_group(stream, &group.name));
+        if known.groups_with_positions.contains(&name) {
+            let must =
+                "another name: this group belongs to Kafka's consumers, which need no declaration";
+            problems.add(Problem::invalid_field(format!("{at}.name"), must));
+            continue;
+        }
         let subject = Subject::Queue(name.clone());
         if let Some(there) = known.groups.get(&name) {
             let (changed, told) = setting_changes::queue_changes(&there.settings, &group.settings);

@@ -10,10 +10,11 @@ use ticketrail_core::{
 use ticketrail_proto::error::Problem;
 
 use super::changes::Subject;
-use super::declared::DeclaredTopology;
+use super::declared::{DeclaredTopology, declarable_groups};
 use super::exchanges::{bindings_between, fits_budget};
 use crate::input::limits::BINDINGS_BUDGET;
 use crate::log::visibility::Visibility;
+use crate::streams::group_type::has_positions;
 use crate::streams::position::Stream;
 
 /// The existing parts of a namespace, against which a declaration is planned.
@@ -22,6 +23,8 @@ pub(super) struct Known {
     pub(super) queues: BTreeMap<String, KnownQueue>,
     /// Consumer groups, keyed by the combined stream and group name.
     pub(super) groups: BTreeMap<String, KnownQueue>,
+    /// The declared groups whose names Kafka's consumers use, as combined names.
+    pub(super) groups_with_positions: BTreeSet<String>,
     /// The start position of each declared group that does not exist yet, keyed by the combined stream and group name.
     pub(super) starts: BTreeMap<String, Result<StreamPosition, Problem>>,
     pub(super) exchanges: BTreeMap<String, ExchangeSettings>,
@@ -58,8 +61,7 @@ impl Known {
             exchanges: all.exchanges.into_iter().collect(),
             bindings: all.bindings,
             schedules: all.schedules.into_iter().collect(),
-            groups: visibility
-                .groups(state, namespace, None, None)
+            groups: declarable_groups(state, visibility, namespace)
                 .map(queue)
                 .collect(),
             ..Self::default()
@@ -80,6 +82,8 @@ impl Known {
                 let name = join_group(stream_name, &group.name);
                 if let Some(there) = state.queue(namespace, &name) {
                     self.groups.extend([queue(there)]);
+                    self.groups_with_positions
+                        .extend(has_positions(&there).then_some(name));
                     continue;
                 }
                 let start = match stream {

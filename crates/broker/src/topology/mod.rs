@@ -3,7 +3,7 @@
 //! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change a single resource. Creation goes through `declaring`.
 //! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`,
 //! `schedules`), checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
-//! `reading` has the read-only calls, which use `describe` and `pages`.
+//! `reading` has the read-only calls, which use `describe`, `describe_positions` and `pages`.
 //! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves,
 //! and `outlines` those for a protocol that keeps its attributes in a queue's settings and labels.
 //! `stream_outlines` reads streams for a protocol that shows them as topics.
@@ -16,6 +16,7 @@ mod declared;
 mod declaring;
 mod deletion;
 mod describe;
+mod describe_positions;
 mod dry_run;
 mod exchanges;
 pub(crate) mod explain_route;

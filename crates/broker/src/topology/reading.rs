@@ -9,6 +9,7 @@ use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::describe;
+use super::describe_positions::add_positions;
 use super::pages::{Page, page};
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::names::{GroupRef, Name, Namespace, QueueRef};
@@ -122,7 +123,11 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<v1::Group, Problem> {
         let found = self.watch(group.into(), deadline, |state, visibility, view| {
-            describe::group(state, visibility, view, self.log().wall_now())
+            let mut group = describe::group(state, visibility, view, self.log().wall_now());
+            if group.has_positions {
+                add_positions(state, view.id, &mut group);
+            }
+            group
         });
         found.await
     }

@@ -211,6 +211,8 @@ metrics! {
         "1 while paused.";
     GROUP_WORKERS = Gauge "ticketrail_group_workers" ["namespace", "queue", "group"]
         "The group's workers on this node.";
+    GROUP_KAFKA_MEMBERS = Gauge "ticketrail_group_kafka_members" ["namespace", "queue", "group"]
+        "Members of a Kafka group that subscribe to the stream, on all nodes. Only Kafka groups have it.";
     GROUP_DELIVERED = Counter "ticketrail_group_delivered_total" ["namespace", "queue", "group"]
         "Deliveries, including redeliveries.";
     GROUP_REDELIVERED = Counter "ticketrail_group_redelivered_total" ["namespace", "queue", "group"]

@@ -38,6 +38,8 @@ pub(super) struct Numbers {
     pub(super) kept: Kept,
     /// Set only for groups.
     pub(super) lag: Lag,
+    /// Set only for groups of Kafka's consumers.
+    pub(super) kafka_members: Option<u64>,
 }
 
 impl Numbers {
@@ -67,6 +69,8 @@ impl Numbers {
             counters: view.counters,
             kept: Kept::of(view).unwrap_or_default(),
             lag: Lag::default(),
+            kafka_members: (view.group)
+                .and_then(|group| group.has_positions.then_some(view.consumers)),
         }
     }
 
@@ -92,6 +96,9 @@ impl Numbers {
         self.paused += other.paused;
         self.kept.add(&other.kept);
         self.lag.add(&other.lag);
+        if let Some(members) = other.kafka_members {
+            *self.kafka_members.get_or_insert(0) += members;
+        }
         for (sum, more) in each(&mut self.counters)
             .into_iter()
             .zip(each(&mut { other.counters }))

@@ -116,6 +116,7 @@ pub(super) const OF_GROUPS: Readings = readings! { |group, now_ms|
     GROUP_HELD_KEYS: group.held_keys,
     GROUP_PAUSED: group.paused,
     GROUP_WORKERS: group.workers.streams + group.workers.receivers,
+    GROUP_KAFKA_MEMBERS: group.kafka_members?,
     GROUP_DELIVERED: group.counters.granted,
     GROUP_REDELIVERED: group.counters.redelivered,
     GROUP_ACKNOWLEDGED: group.counters.acknowledged,

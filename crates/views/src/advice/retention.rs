@@ -111,6 +111,12 @@ pub async fn forecast(
     Ok((cut, counts))
 }
 
+fn is_kafka_record(peeked: &PeekedMessage) -> bool {
+    let message = peeked.message.as_ref();
+    let extra = message.and_then(|message| message.properties.as_ref()?.extra.as_ref());
+    extra.is_some_and(|extra| extra.record_time_ms.is_some())
+}
+
 struct StreamScan<'a> {
     client: &'a Client,
     name: &'a str,
@@ -152,13 +158,15 @@ impl StreamScan<'_> {
         }
     }
 
-    /// How many of the oldest messages must go to get down to `max` bytes. Unread messages count with their average size.
+    /// How many of the oldest messages must go to get down to `max` bytes. Unread messages count with their average size. So do
+    /// Kafka's records, which may be stored compressed.
     async fn over_bytes(&self, max: u64) -> Count {
         let reader = self.client.read_stream(self.name, StreamPosition::Earliest);
         let mut reader = reader.without_bodies().page_size(PAGE);
         let (mut cut, mut bytes) = (0, self.stream.bytes);
         while bytes > max
             && let Some(Some(page)) = self.read(reader.next_page()).await
+            && !page.iter().any(is_kafka_record)
         {
             // Treat the messages of one publish as equal in size, since the cluster knows only their total size.
             for batch in page.chunk_by(|one, next| one.position == next.position) {
@@ -176,6 +184,10 @@ impl StreamScan<'_> {
     async fn unfinished_below(&self, group: &Group, end: u64) -> Count {
         let stats = group.stats.unwrap_or_default();
         let undelivered = end.saturating_sub(group.next_offset);
+        if group.has_positions && undelivered > 0 {
+            // Its other partitions may be further on.
+            return Count(undelivered.min(group.lag), Precision::AtMost);
+        }
         let oldest = if stats.parked > 0 {
             0
         } else {
