@@ -32,7 +32,7 @@ pub(crate) async fn find_coordinator(
 ) -> Result<FindCoordinatorResponse, Problem> {
     match request.key_type {
         GROUP => {}
-        TRANSACTION => return Ok(request.refuse(&unsupported::transactions())),
+        TRANSACTION => return Ok(request.refuse(&unsupported::transaction_coordinator(call))),
         SHARE => return Ok(unsupported::share_groups(call, request).await),
         _ => return Err(Problem::invalid_field("key_type", "0, for a group")),
     }

@@ -18,6 +18,15 @@ pub(crate) fn transactions() -> Error {
     logged(Code::TransactionalIdAuthorizationFailed, TRANSACTIONS)
 }
 
+/// The same for FindCoordinator. Java's client drops the text of that code there, but shows that of any other, and gives up as well.
+pub(super) fn transaction_coordinator(call: &Call) -> Error {
+    let program = call.session.connection.client_info().program;
+    match program.starts_with("apache-kafka-java/") {
+        true => logged(Code::UnsupportedVersion, TRANSACTIONS),
+        false => transactions(),
+    }
+}
+
 pub(crate) async fn consumer_protocol<R: Request>(_: &Call, request: R) -> R::Response {
     request.refuse(&logged(Code::UnsupportedVersion, KIP_848))
 }
