@@ -33,15 +33,17 @@ pub(crate) struct Addresses {
 /// Who sent a request, and by which way.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin<'a> {
+    connection: &'a Connection,
     client_id: &'a str,
     from: SocketAddr,
     to: SocketAddr,
 }
 
 impl<'a> Origin<'a> {
-    pub(crate) fn new(connection: &Connection, client_id: &'a str) -> Self {
+    pub(crate) fn new(connection: &'a Connection, client_id: &'a str) -> Self {
         let local = SocketAddr::from(([127, 0, 0, 1], 0));
         Self {
+            connection,
             client_id,
             from: connection.from.unwrap_or(local),
             to: connection.to.unwrap_or(local),
@@ -69,6 +71,12 @@ impl Addresses {
         gateway: &Arc<Gateway>,
         origin: Origin<'_>,
     ) -> Result<Brokers, Problem> {
+        let brokers = self.choose(gateway, origin).await?;
+        self.stranded.note_told(gateway, origin, &brokers);
+        Ok(brokers)
+    }
+
+    async fn choose(&self, gateway: &Arc<Gateway>, origin: Origin<'_>) -> Result<Brokers, Problem> {
         if let Some(written) = rules::address_in(origin.client_id) {
             let address = Address::parse(written).ok_or_else(|| self.stranded.malformed(origin))?;
             return Ok(Brokers::single(address, Source::ClientId));

@@ -1,5 +1,6 @@
 //! The limits of this crate, and the constraints between them.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// A frame up to this size is read without a login and without a share of a budget. Of a larger one, this much must have arrived
@@ -43,6 +44,13 @@ pub(crate) const PIPELINED_REQUESTS_MAX: usize = 256;
 /// With this many bytes in unanswered Produce requests, a connection reads no further one.
 pub(crate) const PIPELINED_BYTES_MAX: usize = 8 << 20;
 
+/// How long a fetch waits for records.
+pub(crate) const FETCH_WAIT_MAX: Duration = Duration::from_secs(300);
+/// The session timeouts that members may ask for. Kafka allows 6 s to 30 minutes, unless it is configured otherwise.
+pub(crate) const SESSION_TIMEOUTS_MS: RangeInclusive<u32> = 1_000..=86_400_000;
+/// The topics of one commit that are on their way to the log at once.
+pub(crate) const COMMITS_TOGETHER: usize = 128;
+
 /// The length of a topic's name, as on Kafka.
 pub(crate) const TOPIC_NAME_BYTES_MAX: usize = 249;
 /// The topics that one Metadata request creates. The client asks again for the others.
@@ -78,6 +86,10 @@ pub(crate) const STRANDED_QUESTIONS_MIN: u32 = 5;
 pub(crate) const ASKING_PAUSE_MAX: Duration = Duration::from_secs(12);
 /// Maximum clients whose questions are counted.
 pub(crate) const ASKING_CLIENTS_MAX: u64 = 1_024;
+/// Maximum clients whose arrival is awaited after a single question.
+pub(crate) const AWAITED_CLIENTS_MAX: usize = 64;
+/// The pause between two hints about such clients, which may just be idle.
+pub(crate) const ADDRESS_HINT_PAUSE: Duration = Duration::from_secs(600);
 /// The pause between two warnings about addresses.
 pub(crate) const ADDRESS_LOG_PAUSE: Duration = Duration::from_secs(60);
 /// How much of a client id such a warning shows.

@@ -72,6 +72,12 @@ impl Brokers {
         self.choose(group).id == self.own_id
     }
 
+    pub(super) fn include(&self, socket: SocketAddr) -> bool {
+        self.all
+            .iter()
+            .any(|one| one.port == socket.port() && one.host.parse() == Ok(socket.ip()))
+    }
+
     pub(super) fn single(address: Address, source: Source) -> Self {
         Self {
             all: vec![address.of(SINGLE_ID)],

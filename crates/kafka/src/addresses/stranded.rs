@@ -1,28 +1,45 @@
 //! Logs clients that cannot reach the addresses that they are told.
 //!
-//! Such a client keeps asking for a leader or a coordinator, and arrives at no node. One question alone proves nothing: tools such
-//! as `kcat -L` ask and leave.
+//! Such a client arrives at no node. Some libraries keep asking for a leader or a coordinator, which earns a warning. Others ask
+//! only once, and look like an idle client, so they get a hint.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::cluster::ClientKey;
 use ticketrail_gateway::runtime::LogThrottle;
 use ticketrail_proto::error::Problem;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::rules::{Brokers, Source, address_in};
 use super::{Origin, PROTOCOL};
 use crate::limits;
 
+/// The libraries that ask again if they reach no broker. One question of theirs means nothing: `kcat -L` asks and leaves.
+const PERSISTENT_LIBRARIES: [&str; 3] = ["librdkafka", "confluent-kafka", "apache-kafka-java"];
+
 #[derive(Debug, Default)]
 pub(super) struct Stranded {
     /// By slot. A client takes over the slot of another, which bounds the memory.
     asking: Mutex<HashMap<u64, Questions>>,
+    awaited: Arc<Mutex<Awaited>>,
     stranded_log: Arc<Mutex<LogThrottle>>,
     malformed_log: Mutex<LogThrottle>,
+}
+
+/// The clients that may ask only once, and still have time to arrive.
+#[derive(Debug, Default)]
+struct Awaited {
+    clients: HashSet<ClientKey>,
+    log: LogThrottle,
+}
+
+impl Awaited {
+    fn add(&mut self, client: ClientKey) -> bool {
+        self.clients.len() < limits::AWAITED_CLIENTS_MAX && self.clients.insert(client)
+    }
 }
 
 /// The questions that one client has asked without a long pause.
@@ -35,6 +52,34 @@ struct Questions {
 }
 
 impl Stranded {
+    pub(super) fn note_told(&self, gateway: &Arc<Gateway>, origin: Origin<'_>, told: &Brokers) {
+        let (client, program) = (key(origin), origin.connection.client_info().program);
+        let asks_again = PERSISTENT_LIBRARIES
+            .iter()
+            .any(|name| program.starts_with(name));
+        let is_there = origin.to.ip().is_loopback() && told.include(origin.to);
+        if asks_again || is_there || !lock(&self.awaited).add(client) {
+            return;
+        }
+        let (from, client_id) = (origin.from.ip(), short_id(origin));
+        let (told, advice) = (told.to_string(), advice(told.source));
+        let (node, awaited) = (Arc::clone(gateway), Arc::clone(&self.awaited));
+        gateway.streams.spawn(async move {
+            let stopped = timeout(limits::STRANDED_AFTER, node.stopping.refuses()).await;
+            if stopped.is_err() && node.arrived_nowhere(PROTOCOL, client).await {
+                lock(&awaited).log.again_after(limits::ADDRESS_HINT_PAUSE, || {
+                    tracing::info!(
+                        %from,
+                        client_id,
+                        told,
+                        "a Kafka client has asked for brokers, but used none yet. If it cannot reach what it is told, {advice}"
+                    );
+                });
+            }
+            lock(&awaited).clients.remove(&client);
+        });
+    }
+
     pub(super) fn note_directed(&self, gateway: &Arc<Gateway>, origin: Origin<'_>, told: &Brokers) {
         let client = key(origin);
         if !self.keeps_asking(client, Instant::now()) {
