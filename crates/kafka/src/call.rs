@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ticketrail_broker::{AuthorizedBroker, Budget, Share};
+use ticketrail_broker::{AuthorizedBroker, Budget, PartitionRef, Share};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::listen::Connection;
@@ -92,6 +92,14 @@ impl Call {
 
     pub(crate) fn namespace(&self) -> &str {
         &self.settings().namespace
+    }
+
+    pub(crate) fn partition<'a>(&'a self, topic: &'a str, index: i32) -> PartitionRef<'a> {
+        PartitionRef {
+            namespace: self.namespace(),
+            stream: topic,
+            partition: index as u32,
+        }
     }
 
     /// Keeps a share until the answer is written. Not for Produce, of which many are open at a time.

@@ -4,8 +4,12 @@
 
 pub(crate) mod cluster;
 pub(crate) mod configs;
+pub(crate) mod groups;
+pub(crate) mod members;
 pub(crate) mod metadata;
 mod operations;
+pub(crate) mod positions;
 pub(crate) mod produce;
+pub(crate) mod records;
 pub(crate) mod topics;
 pub(crate) mod unsupported;

@@ -1,7 +1,7 @@
 //! A user's rights as Kafka's "authorized operations", by which tools decide what to offer.
 
-use ticketrail_broker::Resource;
-use ticketrail_core::Right;
+use ticketrail_broker::{Groups, Resource};
+use ticketrail_core::{GroupName, Right};
 
 use crate::call::Call;
 use crate::wire::OPERATIONS_OMITTED;
@@ -31,6 +31,22 @@ pub(super) fn on_topic(call: &Call, name: &str, is_asked: bool) -> i32 {
         .filter(|it| caller.may(it.0, topic))
         .map(|it| it.1)
         .sum()
+}
+
+pub(super) fn on_group(groups: &Groups<'_>, group: &GroupName, is_asked: bool) -> i32 {
+    let all = [
+        (Right::Watch, DESCRIBE),
+        (Right::Consume, READ),
+        (Right::Operate, DELETE),
+    ];
+    match is_asked {
+        true => all
+            .iter()
+            .filter(|it| groups.may(group, it.0))
+            .map(|it| it.1)
+            .sum(),
+        false => OPERATIONS_OMITTED,
+    }
 }
 
 /// Nobody can change the cluster itself over this protocol.

@@ -1,13 +1,17 @@
-//! Produce. Until the broker stores batches, every request is refused.
+//! Produce and InitProducerId. A connection has many Produce requests in flight, and their batches are stored in their order.
 
 use std::collections::VecDeque;
 
-use ticketrail_broker::MessageShare;
-use ticketrail_proto::error::Problem;
+use ticketrail_broker::{BatchPublisher, BatchRefusal, MessageShare, Problem};
+use ticketrail_core::Labels;
+use ticketrail_proto::batch::BatchError;
+use ticketrail_proto::error::Reason;
 
-use crate::call::Call;
-use crate::error::{Error, Subject};
-use crate::wire::{ProduceRequest, ProduceResponse, Request};
+use super::unsupported;
+use crate::call::{Call, NOTICES};
+use crate::error::{Code, Error, Subject};
+use crate::topics::{batch_rules, check_name};
+use crate::wire::*;
 
 /// The answer to a Produce request.
 pub(crate) struct Produced {
@@ -21,22 +25,210 @@ pub(crate) struct Produced {
 
 /// The unanswered Produce requests of a connection.
 #[derive(Default)]
-pub(crate) struct Producing(VecDeque<ProduceRequest>);
+pub(crate) struct Producing {
+    publisher: BatchPublisher,
+    open: VecDeque<Open>,
+    /// An error after which the client repeats a batch. No later batch is sent, since it would overtake that one.
+    stopped: Option<Error>,
+}
+
+struct Open {
+    response: ProduceResponse,
+    /// The batches that are on their way, as indexes of a topic and a partition in `response`.
+    sent: VecDeque<(usize, usize)>,
+    is_answered: bool,
+    problem: Option<Problem>,
+    _share: MessageShare,
+}
+
+pub(crate) async fn init_producer_id(
+    call: &Call,
+    request: InitProducerIdRequest,
+) -> InitProducerIdResponse {
+    match request.transactional_id {
+        Some(_) => request.refuse(&unsupported::transactions()),
+        None => InitProducerIdResponse {
+            producer_id: call.broker.new_producer_id(),
+            producer_epoch: 0,
+            ..Default::default()
+        },
+    }
+}
 
 impl Producing {
-    pub(crate) async fn start(&mut self, _: Call, request: ProduceRequest, _: MessageShare) {
-        self.0.push_back(request);
+    pub(crate) async fn start(&mut self, call: Call, request: ProduceRequest, share: MessageShare) {
+        let checked = check_request(&call, &request);
+        let mut open = Open {
+            response: ProduceResponse::default(),
+            sent: VecDeque::new(),
+            is_answered: request.acks != 0,
+            problem: None,
+            _share: share,
+        };
+        for Topic {
+            name,
+            partitions: batches,
+        } in request.topics
+        {
+            let mut partitions = Vec::with_capacity(batches.len());
+            for batch in batches {
+                let index = batch.index;
+                let sent = match &checked {
+                    Ok(()) => self.send(&call, &name, batch, &mut open.problem).await,
+                    Err(error) => Err(error.clone()),
+                };
+                open.sent.extend(
+                    sent.is_ok()
+                        .then_some((open.response.topics.len(), partitions.len())),
+                );
+                partitions.push(sent.unwrap_or_else(|error| refused(index, error)));
+                tokio::task::consume_budget().await;
+            }
+            open.response.topics.push(Topic { name, partitions });
+        }
+        self.open.push_back(open);
     }
 
     /// The answer to the oldest request. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Produced {
-        let request = self.0.pop_front().expect("a request was started");
-        let problem = Problem::not_yet("Produce");
-        Produced {
-            closes: request.acks == 0,
-            response: (request.acks != 0)
-                .then(|| request.refuse(&Error::of(&problem, Subject::Writing))),
-            problem: Some(problem),
+        while let Some(open) = self.open.front_mut()
+            && let Some(&(topic, partition)) = open.sent.front()
+        {
+            let answer = &mut open.response.topics[topic].partitions[partition];
+            match self.publisher.next().await {
+                Some(Ok(offset)) => answer.base_offset = offset as i64,
+                Some(Err(problem)) => {
+                    let error = Error::of(&problem, Subject::Writing);
+                    if is_repeated(error.code) {
+                        (self.publisher, self.stopped) =
+                            (BatchPublisher::default(), Some(error.clone()));
+                    }
+                    *answer = ProducedPartition {
+                        log_start_offset: answer.log_start_offset,
+                        ..refused(answer.index, error)
+                    };
+                    open.problem.get_or_insert(problem);
+                }
+                None => {
+                    *answer = refused(
+                        answer.index,
+                        Error::new(
+                            Code::RequestTimedOut,
+                            "an earlier batch failed, and this one may or may not be stored",
+                        ),
+                    )
+                }
+            }
+            open.sent.pop_front();
         }
+        let Open {
+            response,
+            is_answered,
+            problem,
+            ..
+        } = self.open.pop_front().expect("a request was started");
+        let refusal = response
+            .topics
+            .iter()
+            .flat_map(|topic| &topic.partitions)
+            .find_map(|it| it.error_message.as_ref());
+        if let Some(why) = refusal.filter(|_| !is_answered) {
+            NOTICES.once(&format!("records with `acks=0` are lost: {why}"));
+        }
+        Produced {
+            // Without an answer, only the end of its connection tells a producer that something is wrong.
+            closes: self.stopped.is_some() || !is_answered && refusal.is_some(),
+            problem: problem.or_else(|| refusal.map(|why| Problem::new(Reason::InvalidField, why))),
+            response: is_answered.then_some(response),
+        }
+    }
+
+    async fn send(
+        &mut self,
+        call: &Call,
+        topic: &str,
+        batch: ProducePartition,
+        first_problem: &mut Option<Problem>,
+    ) -> Result<ProducedPartition, Error> {
+        self.stopped.clone().map_or(Ok(()), Err)?;
+        check_name(topic)?;
+        let rules = |labels: &Labels| batch_rules(labels, call.gateway().limits.batch_bytes_max);
+        let sent = self
+            .publisher
+            .send(
+                &call.broker,
+                call.partition(topic, batch.index),
+                batch.records,
+                &rules,
+                call.deadline,
+            )
+            .await;
+        let sent = sent.map_err(|refusal| {
+            let error = error_of(&refusal);
+            self.stopped = is_repeated(error.code).then(|| error.clone());
+            if let BatchRefusal::Problem(problem) = refusal {
+                first_problem.get_or_insert(problem);
+            }
+            error
+        })?;
+        if let Some(client) = &call.session.connection.client {
+            client.sends_to(call.namespace(), topic, sent.records as usize);
+        }
+        Ok(ProducedPartition {
+            index: batch.index,
+            log_append_time_ms: sent.append_time_ms.unwrap_or(-1),
+            log_start_offset: sent.partition_start as i64,
+            ..Default::default()
+        })
+    }
+}
+
+fn check_request(call: &Call, request: &ProduceRequest) -> Result<(), Error> {
+    if call.version < 3 {
+        let why = "Produce before version 3 has a format of records that is not supported; configure the client for Kafka 0.11 or later";
+        NOTICES.once(why);
+        Err(Error::new(Code::UnsupportedVersion, why))
+    } else if request.transactional_id.is_some() {
+        Err(unsupported::transactions())
+    } else if !(-1..=1).contains(&request.acks) {
+        Err(Error::new(
+            Code::InvalidRequiredAcks,
+            "`acks` must be 0, 1 or all",
+        ))
+    } else {
+        Ok(())
+    }
+}
+
+fn error_of(refusal: &BatchRefusal) -> Error {
+    let code = match refusal {
+        BatchRefusal::Problem(problem) => return Error::of(problem, Subject::Writing),
+        BatchRefusal::Batch(BatchError::Transactional) => return unsupported::transactions(),
+        BatchRefusal::Batch(BatchError::Checksum) => Code::CorruptMessage,
+        BatchRefusal::Batch(BatchError::Codec(_)) => Code::UnsupportedCompressionType,
+        BatchRefusal::Batch(BatchError::Format(_) | BatchError::Malformed(_)) => {
+            Code::InvalidRecord
+        }
+        BatchRefusal::Batch(BatchError::TooLarge(_)) | BatchRefusal::TooLarge { .. } => {
+            Code::MessageTooLarge
+        }
+    };
+    Error::new(code, refusal.to_string())
+}
+
+/// Whether the cause is this node's trouble, so that the client sends the batch again.
+fn is_repeated(code: Code) -> bool {
+    matches!(
+        code,
+        Code::RequestTimedOut | Code::NotLeaderOrFollower | Code::NotEnoughReplicas
+    )
+}
+
+fn refused(index: i32, error: Error) -> ProducedPartition {
+    ProducedPartition {
+        index,
+        error_code: error.code,
+        error_message: error.message,
+        ..Default::default()
     }
 }

@@ -4,7 +4,9 @@ use futures::future::BoxFuture;
 use ticketrail_proto::error::Problem;
 
 use crate::call::Call;
-use crate::calls::{cluster, configs, metadata, topics, unsupported};
+use crate::calls::{
+    cluster, configs, groups, members, metadata, positions, produce, records, topics, unsupported,
+};
 use crate::error::{Error, Subject};
 use crate::wire::*;
 
@@ -29,6 +31,20 @@ macro_rules! table {
 
 table! {
     MetadataRequest => metadata::metadata, Reading, Anywhere;
+    InitProducerIdRequest => produce::init_producer_id, Cluster, Anywhere;
+    FetchRequest => records::fetch, Reading, Waiting;
+    ListOffsetsRequest => records::list_offsets, Reading, Directed;
+    DeleteRecordsRequest => records::delete, Writing, Directed;
+    JoinGroupRequest => members::join, Groups, Waiting;
+    SyncGroupRequest => members::sync, Groups, Waiting;
+    HeartbeatRequest => members::heartbeat, Groups, Directed;
+    LeaveGroupRequest => members::leave, Groups, Directed;
+    OffsetCommitRequest => positions::commit, Groups, Directed;
+    OffsetFetchRequest => positions::fetch, Groups, Directed;
+    OffsetDeleteRequest => positions::delete, Groups, Directed;
+    ListGroupsRequest => groups::list, Groups, Directed;
+    DescribeGroupsRequest => groups::describe, Groups, Directed;
+    DeleteGroupsRequest => groups::delete, Groups, Directed;
     FindCoordinatorRequest => cluster::find_coordinator, Groups, Anywhere;
     DescribeClusterRequest => cluster::describe, Cluster, Anywhere;
     DescribeLogDirsRequest => cluster::describe_log_dirs, Cluster, Directed;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_broker::StreamShape;
+use ticketrail_broker::{BatchRules, StreamShape};
 use ticketrail_core::Labels;
 use ticketrail_core::limits::{AGE_MS_MAX, AGE_MS_MIN};
 
@@ -23,20 +23,14 @@ pub(super) const DELETE: i8 = 1;
 pub(super) const APPEND: i8 = 2;
 pub(super) const SUBTRACT: i8 = 3;
 
-/// The settings of a topic that concern a new batch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct BatchRules {
-    pub(crate) bytes_max: usize,
-    pub(crate) has_log_append_time: bool,
-}
-
-impl BatchRules {
-    pub(crate) fn of(labels: &Labels) -> Self {
-        let bytes_max = label(labels, MAX_MESSAGE_BYTES).and_then(|it| it.parse().ok());
-        Self {
-            bytes_max: bytes_max.unwrap_or(MAX_MESSAGE_BYTES_DEFAULT),
-            has_log_append_time: label(labels, TIMESTAMP_TYPE) == Some(LOG_APPEND_TIME),
-        }
+/// The settings of a topic that concern a new batch. A label can also be set over gRPC, so the node's limit applies here, too.
+pub(crate) fn batch_rules(labels: &Labels, batch_bytes_max: usize) -> BatchRules {
+    let bytes_max = label(labels, MAX_MESSAGE_BYTES).and_then(|it| it.parse().ok());
+    BatchRules {
+        bytes_max: bytes_max
+            .unwrap_or(MAX_MESSAGE_BYTES_DEFAULT)
+            .min(batch_bytes_max),
+        has_log_append_time: label(labels, TIMESTAMP_TYPE) == Some(LOG_APPEND_TIME),
     }
 }
 

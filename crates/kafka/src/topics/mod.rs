@@ -12,7 +12,7 @@ use ticketrail_core::{Labels, QueueId, QueueSettings, Right};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::{settings, v1};
 
-pub(crate) use self::configs::{BatchRules, Changes, Configs, Shown};
+pub(crate) use self::configs::{Changes, Configs, Shown, batch_rules};
 pub(crate) use self::table::Values;
 use crate::call::{Call, NOTICES};
 use crate::error::{Code, Error, Subject};

@@ -88,7 +88,7 @@ fn a_change_over_another_protocol_is_shown() {
 #[test]
 fn labels_give_the_rules_for_batches() {
     let rules = |name, value| {
-        let rules = BatchRules::of(&topic(name, value).1);
+        let rules = batch_rules(&topic(name, value).1, usize::MAX);
         (rules.bytes_max, rules.has_log_append_time)
     };
     assert_eq!(rules("max.message.bytes", " 500"), (500, false));

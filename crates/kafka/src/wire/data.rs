@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Api, NoItems, Records, Request, Topic, map_partitions};
+use super::{Api, NoItems, Request, Topic, map_partitions};
 use crate::error::{Code, Error};
 
 requests! {
@@ -114,7 +114,7 @@ responses! {
         log_start_offset: i64 [5..] = -1,
         aborted_transactions: NoItems,
         preferred_read_replica: i32 [11..] = -1,
-        records: Records,
+        records: Bytes,
     }
 }
 

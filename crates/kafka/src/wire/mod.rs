@@ -26,8 +26,8 @@ macro_rules! requests {
     ($($(#[$doc:meta])* $name:ident { $($field:ident: $type:ty $([$versions:pat])? $(= $default:expr)?),* $(,)? })*) => {$(
         message!($(#[$doc])* $name { $($field: $type $(= $default)?),* });
 
-        impl super::Decode for $name {
-            fn decode(reader: &mut super::Reader) -> Result<Self, super::Malformed> {
+        impl $crate::wire::Decode for $name {
+            fn decode(reader: &mut $crate::wire::Reader) -> Result<Self, $crate::wire::Malformed> {
                 let mut message = Self::default();
                 $(if message!(@has reader.version $(, $versions)?) {
                     message.$field = reader.read()?;
@@ -43,8 +43,8 @@ macro_rules! responses {
     ($($(#[$doc:meta])* $name:ident { $($field:ident: $type:ty $([$versions:pat])? $(= $default:expr)?),* $(,)? })*) => {$(
         message!($(#[$doc])* $name { $($field: $type $(= $default)?),* });
 
-        impl super::Encode for $name {
-            fn encode(&self, writer: &mut super::Writer) {
+        impl $crate::wire::Encode for $name {
+            fn encode(&self, writer: &mut $crate::wire::Writer) {
                 $(if message!(@has writer.version $(, $versions)?) {
                     writer.write(&self.$field);
                 })*
@@ -72,7 +72,7 @@ pub(crate) use self::groups::*;
 pub(crate) use self::reader::{Decode, Header, Malformed, Reader};
 pub(crate) use self::topics::*;
 pub(crate) use self::unsupported::*;
-pub(crate) use self::writer::{Encode, NoItems, Records, Writer};
+pub(crate) use self::writer::{Encode, NoItems, Writer};
 use crate::error::Error;
 
 /// The value of a field with authorized operations that the client has not asked for.

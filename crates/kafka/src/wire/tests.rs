@@ -110,9 +110,9 @@ fn the_header_of_api_versions_has_no_tags() {
 #[test]
 fn large_records_are_not_copied() {
     let large = Bytes::from(vec![1; COPIED_BYTES_MAX + 1]);
-    let records = Records(vec!["a".into(), large.clone(), large.clone(), "z".into()]);
+    let records = vec!["a".into(), large.clone(), "z".into()];
     let parts = Writer::frame(&FetchRequest::API, 12, 7, &records);
-    assert_eq!(parts[0], b"\0\0\x10\x0b\0\0\0\x07\0\x85\x20a"[..]);
-    assert_eq!([parts[1].as_ptr(), parts[2].as_ptr()], [large.as_ptr(); 2]);
-    assert_eq!(parts[3..], ["z"]);
+    assert_eq!(parts[0], b"\0\0\x08\x0d\0\0\0\x07\0\x04\x02a\x82\x10"[..]);
+    assert_eq!(parts[1].as_ptr(), large.as_ptr());
+    assert_eq!(parts[2..], ["\x02z"]);
 }

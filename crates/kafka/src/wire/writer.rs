@@ -6,10 +6,6 @@ use super::{Api, ApiVersionsRequest, Request, Topic};
 use crate::error::Code;
 use crate::limits::COPIED_BYTES_MAX;
 
-/// Record batches in parts, which are sent one after the other.
-#[derive(Clone, Default)]
-pub(crate) struct Records(pub(crate) Vec<Bytes>);
-
 /// An array that is always empty here.
 #[derive(Clone, Default)]
 pub(crate) struct NoItems;
@@ -144,13 +140,6 @@ impl Encode for Bytes {
     fn encode(&self, writer: &mut Writer) {
         writer.length(self.len());
         writer.append(self);
-    }
-}
-
-impl Encode for Records {
-    fn encode(&self, writer: &mut Writer) {
-        writer.length(self.0.iter().map(Bytes::len).sum());
-        self.0.iter().for_each(|part| writer.append(part));
     }
 }
 

@@ -1,0 +1,245 @@
+//! OffsetCommit, OffsetFetch and OffsetDelete.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::{StreamExt as _, stream};
+use ticketrail_broker::{Groups, Problem};
+use ticketrail_core::command::{CommitPositions, DeletePositions, NewPosition};
+use ticketrail_core::limits::POSITION_METADATA_BYTES_MAX;
+use ticketrail_core::{MemberRef, Right};
+
+use super::members::{code_of, group_name, member_ref};
+use crate::call::Call;
+use crate::error::{Code, Error};
+use crate::limits::{COMMITS_TOGETHER, DESCRIBED_PARTITION_BYTES, SMALL_FRAME_BYTES_MAX};
+use crate::wire::*;
+
+pub(crate) async fn commit(call: &Call, request: OffsetCommitRequest) -> OffsetCommitResponse {
+    let is_member = request.generation_id >= 0 || !request.member_id.is_empty();
+    let member = is_member.then(|| {
+        member_ref(
+            request.member_id,
+            request.group_instance_id,
+            request.generation_id,
+        )
+    });
+    let topics = stream::iter(request.topics)
+        .map(|topic| commit_topic(call, &request.group_id, member.clone(), topic));
+    OffsetCommitResponse {
+        topics: topics.buffered(COMMITS_TOGETHER).collect().await,
+        ..Default::default()
+    }
+}
+
+async fn commit_topic(
+    call: &Call,
+    group: &str,
+    member: Option<MemberRef>,
+    Topic { name, partitions }: Topic<CommitPartition>,
+) -> Topic<PartitionResult> {
+    let committed = async {
+        let commit = CommitPositions {
+            group: group_name(call, group)?,
+            member,
+            stream: name.clone(),
+            positions: partitions.iter().flat_map(position_of).collect(),
+            idle_expiry_ms: call
+                .settings()
+                .position_retention
+                .map(|time| time.as_millis() as u64),
+        };
+        call.broker
+            .commit_positions(commit, call.deadline)
+            .await
+            .map_err(code_of)
+    };
+    let committed = committed.await;
+    let result = |it: &CommitPartition| {
+        let exists = committed? > position_of(it)?.partition;
+        exists.then_some(()).ok_or(Code::UnknownTopicOrPartition)
+    };
+    let partitions = partitions.iter().map(|it| PartitionResult {
+        index: it.index,
+        error_code: result(it).err().unwrap_or_default(),
+    });
+    Topic {
+        name,
+        partitions: partitions.collect(),
+    }
+}
+
+fn position_of(it: &CommitPartition) -> Result<NewPosition, Code> {
+    let metadata = it.metadata.clone().unwrap_or_default();
+    if metadata.len() > POSITION_METADATA_BYTES_MAX {
+        return Err(Code::OffsetMetadataTooLarge);
+    }
+    Ok(NewPosition {
+        partition: it.index as u32,
+        offset: it.offset.try_into().map_err(|_| Code::OffsetOutOfRange)?,
+        metadata,
+    })
+}
+
+pub(crate) async fn fetch(
+    call: &Call,
+    request: OffsetFetchRequest,
+) -> Result<OffsetFetchResponse, Problem> {
+    let groups = call.broker.groups_with_members(call.deadline).await?;
+    // A name that is repeated is answered once, or a small request could ask for a huge answer.
+    let asked: BTreeMap<_, _> = match call.version {
+        ..8 => [(&request.group_id, &request.topics)].into(),
+        _ => request
+            .groups
+            .iter()
+            .map(|it| (&it.group_id, &it.topics))
+            .collect(),
+    };
+    let read = || {
+        let answers = asked.iter().map(|(id, topics)| {
+            let (topics, error_code) = offsets_of(call, &groups, id, topics.as_deref())
+                .map_or_else(|code| (Vec::new(), code), |topics| (topics, Code::None));
+            GroupOffsets {
+                group_id: id.to_string(),
+                topics,
+                error_code,
+            }
+        });
+        answers.collect::<Vec<_>>()
+    };
+    let mut answers = read();
+    let all = answers
+        .iter()
+        .flat_map(|group| &group.topics)
+        .flat_map(|topic| &topic.partitions);
+    let bytes = all
+        .map(|it| DESCRIBED_PARTITION_BYTES + it.metadata.len())
+        .sum();
+    if bytes > SMALL_FRAME_BYTES_MAX {
+        drop(answers);
+        call.reserve_answer(bytes).await?;
+        answers = read();
+    }
+    Ok(match answers.pop_if(|_| call.version < 8) {
+        Some(GroupOffsets {
+            topics,
+            error_code: Code::None,
+            ..
+        }) => OffsetFetchResponse {
+            topics,
+            ..Default::default()
+        },
+        Some(refused) => request.refuse(&Error::new(refused.error_code, "")),
+        None => OffsetFetchResponse {
+            groups: answers,
+            ..Default::default()
+        },
+    })
+}
+
+/// Without `topics`, all positions of the group.
+fn offsets_of(
+    call: &Call,
+    groups: &Groups<'_>,
+    id: &str,
+    topics: Option<&[Topic<i32>]>,
+) -> Result<Vec<Topic<CommittedOffset>>, Code> {
+    let (group, mut seen) = (group_name(call, id)?, BTreeSet::new());
+    let mut wanted =
+        topics.map_or_else(|| groups.partitions_with_positions(&group), |_| Vec::new());
+    for Topic { name, partitions } in topics.unwrap_or_default() {
+        let partitions = partitions
+            .iter()
+            .filter(|index| seen.insert((name, **index)));
+        wanted.push((
+            name.clone(),
+            partitions.map(|index| *index as u32).collect(),
+        ));
+    }
+    if topics.is_none() && wanted.is_empty() {
+        groups.describe(&group, Right::Watch).map_err(code_of)?;
+    }
+    let answer = |(name, partitions): (String, Vec<u32>)| {
+        let found = groups
+            .positions(&group, &name, &partitions)
+            .map_err(code_of)?;
+        let partitions = partitions.into_iter().zip(found).map(|(index, position)| {
+            let (offset, metadata) =
+                position.map_or((-1, String::new()), |it| (it.offset as i64, it.metadata));
+            CommittedOffset {
+                index: index as i32,
+                offset,
+                metadata,
+                ..Default::default()
+            }
+        });
+        Ok(Topic {
+            name,
+            partitions: partitions.collect(),
+        })
+    };
+    wanted.into_iter().map(answer).collect()
+}
+
+pub(crate) async fn delete(call: &Call, request: OffsetDeleteRequest) -> OffsetDeleteResponse {
+    match deleted(call, request).await {
+        Ok(topics) => OffsetDeleteResponse {
+            topics,
+            ..Default::default()
+        },
+        Err(error_code) => OffsetDeleteResponse {
+            error_code,
+            ..Default::default()
+        },
+    }
+}
+
+async fn deleted(
+    call: &Call,
+    request: OffsetDeleteRequest,
+) -> Result<Vec<Topic<PartitionResult>>, Code> {
+    let group = group_name(call, &request.group_id)?;
+    let groups = call
+        .broker
+        .groups_with_members(call.deadline)
+        .await
+        .map_err(code_of)?;
+    let found = groups
+        .describe(&group, Right::Operate)
+        .map_err(code_of)?
+        .ok_or(Code::GroupIdNotFound)?;
+    let mut topics = Vec::new();
+    for Topic { name, partitions } in request.topics {
+        let delete = DeletePositions {
+            group: group.clone(),
+            stream: name.clone(),
+            partitions: partitions.iter().map(|it| *it as u32).collect(),
+        };
+        let error_code = match call
+            .broker
+            .delete_positions(delete, call.deadline)
+            .await
+            .map_err(code_of)
+        {
+            Err(Code::NonEmptyGroup) => Code::GroupSubscribedToTopic,
+            Err(Code::GroupIdNotFound)
+                if found
+                    .members
+                    .iter()
+                    .any(|(_, member)| member.profile.streams.contains(&name)) =>
+            {
+                Code::GroupSubscribedToTopic
+            }
+            Ok(()) | Err(Code::GroupIdNotFound) => Code::None,
+            Err(Code::NotCoordinator) => return Err(Code::NotCoordinator),
+            Err(code) => code,
+        };
+        topics.push(Topic {
+            name,
+            partitions: partitions
+                .into_iter()
+                .map(|index| PartitionResult { index, error_code })
+                .collect(),
+        });
+    }
+    Ok(topics)
+}
