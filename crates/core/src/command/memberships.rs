@@ -125,10 +125,11 @@ pub struct DeleteMembership {
 ///
 /// The first commit creates a consumer group of the stream that has positions instead of messages. Each commit counts as its use. Its
 /// `consumers` are the members that subscribe to the stream, also for `if_unused` and its idle expiry. It is never receivable. `DeleteQueue`
-/// counts its lag as its messages.
+/// counts its lag as its messages. Deleting it, its stream or its namespace does not affect the members.
 ///
 /// * For the counts, a position is clamped to its partition's start and end. `lag` and `ready` are the messages from the positions to the ends;
-///   a partition without a position has none. The oldest pending message is the first of these in the stream, and `next_offset` is its offset.
+///   a partition without a position has none. The oldest pending message is the first of these in the stream, and `next_offset` is its offset,
+///   or the stream's end if there is none.
 /// * A commit counts the messages that a position passes as `acknowledged`, or backwards as `replayed`. [`crate::PositionRow::cut_from`] says
 ///   what is `cut`. `published` is what makes the counts add up.
 /// * `Receive`, `AttachConsumer`, `EndLeases`, `StartJob`, `RemoveMessages`, `AsConsumer`, `AcknowledgePending` and `CreateGroup` get

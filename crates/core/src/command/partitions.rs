@@ -5,7 +5,7 @@
 //! there, which counts from 0 without gaps. Groups that lease know nothing of partitions.
 //!
 //! A message that is not stored by [`Produce`] is placed when it gets its offset in the stream: by its key modulo the number of partitions.
-//! Without a key, `digest::word(0, id)` takes the key's place, with the id of the first message that is stored together with it.
+//! Without a key, `digest::word(index, place)` of the command that published it stands in. So such messages of one publish share a partition.
 //!
 //! A partition's *start* is its first offset that is neither cut from the stream nor trimmed by [`TrimPartitions`].
 

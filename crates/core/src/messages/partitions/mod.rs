@@ -150,7 +150,8 @@ impl Messages {
         if partitions == 1 && self.partitions().chunks.is_empty() {
             return;
         }
-        let without_key = digest::word(0, run.first_message_id.0);
+        let publish = run.body.position;
+        let without_key = digest::word(publish.index, publish.place.into());
         let (keys, count) = match keys.is_empty() || partitions == 1 {
             true => (&[None][..], run.count.into()),
             false => (keys, 1),
