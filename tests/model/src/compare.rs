@@ -8,6 +8,7 @@ mod keys;
 mod labels;
 mod letters;
 mod life;
+mod partitions;
 mod places;
 mod producers;
 mod routes;

@@ -48,7 +48,7 @@ impl Model {
         let exclusive = c.exclusive && !resumed && self.serves_programs();
         if !exclusive {
             let queue = self.need_queue(&c.namespace, &c.queue)?;
-            queue.refuse_stream()?;
+            queue.need_leases()?;
             self.admit(queue.id, c)?;
         }
         if !resumed && self.sessions.len() >= limits::SESSIONS_MAX {

@@ -31,7 +31,7 @@ impl Model {
         at: MessageAt,
         group: QueueId,
     ) -> Answer {
-        let (queue, letter) = (&self.queues[&group], self.letter(at).expect("it is taken"));
+        let letter = self.letter(at).expect("it is taken");
         let old = match group == at.queue {
             true if letter.is_parked() => letter.clone(),
             true => return Err(Rejection::DeadLetterNotFound),
@@ -48,7 +48,8 @@ impl Model {
         if self.is_stale(group, &old) {
             return Err(invalid("routing_key"));
         }
-        let stream = self.stream(queue.group.expect("it is a group").stream);
+        self.load_key_of_letter(group, &old);
+        let stream = self.stream_of(&self.queues[&group]);
         let kept = stream.message(old.offset).expect("it is not cut").clone();
         self.reached("corrected for one group");
         if group == at.queue {

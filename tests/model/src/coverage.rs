@@ -6,7 +6,7 @@ use std::fmt::Write;
 use ticketrail_core::command::{Command, Entry, SettleKind};
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection, Removal, SettleStatus};
-use ticketrail_core::{DeathReason, OccurrenceOutcome, SkipReason, Stage};
+use ticketrail_core::{DeathReason, MemberRefusal, OccurrenceOutcome, SkipReason, Stage};
 
 /// Everything that a run must have reached.
 const WANTED: &[(&str, &[&str])] = &[
@@ -18,6 +18,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("outcome", OUTCOMES),
     ("removal", REMOVALS),
     ("rejection", REJECTIONS),
+    ("member refusal", MEMBER_REFUSALS),
     ("event", EVENTS),
     ("session end", SESSION_ENDS),
     ("status", STAGES),
@@ -30,6 +31,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("place", REDIS_PLACES),
     ("place", STATUS_PLACES),
     ("place", SQS_PLACES),
+    ("place", KAFKA_PLACES),
     (
         "check",
         &[
@@ -71,7 +73,8 @@ names! {
     RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
     DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
     Expire, AsConsumer, AcknowledgePending, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
-    UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule
+    UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
+    UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions
 }
 
 names! {
@@ -88,7 +91,7 @@ names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
     Producer, Published, Received, Attached, Settled, Removed, PositionMoved, Transacted, TransactionRefused, TlsPolicySet,
-    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held, ProgressReported, Schedule, Advanced
+    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held, ProgressReported, Schedule, Advanced, Produced, Joined
 }
 
 names! {
@@ -100,7 +103,13 @@ names! {
     ProducerNotFound, RequestReused, QueueIsExclusive, SequenceReused, OutOfSequence, BatchRefused, TooMany,
     SessionNotFound, NodeIdUsed, MessageNotFound, GroupNotFound, GroupRequired, NotAStream, PositionOutOfRange,
     TooManyKeys, TooManyDeduplicationIds, UserNotFound, UserExists, SecretNotFound, LastAdmin, ProducerOfOtherUser,
-    QuotaExceeded, QuotaFull, QueueInUse, ScheduleNotFound, ScheduleExists, ScheduleElsewhere
+    QuotaExceeded, QuotaFull, QueueInUse, ScheduleNotFound, ScheduleExists, ScheduleElsewhere, PartitionNotFound,
+    WrongGroupType, Member
+}
+
+names! {
+    MEMBER_REFUSALS, refusal_name, MemberRefusal:
+    Unknown, Fenced, OtherGeneration, Rebalancing, OtherProtocol
 }
 
 names! {
@@ -350,6 +359,33 @@ const SQS_PLACES: &[&str] = &[
     "last delivery counted without isolation",
 ];
 
+/// The same for what clients of Kafka need.
+const KAFKA_PLACES: &[&str] = &[
+    "cut ahead of a position",
+    "cut by a trim of partitions",
+    "duplicate batch",
+    "empty group forgotten",
+    "first members gathered",
+    "generation begins without the late members",
+    "group gone with its last position",
+    "group waits for keys",
+    "joined again without a rebalance",
+    "joined the next generation",
+    "key loaded",
+    "key loaded by a letter",
+    "key unloaded",
+    "keys that a group still needs",
+    "leader did not assign in time",
+    "member expired",
+    "more members expired than one entry may visit",
+    "no member joined in time",
+    "oldest batch of a producer forgotten",
+    "positions moved by a seek",
+    "producer of a partition forgotten",
+    "rebalance waits anew for static members",
+    "static member replaced without a rebalance",
+];
+
 /// The same for statuses and schedules.
 const STATUS_PLACES: &[&str] = &[
     "cancelled message in a transaction",
@@ -425,6 +461,9 @@ impl Coverage {
         match outcome {
             Outcome::Rejected(rejection) => {
                 self.add("rejection", rejection_name(rejection), 1);
+                if let Rejection::Member(refusal) = rejection {
+                    self.add("member refusal", refusal_name(refusal), 1);
+                }
             }
             Outcome::Advanced {
                 outcome: OccurrenceOutcome::Skipped(reason),

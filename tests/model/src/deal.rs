@@ -84,6 +84,10 @@ impl Model {
         if self.left_to_hand_out(id) == 0 {
             return false;
         }
+        if self.queues[&id].waits_for_keys() {
+            self.reached("group waits for keys");
+            return self.deal_followers(id);
+        }
         let Some((session, alone)) = self.next_turn(id) else {
             return self.deal_followers(id);
         };
@@ -223,11 +227,11 @@ impl Model {
         offsets
     }
 
-    /// What is ready and granted alone, or what is not, but for what a group passes over.
+    /// What is ready and granted alone, or what is not, but for what a group passes over. It ends before an unloaded key.
     fn grantable(&self, id: QueueId, alone: bool) -> Vec<&Message> {
         let mut ready = self.queues[&id].ready(alone);
         ready.retain(|message| !self.is_stale(id, message));
-        ready
+        ready.into_iter().take_while(|m| !m.is_unloaded).collect()
     }
 
     /// One turn of somebody who has credit for `most`. `rest` says what it gets beyond what it has got. A group passes over what lies behind
@@ -312,7 +316,7 @@ impl Model {
             return Err(invalid("attempt"));
         }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        queue.refuse_stream()?;
+        queue.need_leases()?;
         queue.refuse_others(None)?;
         let id = queue.id;
         self.use_queue(id);

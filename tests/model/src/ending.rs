@@ -87,7 +87,7 @@ impl Model {
         if queue.disposed_at.is_some() {
             return self.spare_list(id);
         }
-        if !self.consumers(id).is_empty() || queue.messages.iter().any(super::Message::is_leased) {
+        if self.consumer_count(queue) > 0 || queue.messages.iter().any(super::Message::is_leased) {
             self.reached("unused queue that somebody has messages of");
         } else if self.is_still_to_come(queue) {
             self.reached("unused queue in which something is still to come");

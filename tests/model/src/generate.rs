@@ -9,8 +9,10 @@ mod keys;
 mod labels;
 mod leases;
 mod letters;
+mod memberships;
 mod messages;
 mod names;
+mod partitions;
 mod producers;
 mod queues;
 mod rabbitmq;
@@ -23,6 +25,7 @@ mod tls;
 mod transactions;
 mod users;
 pub mod wild;
+mod wild_kafka;
 mod wild_keys;
 mod wild_labels;
 mod wild_letters;
@@ -77,6 +80,9 @@ const STATUSES_OF_SEVENTEEN: u64 = 7;
 /// Of nineteen episodes, so many have what clients of SQS need.
 const SQS_OF_NINETEEN: u64 = 4;
 
+/// Of twenty-three episodes with streams, so many have what clients of Kafka need.
+const KAFKA_OF_TWENTY_THREE: u64 = 11;
+
 /// What an episode is like.
 #[derive(Clone, Debug)]
 struct Habits {
@@ -126,6 +132,8 @@ struct Habits {
     statuses: bool,
     /// Many queues delay their messages, or grant none alone.
     sqs: bool,
+    /// Streams have partitions and record batches, and groups have members and positions.
+    kafka: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
     keys: Option<KeyHabits>,
 }
@@ -208,6 +216,7 @@ impl Generator {
             redis: seed % 13 < REDIS_OF_THIRTEEN,
             statuses: seed % 17 < STATUSES_OF_SEVENTEEN,
             sqs: seed % 19 < SQS_OF_NINETEEN,
+            kafka: seed % 23 < KAFKA_OF_TWENTY_THREE,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
                 .then(|| KeyHabits::new(&mut dice)),
@@ -301,6 +310,7 @@ impl Generator {
             commands.extend(self.redis(model));
         }
         self.add_statuses(model, &mut commands);
+        self.add_kafka(model, &mut commands);
         commands.extend(self.tls_policy(model));
         let acts = Vec::new();
         self.with_users(

@@ -29,6 +29,7 @@ impl Model {
         let stream = self.need_stream(&c.namespace, &c.stream)?;
         let name = join_group(&c.stream, &c.group);
         if let Some(there) = self.queue(&c.namespace, &name) {
+            there.need_leases()?;
             return self.declare_again(there.id, &c.settings);
         }
         let position = self.stream(stream).offset(c.start)?;
@@ -71,6 +72,9 @@ impl Model {
         let queue = self.need_queue(&c.namespace, &c.name)?;
         let group = queue.group.ok_or_else(|| invalid("name"))?;
         let offset = self.stream(group.stream).offset(c.to)?;
+        if queue.has_positions() {
+            return self.seek_positions(queue.id, offset);
+        }
         let (id, previous) = (queue.id, queue.oldest_pending_offset());
         let mut from_there = self.stream(group.stream).kept.clone();
         from_there.retain(|m| m.offset >= offset);
@@ -210,16 +214,21 @@ impl Model {
     pub(super) fn old_place(&self, id: QueueId, letter: &Message) -> Option<Message> {
         let queue = &self.queues[&id];
         let (group, offset) = (queue.group?, letter.history.deaths.last()?.offset?);
-        let kept = self.stream(group.stream).message(offset)?;
-        let is_free = offset < group.position && queue.message(offset).is_none();
+        let mut kept = self.stream(group.stream).message(offset)?.clone();
+        if kept.is_unloaded {
+            (kept.key, kept.is_unloaded) = (letter.key, false);
+        }
+        let is_free =
+            !queue.has_positions() && offset < group.position && queue.message(offset).is_none();
         let is_alike = (kept.published_at, kept.key) == (letter.published_at, letter.key);
         let is_it = kept.id == letter.id || self.version >= 4 && kept.id < letter.id && is_alike;
-        (is_free && is_it && !self.is_stale(id, kept)).then(|| kept.clone())
+        (is_free && is_it && !self.is_stale(id, &kept)).then_some(kept)
     }
 
     /// A dead letter is ready again at that place.
     pub(super) fn return_to_group(&mut self, id: QueueId, place: Message, letter: Message) {
         self.reached("sent back to its group");
+        self.load_key_of_letter(id, &place);
         let offset = place.offset;
         self.queue_mut(id).put_back(Message {
             id: letter.id,
@@ -237,9 +246,11 @@ impl Model {
 impl Queue {
     /// A group gets the next message of its stream.
     pub(super) fn get_new(&mut self, message: Message) {
-        self.messages.push(message);
         self.next_offset += 1;
-        self.tally.published += 1;
+        if !self.has_positions() {
+            self.messages.push(message);
+            self.tally.published += 1;
+        }
     }
 
     /// A group's position is behind this message from now on.

@@ -10,7 +10,7 @@ use super::state::{Attempt, Message, Model, Phase, Queue};
 impl Model {
     pub(super) fn end_leases(&mut self, c: &EndLeases) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        queue.refuse_stream()?;
+        queue.need_leases()?;
         let held = queue.messages.iter().filter(|m| {
             let is_held = matches!(m.phase, Phase::Leased { .. });
             is_held && (c.holder.is_none() || queue.who_holds(m) == c.holder)

@@ -36,7 +36,7 @@ impl Model {
             return Err(invalid("rate"));
         }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        queue.refuse_stream()?;
+        queue.need_leases()?;
         let (id, next_offset) = (queue.id, queue.next_offset);
         let mut place = JobPlace {
             queue: id,

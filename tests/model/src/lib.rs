@@ -11,6 +11,7 @@
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
 //! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows,
 //! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
+//! The caps on members, positions and the producers of partitions are out of its reach, too.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -26,6 +27,7 @@ pub mod scenes;
 
 mod abandoned;
 mod audit;
+mod batch_keys;
 mod bindings;
 mod capacity;
 mod consumers;
@@ -44,13 +46,17 @@ mod jobs;
 mod keys;
 mod labels;
 mod lists;
+mod memberships;
 mod named_consumers;
 mod parked;
+mod partitions;
+mod positions;
 mod producers;
 mod publish;
 mod queues;
 mod quotas;
 mod rate;
+mod rebalances;
 mod records;
 mod removals;
 mod renewals;
@@ -124,6 +130,8 @@ impl Model {
         }
         self.note_acts(entry, &outcomes, &routine);
         self.fire_timers();
+        self.fire_group_timers();
+        self.forget_sequences();
         self.time_lists();
         self.delete_unbound_exchanges();
         self.forget_attempts();
@@ -208,6 +216,17 @@ impl Model {
             Command::DeleteSchedule(c) => self.delete_schedule(c),
             Command::AdvanceSchedule(c) => self.advance_schedule(position, c),
             Command::RunSchedule(c) => self.run_schedule(position, c),
+            Command::Produce(c) => self.produce(position, c),
+            Command::TrimPartitions(c) => self.trim_partitions(c),
+            Command::LoadKeys(c) => self.load_keys(c),
+            Command::UnloadKeys(c) => self.unload_keys(c),
+            Command::JoinGroup(c) => self.join_group(c),
+            Command::SyncGroup(c) => self.sync_group(c),
+            Command::RenewMember(c) => self.renew_member(c),
+            Command::LeaveGroup(c) => self.leave_group(c),
+            Command::DeleteMembership(c) => self.delete_membership(c),
+            Command::CommitPositions(c) => self.commit_positions(c),
+            Command::DeletePositions(c) => self.delete_positions(c),
             Command::NodeBooted(c) => self.node_booted(c),
             Command::SessionsLost(c) => self.sessions_lost(c),
             Command::AdmitNode(c) => self.admit_node(c),

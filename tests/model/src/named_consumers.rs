@@ -88,7 +88,9 @@ impl Model {
 
     fn need_group(&self, namespace: &str, stream: &str, group: &str) -> Result<QueueId, Rejection> {
         self.need_named_stream(namespace, stream)?;
-        Ok(self.need_queue(namespace, &join_group(stream, group))?.id)
+        let queue = self.need_queue(namespace, &join_group(stream, group))?;
+        queue.need_leases()?;
+        Ok(queue.id)
     }
 
     fn leave(&mut self, id: QueueId, session: Option<SessionId>) -> Outcome {

@@ -440,20 +440,53 @@ impl Model {
         for run in &c.runs {
             let items = stored.len()..stored.len() + run.count as usize;
             let is_judged_alone = items.clone().any(|k| key(k).is_some() || id(k).is_some());
-            stored.extend(items.zip(sizes(run)).map(|(k, bytes)| Stored {
-                bytes,
-                priority: priority(run),
-                ready_at: self.ready_at(&run.timing),
-                is_up_to_queue: run.timing.delay_ms == 0
-                    && run.timing.deliver_at.is_none()
-                    && c.takes.is_none(),
-                ttl_ms: run.timing.ttl_ms,
-                key: key(k),
-                deduplication_id: id(k),
-                is_judged_alone,
-            }));
+            stored.extend(
+                items
+                    .zip(sizes(run.bytes, run.count))
+                    .map(|(k, bytes)| Stored {
+                        bytes,
+                        priority: priority(run),
+                        ready_at: self.ready_at(&run.timing),
+                        is_up_to_queue: run.timing.delay_ms == 0
+                            && run.timing.deliver_at.is_none()
+                            && c.takes.is_none(),
+                        ttl_ms: run.timing.ttl_ms,
+                        key: key(k),
+                        deduplication_id: id(k),
+                        is_judged_alone,
+                    }),
+            );
         }
         stored
+    }
+
+    pub(super) fn new_message(&self, id: MessageId, body: BodyRef, bytes: u64) -> Message {
+        Message {
+            offset: Offset(0),
+            id,
+            body,
+            bytes,
+            corrected: None,
+            nacks: 0,
+            has_uncounted_delivery: false,
+            priority: limits::PRIORITY_DEFAULT,
+            published_priority: limits::PRIORITY_DEFAULT,
+            key: None,
+            is_unloaded: false,
+            place: None,
+            until_done: None,
+            published_at: self.wall_now,
+            deliveries: 0,
+            history: History::default(),
+            failures: None,
+            set_aside: None,
+            is_failing: false,
+            expires_at: None,
+            fence: None,
+            granted_at: None,
+            alone: false,
+            phase: Phase::Ready,
+        }
     }
 
     fn keep(
@@ -468,29 +501,10 @@ impl Model {
             let (id, queues, duplicate) = match verdict {
                 Verdict::Accepted(id, queues) => {
                     let message = Message {
-                        offset: Offset(0),
-                        id,
-                        body: BodyRef { position, item },
-                        bytes: stored.bytes,
-                        corrected: None,
-                        nacks: 0,
-                        has_uncounted_delivery: false,
                         priority: stored.priority,
                         published_priority: stored.priority,
                         key: stored.key,
-                        place: None,
-                        until_done: None,
-                        published_at: self.wall_now,
-                        deliveries: 0,
-                        history: History::default(),
-                        failures: None,
-                        set_aside: None,
-                        is_failing: false,
-                        expires_at: None,
-                        fence: None,
-                        granted_at: None,
-                        alone: false,
-                        phase: Phase::Ready,
+                        ..self.new_message(id, BodyRef { position, item }, stored.bytes)
                     };
                     for queue in &queues {
                         let ready_at = self.ready_in(*queue, stored);
@@ -550,8 +564,8 @@ impl Model {
 }
 
 /// Bytes of each message: they share those of the run evenly, and add up to them.
-fn sizes(run: &PublishRun) -> impl Iterator<Item = u64> {
-    let (bytes, count) = (u128::from(run.bytes), u128::from(run.count));
+pub(super) fn sizes(bytes: u64, count: u32) -> impl Iterator<Item = u64> {
+    let (bytes, count) = (u128::from(bytes), u128::from(count));
     let upto = move |k: u128| bytes * k / count;
     let sizes = (0..count).map(move |k| upto(k + 1) - upto(k));
     sizes.map(|size| u64::try_from(size).expect("a part"))

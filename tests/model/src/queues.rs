@@ -204,6 +204,7 @@ impl Model {
             name: name.to_owned(),
             stream: (settings.kind == QueueKind::Stream).then(Stream::default),
             group: None,
+            positions: BTreeMap::new(),
             settings,
             declarations: Vec::new(),
             revision: 1,
@@ -257,6 +258,16 @@ impl Model {
             (stream, Some(_)) => check_group_settings(stream, &settings, self.version)?,
             (_, None) => check_queue_settings(&settings, self.version)?,
         }
+        if settings.partitions.unwrap_or(1) < queue.partition_count().into() {
+            return Err(invalid("settings.partitions"));
+        }
+        let with_new_expiry = QueueSettings {
+            idle_expiry_ms: settings.idle_expiry_ms,
+            ..queue.settings.clone()
+        };
+        if settings != with_new_expiry {
+            queue.need_positions(false)?;
+        }
         if queue.stream.is_none() {
             queue.check_limits(settings.max_messages, settings.max_bytes)?;
         }
@@ -298,12 +309,12 @@ impl Model {
 
     pub(super) fn delete_queue(&mut self, c: &DeleteQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        let (id, messages) = (queue.id, queue.size() as u64);
+        let (id, messages) = (queue.id, queue.size() as u64 + self.lag_of_positions(queue));
         let leased = queue
             .messages
             .iter()
             .filter(|m| matches!(m.phase, Phase::Leased { .. }));
-        let counts_as_empty = c.ignores_leased && leased.count() == queue.size();
+        let counts_as_empty = c.ignores_leased && leased.count() as u64 == messages;
         if c.if_unused {
             self.refuse_used(id)?;
         }
@@ -315,7 +326,8 @@ impl Model {
 
     /// Deletes a queue with its groups, or as much of them as one command may.
     pub(super) fn delete_in_parts(&mut self, id: QueueId) -> Outcome {
-        let messages = self.queues[&id].size() as u64;
+        let queue = &self.queues[&id];
+        let messages = queue.size() as u64 + self.lag_of_positions(queue);
         for group in self.groups_of(id) {
             if self.delete_part_of_queue(group).is_some() {
                 let (messages, bindings) = (0, 0);

@@ -12,6 +12,7 @@ impl Model {
             return Err(invalid("messages"));
         }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
+        queue.need_positions(false)?;
         if queue.stream.is_some() || queue.group.is_some() && self.version < 4 {
             return Err(invalid("queue"));
         }

@@ -4,6 +4,8 @@
 
 mod fanout;
 mod letters;
+mod memberships;
+mod partitions;
 mod parts;
 mod programs;
 mod rabbitmq;
@@ -32,7 +34,21 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 43] = [
+pub const SCENES: [(&str, Scene); 51] = [
+    ("cuts and trims within batches", partitions::within_batches),
+    ("more pieces than one row holds", partitions::many_pieces),
+    ("an idle producer of batches", partitions::idle_producer),
+    ("a group that waits for keys", partitions::waits_for_keys),
+    (
+        "ways back to unloaded keys",
+        partitions::back_to_unloaded_keys,
+    ),
+    ("the timeout of each phase", memberships::each_timeout),
+    ("a static member", memberships::static_member),
+    (
+        "more members expire than one entry may visit",
+        memberships::many_expire,
+    ),
     (
         "a settle that cuts what it settles late",
         streams::cut_within_a_settle,

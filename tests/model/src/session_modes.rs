@@ -15,7 +15,7 @@ impl Model {
     }
 
     pub(super) fn refuse_used(&self, id: QueueId) -> Result<(), Rejection> {
-        match self.consumers(id).len() as u64 {
+        match self.consumer_count(&self.queues[&id]) {
             0 => Ok(()),
             consumers => Err(Rejection::QueueInUse {
                 queue: self.queues[&id].name.clone(),

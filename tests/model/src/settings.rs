@@ -115,6 +115,7 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.keep_results_ms, new.keep_results_ms);
     put(&mut old.delivery_delay_ms, new.delivery_delay_ms);
     put(&mut old.no_isolation, new.no_isolation);
+    put(&mut old.partitions, new.partitions);
     put(&mut old.deduplication, new.deduplication);
     put(
         &mut old.deduplication_window_ms,
@@ -150,7 +151,8 @@ pub(super) fn check_queue_settings(
     check_keys_and_ids(settings, [is_work, is_work, has_keys])?;
     check_rabbitmq_settings(settings, is_work && version >= 4)?;
     check_keep_results(settings, is_work && version >= 4)?;
-    check_sqs_settings(settings, [is_work && version >= 4; 2])
+    check_sqs_settings(settings, [is_work && version >= 4; 2])?;
+    check_partitions(settings, settings.kind == QueueKind::Stream && version >= 4)
 }
 
 pub(super) fn check_group_settings(
@@ -174,7 +176,16 @@ pub(super) fn check_group_settings(
     check_keys_and_ids(settings, [true, false, false])?;
     check_rabbitmq_settings(settings, false)?;
     check_keep_results(settings, false)?;
-    check_sqs_settings(settings, [false, version >= 4])
+    check_sqs_settings(settings, [false, version >= 4])?;
+    check_partitions(settings, false)
+}
+
+fn check_partitions(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {
+    match settings.partitions {
+        None => Ok(()),
+        Some(1..=10_000) if is_allowed => Ok(()),
+        Some(_) => Err(invalid("settings.partitions")),
+    }
 }
 
 fn check_sqs_settings(
@@ -345,6 +356,9 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         Some(wanted) => backoff(there) == wanted,
         None => [None, Some(NO_WAIT)].contains(&there.retry_backoff),
     };
+    let same_partitions = wanted
+        .partitions
+        .is_none_or(|count| count == there.partitions.unwrap_or(1));
     let same_window = chosen_window_ms(there) == chosen_window_ms(wanted);
     let (there, wanted) = (format!("{there:#?}"), format!("{wanted:#?}"));
     let all = fields(&DEFAULT).zip(fields(&there).zip(fields(&wanted)));
@@ -352,6 +366,7 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         "max_deliveries" => !same_deliveries,
         "retry_backoff" => !same_backoff,
         "deduplication_window_ms" => !same_window,
+        "partitions" => !same_partitions,
         "auto_delete" | "max_priority" | "rabbitmq_rules" | "no_isolation"
             if wanted.1 == *unset =>
         {

@@ -51,6 +51,9 @@ impl Model {
 impl Queue {
     /// Whether a `Receive` gets messages, if any are ready.
     pub(super) fn is_receivable(&self) -> bool {
+        if self.has_positions() || self.waits_for_keys() {
+            return false;
+        }
         let mut ready = self.messages.iter().filter(|m| m.is_ready()).peekable();
         let all_wait = ready.peek().is_some() && ready.all(super::Message::is_aside);
         let in_flight = self.count(|s| matches!(s, Phase::Leased { .. }));

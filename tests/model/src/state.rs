@@ -10,15 +10,17 @@ use ticketrail_core::outcome::AcceptedRange;
 use ticketrail_core::row::{Counters, Named};
 use ticketrail_core::{
     AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, End, ExchangeId,
-    ExchangeSettings, Failures, Fence, Grant, History, JobId, JobRow, KeyHash, LeaseTime,
-    MessageId, NodeId, Offset, Output, Owner, ProducerId, QueueId, QueueSettings, Quota,
-    ScheduleName, ScheduleRow, SessionId, SessionMode, Traced, UserId, WallTime,
+    ExchangeSettings, Failures, Fence, Grant, GroupName, History, JobId, JobRow, KeyHash,
+    LeaseTime, MessageId, NodeId, Offset, Output, Owner, PositionRow, ProducerId, QueueId,
+    QueueSettings, Quota, ScheduleName, ScheduleRow, SequenceKey, SequenceRow, SessionId,
+    SessionMode, Traced, UserId, WallTime,
 };
 
 use super::abandoned::Abandoned;
 use super::deduplication::Remembered;
 use super::groups::Group;
 use super::keys::LineRank;
+use super::rebalances::Membership;
 use super::records::Record;
 use super::streams::Stream;
 use super::transactions::Transaction;
@@ -65,6 +67,10 @@ pub struct Model {
     pub jobs: BTreeMap<JobId, JobRow>,
     /// All schedules.
     pub schedules: BTreeMap<ScheduleName, ScheduleRow>,
+    /// The groups that have members, or had some lately.
+    pub(super) memberships: BTreeMap<GroupName, Membership>,
+    /// What partitions remember of their producers.
+    pub(super) sequences: BTreeMap<SequenceKey, SequenceRow>,
     /// The result or traceback of the settlement that is being applied.
     pub(super) output: Option<Output>,
     /// During a `Settle`: the cut messages that their groups drop after it. Until then, a late settlement still finds them.
@@ -153,6 +159,8 @@ pub struct Queue {
     pub stream: Option<Stream>,
     /// Where it reads, if it is a consumer group.
     pub group: Option<Group>,
+    /// Its positions by partition. A group that has any has no messages.
+    pub positions: BTreeMap<u32, PositionRow>,
     /// What is in it, by offset. In a stream: what is delayed, and has no offset yet but a number.
     pub messages: Vec<Message>,
     /// Offset of the next message.
@@ -207,6 +215,8 @@ pub struct Message {
     pub published_priority: u8,
     /// Its key.
     pub key: Option<KeyHash>,
+    /// It is a record whose key is not loaded.
+    pub is_unloaded: bool,
     /// Its place in the line of that key, while it is in it.
     pub place: Option<LineRank>,
     /// Its deduplication id, while its queue remembers that until it is done.

@@ -1,6 +1,6 @@
 //! Streams: what they keep, and what they cut. Each of their groups gets a copy of every message at once.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::command::{DeleteFromStream, Keep, TrimStream};
 use ticketrail_core::outcome::{Outcome, Rejection};
@@ -8,6 +8,7 @@ use ticketrail_core::{History, Offset, QueueId, StreamPosition, WallTime, limits
 
 use super::Answer;
 use super::lists::check_count;
+use super::partitions::{Batch, Partition};
 use super::state::{Message, Model, Phase, Queue};
 
 /// What a stream has beside its delayed messages, which wait as in a work queue.
@@ -21,6 +22,10 @@ pub struct Stream {
     pub end: Offset,
     /// The time of the last message that was cut.
     pub last_cut: Option<WallTime>,
+    /// The partitions that ever had a message.
+    pub(super) partitions: BTreeMap<u32, Partition>,
+    /// All record batches that it ever got.
+    pub(super) batches: Vec<Batch>,
 }
 
 impl Stream {
@@ -146,7 +151,7 @@ impl Model {
         stream.expect("the caller saw a stream")
     }
 
-    fn stream_mut(&mut self, id: QueueId) -> &mut Stream {
+    pub(super) fn stream_mut(&mut self, id: QueueId) -> &mut Stream {
         let stream = self.queue_mut(id).stream.as_mut();
         stream.expect("the caller saw a stream")
     }
@@ -179,6 +184,7 @@ impl Model {
         for group in self.groups_of(id) {
             self.queue_mut(group).get_new(message.clone());
         }
+        self.place(id, &message);
         self.queue_mut(id).became_ready = true;
         let stream = self.stream_mut(id);
         stream.end = stream.end.plus(1);
@@ -277,15 +283,8 @@ impl Model {
             .filter(|m| c.messages.contains(&m.timed_offset()));
         let named: Vec<Offset> = named.map(|m| m.offset).collect();
         let messages = named.len() as u64;
-        for holder in self.groups_of(id).into_iter().chain([id]) {
-            let queue = self.queue_mut(holder);
-            let copies = queue
-                .stream
-                .as_mut()
-                .map_or(&mut queue.messages, |it| &mut it.kept);
-            for copy in copies.iter_mut().filter(|m| named.contains(&m.offset)) {
-                copy.expires_at = Some(WallTime(0));
-            }
+        for offset in &named {
+            self.change_copies(id, *offset, |m| m.expires_at = Some(WallTime(0)));
         }
         self.stream_mut(id).deleted.extend(named);
         self.queue_mut(id).tally.moved += messages;
@@ -304,7 +303,7 @@ impl Model {
             .is_some_and(|stream| stream.deleted.contains(&offset))
     }
 
-    fn cut_oldest(&mut self, id: QueueId) {
+    pub(super) fn cut_oldest(&mut self, id: QueueId) {
         self.cut_one(id);
         self.cut_deleted(id);
     }
@@ -321,6 +320,7 @@ impl Model {
         let oldest = stream.kept.remove(0);
         stream.deleted.remove(&oldest.offset);
         stream.last_cut = Some(oldest.published_at);
+        self.cut_from_partition(id, oldest.offset);
         for group in self.groups_of(id) {
             let was_granted = self.queues[&group]
                 .message(oldest.offset)

@@ -26,8 +26,11 @@ const ADVICE: &str = "give the change a version in crates/core/src/data/version.
 
 fn messages(command: &Command) -> usize {
     let runs = command.publish().into_iter().flat_map(|c| &c.runs);
-    let outputs = usize::from(matches!(command, Command::SettleWithOutput(_)));
-    runs.map(|run| run.count as usize).sum::<usize>() + outputs
+    let others = usize::from(matches!(
+        command,
+        Command::SettleWithOutput(_) | Command::Produce(_)
+    ));
+    runs.map(|run| run.count as usize).sum::<usize>() + others
 }
 
 /// Each command as the log holds it, with its first act and empty bodies; none where it claims more messages than a log would hold.

@@ -61,6 +61,7 @@ const OVERLOOKED: &[&str] = &[
     "QueueChanges.no_isolation",
     "QueueChanges.overflow",
     "QueueChanges.park_rejected",
+    "QueueChanges.partitions",
     "QueueChanges.rabbitmq_rules",
     "QueueChanges.rate",
     "QueueChanges.single_active_consumer",

@@ -27,12 +27,17 @@ impl Pair {
             groups: self.model.groups_of(queue.id).len() as u64,
         });
         equal_in(|| format!("stream {}", queue.id), &stream, &view.stream)?;
+        let unread = self.model.first_unread(queue);
+        let by_positions = queue
+            .has_positions()
+            .then(|| unread.map_or(queue.end(), |m| m.offset));
         let group = queue.group.map(|group| GroupView {
             stream: group.stream,
-            next_offset: group.position,
-            oldest_pending_offset: queue.oldest_pending_offset(),
-            lag: queue.pending().count() as u64,
-            oldest_pending_time: queue.pending().next().map(|m| m.published_at),
+            next_offset: by_positions.unwrap_or(group.position),
+            oldest_pending_offset: by_positions.unwrap_or(queue.oldest_pending_offset()),
+            lag: queue.pending().count() as u64 + self.model.lag_of_positions(queue),
+            oldest_pending_time: queue.pending().next().or(unread).map(|m| m.published_at),
+            has_positions: queue.has_positions(),
         });
         equal_in(|| format!("group {}", queue.id), &group, &view.group)
     }

@@ -15,7 +15,7 @@ use ticketrail_core::{
 
 use super::super::dice::Dice;
 use super::{
-    tls, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis, wild_routing,
+    tls, wild_kafka, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis, wild_routing,
     wild_statuses, wild_streams, wild_users,
 };
 
@@ -38,6 +38,9 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
     }
     if version >= ticketrail_core::version::STATUSES {
         wild_statuses::add_to(dice, &mut commands);
+    }
+    if version >= ticketrail_core::version::PARTITIONS {
+        commands.extend(dice.maybe(2, wild_kafka::command));
     }
     if version >= ticketrail_core::version::LABELS {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));
@@ -149,6 +152,7 @@ pub(super) fn settings(dice: &mut Dice) -> QueueSettings {
         keep_results_ms: dice.maybe(4, wild_statuses::seconds_or_any),
         delivery_delay_ms: dice.maybe(10, number),
         no_isolation: dice.one_in(10),
+        partitions: dice.maybe(20, wild_kafka::partitions),
         ..QueueSettings::default()
     }
 }
@@ -187,6 +191,7 @@ fn changes(dice: &mut Dice) -> QueueChanges {
         keep_results_ms: dice.maybe(6, |dice| dice.maybe(2, wild_statuses::seconds_or_any)),
         delivery_delay_ms: dice.maybe(8, |dice| dice.maybe(2, number)),
         no_isolation: dice.maybe(8, coin),
+        partitions: dice.maybe(8, |dice| dice.maybe(2, wild_kafka::partitions)),
         ..QueueChanges::default()
     }
 }

@@ -18,6 +18,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
                 max_age_ms: dice.maybe(2, age),
                 max_messages: dice.maybe(3, number),
                 max_bytes: dice.maybe(3, number),
+                partitions: dice.maybe(2, super::wild_kafka::partitions),
                 ..dice.maybe(2, settings).unwrap_or_default()
             },
         }),

@@ -17,7 +17,7 @@ use super::Played;
 use super::parts::parts;
 use super::stage::{Stage, attach, dead_letters_to, publish, receive};
 
-const STREAM: &str = "events";
+pub(super) const STREAM: &str = "events";
 
 /// Of six letters two are cut and one is replayed meanwhile. The other three go back, and an undo fetches them again.
 pub(super) fn letters_go_back() -> Played {
@@ -197,7 +197,7 @@ pub(super) fn many_come_of_age() -> Played {
     stage.end()
 }
 
-fn with_stream(max_messages: Option<u64>) -> Result<Stage, Difference> {
+pub(super) fn with_stream(max_messages: Option<u64>) -> Result<Stage, Difference> {
     let mut stage = Stage::new()?;
     let settings = QueueSettings {
         kind: QueueKind::Stream,
@@ -209,7 +209,7 @@ fn with_stream(max_messages: Option<u64>) -> Result<Stage, Difference> {
 }
 
 /// Makes a group; its id and its joined name.
-fn group(
+pub(super) fn group(
     stage: &mut Stage,
     name: &str,
     settings: QueueSettings,
@@ -234,7 +234,7 @@ fn create_group(stream: &str, name: &str) -> CreateGroup {
     }
 }
 
-fn seek(name: &str, offset: u64) -> Command {
+pub(super) fn seek(name: &str, offset: u64) -> Command {
     Command::SeekGroup(SeekGroup {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         name: name.to_owned(),
@@ -242,7 +242,7 @@ fn seek(name: &str, offset: u64) -> Command {
     })
 }
 
-fn offsets(stage: &Stage, id: QueueId) -> Vec<u64> {
+pub(super) fn offsets(stage: &Stage, id: QueueId) -> Vec<u64> {
     let messages = stage.pair.model.queues[&id].messages.iter();
     messages.map(|message| message.offset.0).collect()
 }

@@ -1,0 +1,153 @@
+//! Record batches, their keys, and the partitions of streams.
+
+use ticketrail_core::command::{
+    BatchSequence, Command, LoadKeys, Produce, TrimPartitions, UnloadKeys,
+};
+use ticketrail_core::version::PARTITIONS;
+use ticketrail_core::{KeyHash, Offset, QueueKind, UserId};
+
+use super::super::partitions::sequence_key;
+use super::super::state::{Model, Queue};
+use super::Generator;
+
+impl Generator {
+    /// Gives streams a few partitions, and adds what clients of Kafka do.
+    pub(super) fn add_kafka(&mut self, model: &Model, commands: &mut Vec<Command>) {
+        if !(self.habits.kafka && self.habits.streams) || model.version < PARTITIONS {
+            return;
+        }
+        for command in commands.iter_mut() {
+            self.add_partitions(model, command);
+        }
+        // A seek would give a group a position in each of thousands of partitions.
+        let streams = Vec::from_iter(
+            model
+                .queues
+                .values()
+                .filter(|it| it.stream.is_some() && it.partition_count() < 100),
+        );
+        if streams.is_empty() {
+            return;
+        }
+        for _ in 0..self.dice.between(0, self.habits.commands) {
+            let stream = *self.dice.pick(&streams);
+            let command = match self.dice.below(20) {
+                0..=4 if stream.size() < self.habits.backlog => self.produce(model, stream),
+                0..=5 => self.trim_partitions(model, stream),
+                6..=8 => self.batch_keys(model, stream),
+                _ => self.membership(model, stream),
+            };
+            commands.insert(
+                self.dice.between(0, commands.len() as u64) as usize,
+                command,
+            );
+        }
+    }
+
+    fn add_partitions(&mut self, model: &Model, command: &mut Command) {
+        match command {
+            Command::CreateQueue(c) if c.settings.kind == QueueKind::Stream => {
+                c.settings.partitions = self.dice.maybe(2, |dice| dice.between(1, 4));
+            }
+            Command::UpdateQueue(c) => {
+                if let Some(queue) = model.queue(&c.namespace, &c.queue)
+                    && (queue.stream.is_some() || self.wrong())
+                {
+                    let count = u64::from(queue.partition_count()) + self.dice.below(3) - 1;
+                    c.changes.partitions = Some((count > 0).then_some(count));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Mostly a partition that exists, and an offset in it or just beside it.
+    pub(super) fn place_in(&mut self, model: &Model, stream: &Queue) -> (u32, u64) {
+        let count = stream.partition_count() + u32::from(self.wrong());
+        let partition = self.dice.below(count.into()) as u32;
+        let kept = model.stream(stream.id).partition(partition);
+        (
+            partition,
+            self.dice
+                .between(kept.start.saturating_sub(2), kept.end + 1),
+        )
+    }
+
+    fn produce(&mut self, model: &Model, stream: &Queue) -> Command {
+        let (partition, _) = self.place_in(model, stream);
+        let mut count = self.dice.between(1, self.habits.batch) as u32;
+        let mut sequence = BatchSequence {
+            user: UserId(self.wrong().into()),
+            producer: self.dice.below(2),
+            epoch: 0,
+            first_sequence: 0,
+        };
+        if let Some(row) = model
+            .sequences
+            .get(&sequence_key(stream.id, partition, sequence))
+        {
+            let (any, last) = (
+                self.dice.pick(&row.batches),
+                row.batches[row.batches.len() - 1],
+            );
+            (sequence.epoch, sequence.first_sequence, count) = match self.dice.below(16) {
+                0 => (row.epoch + 1, 0, count),
+                1 => (row.epoch.saturating_sub(1), 0, count),
+                2 => (row.epoch, any.first_sequence, count),
+                3 | 4 => (row.epoch, any.first_sequence, any.count),
+                _ => (row.epoch, last.first_sequence + last.count, count),
+            };
+        }
+        sequence.first_sequence += u32::from(self.wrong());
+        Command::Produce(Produce {
+            namespace: stream.namespace.clone(),
+            stream: stream.name.clone(),
+            partition,
+            count,
+            bytes: u64::from(count) * self.dice.between(1, 900),
+            max_time_ms: (model.wall_now.0 + self.dice.below(20_000)).cast_signed() - 10_000,
+            has_keys: !self.dice.one_in(3),
+            sequence: (!self.dice.one_in(4)).then_some(sequence),
+        })
+    }
+
+    fn trim_partitions(&mut self, model: &Model, stream: &Queue) -> Command {
+        Command::TrimPartitions(TrimPartitions {
+            namespace: stream.namespace.clone(),
+            stream: stream.name.clone(),
+            starts: (0..self.dice.below(3))
+                .map(|_| self.place_in(model, stream))
+                .collect(),
+        })
+    }
+
+    /// Mostly loads the keys at a group's position. A record gets the same key each time.
+    fn batch_keys(&mut self, model: &Model, queue: &Queue) -> Command {
+        let (stream, kept) = (queue.id, model.stream(queue.id));
+        let any = Offset(
+            self.dice
+                .between(kept.first().0.saturating_sub(2), kept.end.0),
+        );
+        let count = self.dice.between(1, 3 * self.habits.batch);
+        if self.dice.one_in(3) {
+            return Command::UnloadKeys(UnloadKeys {
+                stream,
+                first: any,
+                count: count as u32,
+            });
+        }
+        let groups = model
+            .groups_of(stream)
+            .into_iter()
+            .filter_map(|id| model.queues[&id].group);
+        let first = *self
+            .dice
+            .pick(&Vec::from_iter(groups.map(|it| it.position).chain([any])));
+        let keys = (first.0..first.0 + count).map(|at| (at % 5 > 0).then(|| KeyHash::new(at % 4)));
+        Command::LoadKeys(LoadKeys {
+            stream,
+            first,
+            keys: keys.collect(),
+        })
+    }
+}
