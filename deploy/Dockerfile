@@ -47,8 +47,8 @@ LABEL org.opencontainers.image.title="Ticketrail" \
 USER 10001:10001
 WORKDIR /var/lib/ticketrail
 VOLUME /var/lib/ticketrail
-# Clients, other nodes, monitoring.
-EXPOSE 7400 7500 7600
+# Clients, other nodes, monitoring, and Kafka's clients once TICKETRAIL_KAFKA_LISTEN=0.0.0.0:9092 opens their port.
+EXPOSE 7400 7500 7600 9092
 # SIGTERM hands leadership over and redirects clients to the other nodes. Give it time (`docker stop -t 30`).
 STOPSIGNAL SIGTERM
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s --retries=3 CMD ["ticketrail", "health"]

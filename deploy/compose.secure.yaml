@@ -4,6 +4,7 @@
 #
 # The first start creates a CA, the nodes' certificates, a random token for the user `admin`, and the key behind SQS's access keys.
 # They are kept in the volume `secrets`, which no node mounts. docs/containers.md shows how to fetch the token and renew the certificates.
+# Kafka's clients keep their ports, and use SASL_SSL. That page has the setting that those on the host need for the certificates' names.
 
 x-secure: &secure
   depends_on:

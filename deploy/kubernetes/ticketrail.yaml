@@ -42,6 +42,8 @@ spec:
     # - {name: redis, port: 6379}
     # For the clients of Amazon SQS and SNS, uncomment this port and TICKETRAIL_SQS_LISTEN below:
     # - {name: sqs, port: 9324}
+    # For Kafka's clients, uncomment this port and TICKETRAIL_KAFKA_LISTEN below:
+    # - {name: kafka, port: 9092}
 ---
 # A drain of machines takes one node at a time, and none while another is away.
 apiVersion: policy/v1
@@ -119,6 +121,9 @@ spec:
             # - {name: TICKETRAIL_REDIS_LISTEN, value: "0.0.0.0:6379"}
             # And for those of SQS and SNS. For access keys, also mount a Secret and name its file in TICKETRAIL_SQS_SIGNING_KEY_FILE:
             # - {name: TICKETRAIL_SQS_LISTEN, value: "0.0.0.0:9324"}
+            # And for Kafka's. They are told the names of the pods, or with the second line only that address, such as a load balancer's:
+            # - {name: TICKETRAIL_KAFKA_LISTEN, value: "0.0.0.0:9092"}
+            # - {name: TICKETRAIL_KAFKA_SHARED_ADDRESS, value: "ticketrail.$(POD_NAMESPACE).svc:9092"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}

@@ -45,6 +45,7 @@ impl Project {
         let metrics: BTreeMap<NodeId, u16> = metrics.collect();
         for (id, port) in &metrics {
             environment.insert(format!("TICKETRAIL_METRICS_{id}"), port.to_string());
+            environment.insert(format!("TICKETRAIL_KAFKA_{id}"), ports::free().to_string());
         }
         Self {
             compose,
@@ -77,6 +78,17 @@ impl Project {
     /// Where a watcher outside reaches a node.
     pub fn metrics(&self, id: NodeId) -> String {
         format!("127.0.0.1:{}", self.metrics[&id])
+    }
+
+    /// Where Kafka's clients outside reach a node.
+    pub fn kafka(&self, id: NodeId) -> String {
+        let port = &self.environment[&format!("TICKETRAIL_KAFKA_{id}")];
+        format!("127.0.0.1:{port}")
+    }
+
+    /// The network of its containers.
+    pub fn network(&self) -> String {
+        format!("{}_default", self.name)
     }
 
     /// The numbers of its nodes.

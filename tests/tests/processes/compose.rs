@@ -3,6 +3,7 @@
 //! and the node that stands in for SQS.
 
 mod encrypted;
+mod kafka;
 mod secured;
 mod sqs;
 
@@ -62,6 +63,8 @@ async fn a_compose_cluster_survives_its_leader_and_is_upgraded_under_traffic() {
     a_client_of_the_node_that_stops_goes_on(&project).await;
     stopwatch.done("a client of one node only, which stopped");
     same_state(&project).await;
+    kafka::serves_the_host_and_containers(&project, &base).await;
+    stopwatch.done("Kafka's clients outside and inside");
     secured::refuses_an_existing_cluster(&mut project).await;
     project.down().await;
     stopwatch.done("down");
