@@ -1,11 +1,18 @@
 //! Tests that every queue setting reaches the state machine, and is reported back to the client.
 
 use ticketrail_core::{QueueChanges, QueueSettings};
-use ticketrail_proto::checklist::each_setting;
+use ticketrail_proto::checklist::{Setting, each_setting};
 use ticketrail_proto::error::public_field;
 use ticketrail_proto::public;
 
 use super::{of_queue, update};
+
+fn declared(setting: &Setting) -> QueueSettings {
+    let mut wire = setting.alone.clone();
+    // A stream needs a retention.
+    wire.keep_forever |= wire.partitions.is_some();
+    of_queue(Some(&wire)).unwrap()
+}
 
 fn mask(path: &str) -> [String; 1] {
     [path.to_owned()]
@@ -16,7 +23,7 @@ fn a_declaration_has_each_setting() {
     let advice = "End the row of a scalar with `=> Setting(field)` in crates/proto/src/settings.rs. \
                   Give another setting an arm in `read` in crates/broker/src/input/queue_settings/values.rs.";
     each_setting(advice, |setting| {
-        of_queue(Some(&setting.alone)).unwrap() != QueueSettings::default()
+        declared(setting) != QueueSettings::default()
     });
 }
 
@@ -26,7 +33,7 @@ fn an_answer_has_each_setting() {
         "Unless it is a scalar, write it in `queue_settings` in crates/proto/src/public.rs.";
     let default = public::queue_settings(&QueueSettings::default());
     each_setting(advice, |setting| {
-        public::queue_settings(&of_queue(Some(&setting.alone)).unwrap()) != default
+        public::queue_settings(&declared(setting)) != default
     });
 }
 
@@ -36,7 +43,7 @@ fn a_mask_may_name_each_setting() {
     each_setting(advice, |setting| {
         let change = update(Some(&setting.alone), &mask(&setting.name));
         let now = QueueSettings {
-            kind: of_queue(Some(&setting.alone)).unwrap().kind,
+            kind: declared(setting).kind,
             ..QueueSettings::default()
         };
         let changes = change.and_then(|change| change.of(&now));
@@ -60,7 +67,7 @@ fn a_setting_that_the_mask_does_not_name_is_refused() {
 fn a_refusal_has_the_public_name_of_each_setting() {
     let advice = "Give it a row with this `public_name` in crates/core/src/data/settings/table.rs.";
     each_setting(advice, |setting| {
-        let wanted = of_queue(Some(&setting.alone)).unwrap();
+        let wanted = declared(setting);
         let differences = QueueSettings::default().differences(&wanted);
         // `keep_forever` is exempt: the state machine has no such setting, and represents it as a stream without limits.
         setting.name == "keep_forever"

@@ -17,13 +17,19 @@ impl Asking {
         let mut topology = self.clients.topology.clone();
         let mut settings = checklist::settings();
         settings.retain(|setting| setting.alone.kind() == QueueKind::Stream);
-        for setting in settings {
+        for mut setting in settings {
+            let (since, field) = match setting.alone.partitions {
+                Some(_) => (4, "settings.partitions"),
+                None => (SINCE, "settings.kind"),
+            };
+            // A stream needs a retention.
+            setting.alone.keep_forever |= setting.alone.max_age.is_none();
             let stream = format!("{} stream {}", self.name, setting.name);
             let create = with!(CreateQueueRequest {
                 name: &stream,
                 settings: setting.alone.clone()
             });
-            self.expect(SINCE, "settings.kind", topology.create_queue(create).await);
+            self.expect(since, field, topology.create_queue(create).await);
             let groups = [with!(DeclaredGroup {
                 name: GROUP,
                 start: EARLIEST
@@ -36,8 +42,10 @@ impl Asking {
             let apply = with!(ApplyTopologyRequest {
                 topology: with!(Topology { queues: queues })
             });
-            self.expect(SINCE, "settings.kind", topology.apply_topology(apply).await);
-            self.groups(&stream).await;
+            self.expect(since, field, topology.apply_topology(apply).await);
+            if since == SINCE {
+                self.groups(&stream).await;
+            }
         }
     }
 
