@@ -49,7 +49,7 @@ export function groupPage(namespace, stream, name, params) {
     const made = (hasPositions ? kafkaParts : leaseParts)(of, seek, lines.element, params);
     fill(type, hasPositions ? "a Kafka group" : "a group");
     fill(whole, h("div", { class: "queue-head" }, state, h("p", { class: "bar" }, made.actions, action("Delete the group…", () => remove(of), { refused: lacks("operate", of) }))),
-      needs.element, h("h2", {}, "Position"), picture, laneLegend(), made.sections);
+      needs.element, h("h2", {}, "Position"), picture, made.sections);
     return { ...made, hasPositions };
   }
 
@@ -96,7 +96,7 @@ function leaseParts(of, seek, activity, params) {
   let isLedToKeys = location.hash === "#keys";
   return {
     actions: pause.element,
-    sections: [seek,
+    sections: [laneLegend(), seek,
       h("h2", {}, "Consumers"), workers.element, keys.element,
       h("h2", {}, "Activity"), activity, counts,
       h("h2", {}, "Dead letters"), fate,
@@ -120,7 +120,7 @@ function kafkaParts(of, seek, activity) {
   const [partitions, members, counts, settings] = [h("div"), h("div"), h("dl", { class: "counts" }), settingsForm(of, "kafka_group")];
   const [movable, inUse] = [h("div", {}, seek), h("p", { class: "note" }, "To move the group, stop its consumers first.")];
   return {
-    sections: [movable, inUse,
+    sections: [h("p", { class: "note" }, "The mark is at the oldest message that no commit has passed."), movable, inUse,
       h("h2", {}, "Partitions"), partitions,
       h("h2", {}, "Members"), members,
       h("h2", {}, "Activity"), activity, counts,

@@ -109,7 +109,7 @@ export function settingsForm(of, owner = "queue") {
   // A plan is for the values that it was made of.
   fields.element.addEventListener("input", () => fill(plan));
   return {
-    element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change retention" : "Edit settings"),
+    element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change retention or partitions" : "Edit settings"),
       form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(of.group ? "operate" : "configure", of) }), plan)),
     /** Shows them, unless somebody is changing them. */
     show(settings) {

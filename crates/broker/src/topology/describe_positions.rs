@@ -44,7 +44,8 @@ fn member(id: &str, row: &MemberRow, mut partitions: Vec<u32>) -> v1::GroupMembe
         member_id: short(id),
         instance_id: short(row.profile.instance.as_deref().unwrap_or_default()),
         client_id: short(&row.profile.client_id),
-        client_host: short(&row.profile.client_host),
+        // Kafka writes a host as Java does, after a slash.
+        client_host: short(row.profile.client_host.trim_start_matches('/')),
         partitions,
     }
 }
