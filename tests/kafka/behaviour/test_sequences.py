@@ -1,0 +1,64 @@
+"""An idempotent producer stores nothing twice, and nothing out of order."""
+
+import pytest
+from batches import batch, numbers
+from raw import Error, ok
+
+GAP, FENCED, UNKNOWN = Error.OUT_OF_ORDER_SEQUENCE_NUMBER, Error.INVALID_PRODUCER_EPOCH, Error.UNKNOWN_PRODUCER_ID
+
+# Each step is the epoch and the sequence of a batch of two records, and the offset or the error that it gets.
+STORIES = {
+    "a repetition gets its first offset": [(0, 0, 0), (0, 2, 2), (0, 0, 0), (0, 2, 2), (0, 4, 4)],
+    "five batches are remembered": [*((0, n, n) for n in range(0, 12, 2)), (0, 2, 2), (0, 0, GAP)],
+    "a gap is refused until it is filled": [(0, 0, 0), (0, 4, GAP), (0, 2, 2), (0, 4, 4)],
+    "an overlap is refused": [(0, 0, 0), (0, 1, GAP)],
+    "a new epoch begins at 0 and ends the old": [(0, 0, 0), (1, 2, GAP), (1, 0, 2), (0, 2, FENCED), (0, 0, FENCED)],
+    "an unknown producer begins at 0": [(0, 2, UNKNOWN), (3, 0, 0)],
+    "a batch that wraps around is no repetition": [(0, 0, 0), (0, 2**31 - 1, GAP), (0, 2, 2)],
+}
+
+
+@pytest.mark.parametrize("story", STORIES)
+def test_sequences(raw, topic, story):
+    producer, steps = raw.new_producer(), STORIES[story]
+    for epoch, sequence, _ in steps:
+        raw.send_produce(topic, {0: batch(numbers(2), producer=producer, epoch=epoch, sequence=sequence)})
+    expected = [(outcome, -1) if isinstance(outcome, Error) else (0, outcome) for *_, outcome in steps]
+    assert [(part.error_code, part.base_offset) for _ in steps for part in raw.produced()] == expected
+    assert raw.bounds(topic) == (0, max(offset for _, offset in expected) + 2)
+
+
+def test_each_producer_has_its_own_sequence_in_each_partition_on_all_nodes(cluster, connect, raw, topic):
+    batches = [batch([b"a"], producer=raw.new_producer()) for _ in range(2)]
+    for writer in map(connect, cluster.nodes):
+        assert [ok(writer.produce(topic, one, p)).base_offset for p in (0, 1) for one in batches] == [0, 1, 0, 1]
+
+
+def test_a_sequence_outlives_its_records_but_not_its_topic(raw, topic):
+    sent = batch([b"a"], producer=raw.new_producer())
+    ok(raw.produce(topic, sent))
+    ok(raw.delete_records(topic, 1))
+    assert (ok(raw.produce(topic, sent)).base_offset, raw.values(topic)) == (0, [])
+    ok(raw.delete(topic))
+    ok(raw.produce(raw.create(topic), sent))
+    assert raw.values(topic) == [b"a"]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_200_000_producers_of_one_record_lock_nobody_out(new_cluster, connect):
+    cluster, in_flight = new_cluster(), range(250)
+    raw = connect(*cluster.nodes)
+    topic, steady = raw.create("events", 2), raw.new_producer()
+    for turn in range(200_000 // len(in_flight)):
+        for _ in in_flight:
+            raw.send("InitProducerId", transactional_id=None)
+        for producer in [ok(raw.receive()).producer_id for _ in in_flight]:
+            raw.send_produce(topic, {0: batch([b"once"], producer=producer)})
+        for _ in in_flight:
+            ok(*raw.produced())
+        assert ok(raw.produce(topic, batch([b"often"], producer=steady, sequence=turn), 1)).base_offset == turn
+    assert raw.bounds(topic) == (0, 200_000)
+    with cluster.client() as client:
+        client.producer("ours").publish(topic, b"by gRPC")
+    assert raw.node.resident_bytes() < 400 << 20
