@@ -9,7 +9,8 @@ use bytes::Bytes;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::drivers::{
-    Broker, Floor, Nats, Publisher, REDIS_COUNT, Rabbitmq, Redis, RedisLists, RedisWait, Ticketrail,
+    Broker, Floor, Kafka, Nats, Publisher, REDIS_COUNT, Rabbitmq, Redis, RedisLists, RedisWait,
+    Ticketrail,
 };
 use crate::loads::{self, Load, Span};
 use crate::machine::Machine;
@@ -86,6 +87,7 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                     session.measure::<Rabbitmq>(&loads).await?;
                 }
                 System::NatsSync | System::Nats => session.measure::<Nats>(&loads).await?,
+                System::TicketrailKafka => session.measure::<Kafka>(&loads).await?,
                 System::Floor => session.measure::<Floor>(&loads).await?,
                 System::Redis | System::TicketrailRedis => session.measure::<Redis>(&loads).await?,
                 System::RedisLists | System::TicketrailRedisLists => {

@@ -27,6 +27,8 @@ pub(crate) enum System {
     TicketrailRedisLists,
     /// Ticketrail through its SQS port. Only when asked for by name.
     TicketrailSqs,
+    /// Ticketrail through its Kafka port, with librdkafka. Only when asked for by name.
+    TicketrailKafka,
     Rabbitmq,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
@@ -43,7 +45,7 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 16] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::Ticketrail,
         Self::TicketrailBefore,
         Self::TicketrailTls,
@@ -53,6 +55,7 @@ impl System {
         Self::TicketrailRedis,
         Self::TicketrailRedisLists,
         Self::TicketrailSqs,
+        Self::TicketrailKafka,
         Self::Rabbitmq,
         Self::NatsSync,
         Self::Nats,
@@ -80,6 +83,7 @@ impl System {
             Self::TicketrailRedis => "Ticketrail, XADD",
             Self::TicketrailRedisLists => "Ticketrail, LPUSH",
             Self::TicketrailSqs => "Ticketrail, SQS",
+            Self::TicketrailKafka => "Ticketrail, Kafka",
             Self::Rabbitmq => "RabbitMQ",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
@@ -110,6 +114,10 @@ impl System {
             }
             Self::TicketrailRedisLists => "the same port, with a list instead of a stream.",
             Self::TicketrailSqs => "the same nodes through the leader's SQS port, in JSON.",
+            Self::TicketrailKafka => {
+                "the same nodes through their Kafka ports, with librdkafka. Each publisher and each member has one partition. \
+                 A member commits its position every 100 ms, instead of acknowledging each message."
+            }
             Self::Rabbitmq => {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
                  RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
@@ -179,6 +187,7 @@ impl System {
                     | Self::TicketrailTlsClients
                     | Self::TicketrailUser
                     | Self::TicketrailSqs
+                    | Self::TicketrailKafka
                     | Self::RedisLists
             )
     }
@@ -201,6 +210,10 @@ impl System {
                 matches!(load, Load::Publish | Load::Sync64 | Load::Sync1)
             }
             Self::TicketrailSqs => matches!(load, Load::Unary1 | Load::Unary10),
+            Self::TicketrailKafka => matches!(
+                load,
+                Load::Paced | Load::Stream | Load::Replay | Load::ReplayBeside
+            ),
             _ if load.is_only_for_ticketrail() => false,
             _ if load == Load::Ids => matches!(self, Self::NatsSync | Self::Nats),
             // It delays nothing without a plugin, and its streams have no groups.

@@ -26,7 +26,8 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
             | System::TicketrailAmqp
             | System::TicketrailRedis
             | System::TicketrailRedisLists
-            | System::TicketrailSqs => {
+            | System::TicketrailSqs
+            | System::TicketrailKafka => {
                 add(
                     "ticketrail",
                     says(Command::new(&programs.ticketrail).arg("--version")),
@@ -56,6 +57,10 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
                 add("redis-server", package("redis-server"));
             }
         }
+    }
+    if systems.contains(&System::TicketrailKafka) {
+        let (_, version) = rdkafka::util::get_rdkafka_version();
+        add("client librdkafka", Some(version));
     }
     for client in CLIENTS {
         add(

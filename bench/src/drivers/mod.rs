@@ -3,6 +3,7 @@
 
 mod address;
 mod floor;
+mod kafka;
 mod nats;
 mod rabbitmq;
 mod redis;
@@ -20,6 +21,7 @@ use futures::future::BoxFuture;
 
 pub(crate) use address::Address;
 pub(crate) use floor::Floor;
+pub(crate) use kafka::Kafka;
 pub(crate) use nats::Nats;
 pub(crate) use rabbitmq::Rabbitmq;
 pub(crate) use redis::{REDIS_COUNT, Redis, RedisLists, RedisWait};

@@ -35,15 +35,15 @@ use crate::results::Figures;
 use crate::servers::Servers;
 
 /// Publishers, and as many consumers.
-const CLIENTS: usize = 8;
+pub(crate) const CLIENTS: usize = 8;
 /// Unconfirmed messages of each publisher, where it does not wait for each.
 const WINDOW: u32 = 1_000;
 /// Unacknowledged messages of each consumer.
-const PREFETCH: u16 = 1_000;
+pub(crate) const PREFETCH: u16 = 1_000;
 /// Messages that a publisher hands to its library in one go.
 const BATCH: u32 = 50;
 /// Body bytes, except in the drain.
-const BODY_BYTES: usize = 1_024;
+pub(crate) const BODY_BYTES: usize = 1_024;
 
 /// Why systems are left out where messages go through exchanges.
 const NO_EXCHANGES: &str =

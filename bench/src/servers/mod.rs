@@ -72,6 +72,9 @@ impl Servers {
                 ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--redis-listen")?
             }
             System::TicketrailSqs => ticketrail::plan_with_sqs(&folder, &programs.ticketrail)?,
+            System::TicketrailKafka => {
+                ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--kafka-listen")?
+            }
             System::Rabbitmq => rabbitmq::plan(&folder)?,
             System::NatsSync => nats::plan(&folder, &programs.nats, nats::Sync::Always)?,
             System::Nats => nats::plan(&folder, &programs.nats, nats::Sync::Default)?,
