@@ -296,6 +296,7 @@ fn a_message_costs_little() {
     idle_groups(n);
     with_ids(n);
     with_keys(n);
+    record_batches(n);
     kept_results("kept results of 100 B", n.max(100_000), false, 100.0);
     kept_results("kept results of 100 B, an id each", n, true, 300.0);
     idle_schedules(100_000);
@@ -349,6 +350,59 @@ fn with_ids(n: u64) {
             })]);
         }
         bench.report(what, n, 80.0);
+    }
+}
+
+/// Kafka's records in 16 partitions. Their keys are not in the state, however many different ones there are.
+fn record_batches(n: u64) {
+    for (what, records, count, producers, bound) in [
+        (
+            "records with keys, in batches of 100",
+            10_000_000,
+            100,
+            false,
+            1.0,
+        ),
+        ("records in batches of 1", n, 1, false, 24.0),
+        ("records of a producer each", 200_000, 1, true, 320.0),
+    ] {
+        let mut bench = Bench::with_stream(records);
+        let changes = QueueChanges {
+            partitions: Some(Some(16)),
+            ..QueueChanges::default()
+        };
+        bench.apply(vec![Command::UpdateQueue(UpdateQueue {
+            namespace: "default".into(),
+            queue: name(0),
+            changes,
+            revision: None,
+        })]);
+        for k in 0..records / u64::from(count) {
+            let random = digest::word(1, k);
+            bench.apply(vec![Command::Produce(Produce {
+                namespace: "default".into(),
+                stream: name(0),
+                partition: (random % 16) as u32,
+                count,
+                bytes: u64::from(count) * 1_000 + random % 500,
+                max_time_ms: 1_700_000_000_000 + k as i64,
+                has_keys: true,
+                sequence: producers.then_some(BatchSequence {
+                    user: UserId::ANONYMOUS,
+                    producer: random,
+                    epoch: 0,
+                    first_sequence: 0,
+                }),
+            })]);
+        }
+        assert_eq!(
+            bench
+                .state
+                .queue("default", &name(0))
+                .map(|it| it.next_offset.0),
+            Some(records)
+        );
+        bench.report(what, records, bound);
     }
 }
 

@@ -1,5 +1,6 @@
 //! [`Call`]: what the handler of a request has at hand.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_broker::{AuthorizedBroker, Budget, PartitionRef, Share};
@@ -11,7 +12,10 @@ use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout_at};
 
 use crate::addresses::{Addresses, Brokers, Origin};
-use crate::limits::{ANSWERS_BUDGET_BYTES, REQUESTS_BUDGET_BYTES, SMALL_FRAME_BYTES_MAX};
+use crate::limits::{
+    ANSWERS_BUDGET_BYTES, FRAMES_BUDGET_BYTES, REQUESTS_BUDGET_BYTES, SMALL_FRAME_BYTES_MAX,
+    TOPIC_NAME_BYTES_MAX,
+};
 use crate::settings::Settings;
 
 /// Refusals whose cause a client cannot be told, or does not show.
@@ -23,6 +27,10 @@ pub(crate) struct Port {
     pub(crate) settings: Settings,
     pub(crate) addresses: Addresses,
     pub(crate) large_requests: Budget,
+    /// For the calls that may wait long, so that they hold up no others.
+    pub(crate) waiting_requests: Budget,
+    /// For frames other than Produce, while they arrive.
+    pub(crate) large_frames: Budget,
     large_answers: Budget,
 }
 
@@ -31,6 +39,10 @@ pub(crate) struct Session {
     pub(crate) port: Arc<Port>,
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) connection: Arc<Connection>,
+    /// How far the log was applied when the connection began. That orders the connections of a group's member.
+    pub(crate) connected_at: u64,
+    /// Whether its client has a newer connection, so that this one closes after the current answer.
+    pub(crate) is_outdated: AtomicBool,
     issued_member_id: Mutex<Option<String>>,
     kept: Mutex<Vec<Share>>,
 }
@@ -52,6 +64,8 @@ impl Port {
             addresses: Addresses::new(settings.shared_address.as_deref()),
             settings,
             large_requests: Budget::new(REQUESTS_BUDGET_BYTES),
+            waiting_requests: Budget::new(REQUESTS_BUDGET_BYTES),
+            large_frames: Budget::new(FRAMES_BUDGET_BYTES),
             large_answers: Budget::new(ANSWERS_BUDGET_BYTES),
         }
     }
@@ -60,6 +74,8 @@ impl Port {
 impl Session {
     pub(crate) fn new(port: Arc<Port>, gateway: Arc<Gateway>, connection: Arc<Connection>) -> Self {
         Self {
+            connected_at: gateway.applied_index(),
+            is_outdated: AtomicBool::new(false),
             port,
             gateway,
             connection,
@@ -97,7 +113,7 @@ impl Call {
     pub(crate) fn partition<'a>(&'a self, topic: &'a str, index: i32) -> PartitionRef<'a> {
         PartitionRef {
             namespace: self.namespace(),
-            stream: topic,
+            stream: stream_name(topic),
             partition: index as u32,
         }
     }
@@ -138,5 +154,14 @@ impl Call {
 
     pub(crate) fn origin(&self) -> Origin<'_> {
         Origin::new(&self.session.connection, &self.client_id)
+    }
+}
+
+/// The stream for a topic's name. A name that no topic can have becomes the empty one, since each partition's error would repeat it.
+pub(crate) fn stream_name(topic: &str) -> &str {
+    if topic.len() <= TOPIC_NAME_BYTES_MAX {
+        topic
+    } else {
+        ""
     }
 }

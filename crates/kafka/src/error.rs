@@ -88,7 +88,8 @@ impl Code {
         match (problem.reason(), subject) {
             // Any other retriable code would promise that nothing was stored.
             (OutcomeUnknown | DeadlinePassed, Writing | Topics) => Self::RequestTimedOut,
-            (Overloaded, Writing) => Self::NotEnoughReplicas,
+
+            (Overloaded | QueueFull, Writing) => Self::NotEnoughReplicas,
             (
                 NoLeader | NotLeader | NotProposed | ShuttingDown | NotYet | Overloaded
                 | OutcomeUnknown | DeadlinePassed,

@@ -28,7 +28,9 @@ pub(crate) const FREE_ITEMS_MAX: usize = 256;
 pub(crate) const ITEM_BYTES: usize = 512;
 /// A string is in memory this often: in the frame, in the decoded request, and in the answer.
 pub(crate) const STRING_COPIES: usize = 3;
-/// The memory for all large decoded requests of a node.
+/// The memory for the large frames that are arriving, except those of Produce.
+pub(crate) const FRAMES_BUDGET_BYTES: u32 = 64 << 20;
+/// The memory for the large decoded requests that may wait long, and as much for the others.
 pub(crate) const REQUESTS_BUDGET_BYTES: u32 = 128 << 20;
 /// The memory for all large answers of a node that describe its state.
 pub(crate) const ANSWERS_BUDGET_BYTES: u32 = 64 << 20;
@@ -46,13 +48,17 @@ pub(crate) const PIPELINED_BYTES_MAX: usize = 8 << 20;
 
 /// How long a fetch waits for records.
 pub(crate) const FETCH_WAIT_MAX: Duration = Duration::from_secs(300);
+/// The same for one that holds a share of a budget meanwhile.
+pub(crate) const LARGE_FETCH_WAIT_MAX: Duration = Duration::from_secs(1);
 /// The session timeouts that members may ask for. Kafka allows 6 s to 30 minutes, unless it is configured otherwise.
-pub(crate) const SESSION_TIMEOUTS_MS: RangeInclusive<u32> = 1_000..=86_400_000;
+pub(crate) const SESSION_TIMEOUTS_MS: RangeInclusive<u32> = 1_000..=1_800_000;
 /// The topics of one commit that are on their way to the log at once.
 pub(crate) const COMMITS_TOGETHER: usize = 128;
 
 /// The length of a topic's name, as on Kafka.
 pub(crate) const TOPIC_NAME_BYTES_MAX: usize = 249;
+/// The topics of one request that are created, enlarged or deleted at once, so that they share the syncs of the log.
+pub(crate) const TOPICS_TOGETHER: usize = 32;
 /// The topics that one Metadata request creates. The client asks again for the others.
 pub(crate) const AUTO_CREATED_TOPICS_MAX: usize = 100;
 /// The partitions that one answer describes.

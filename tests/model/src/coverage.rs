@@ -109,7 +109,7 @@ names! {
 
 names! {
     MEMBER_REFUSALS, refusal_name, MemberRefusal:
-    Unknown, Fenced, OtherGeneration, Rebalancing, OtherProtocol
+    Unknown, Fenced, OtherGeneration, Rebalancing, OtherProtocol, OldConnection
 }
 
 names! {

@@ -3,8 +3,8 @@
 use ticketrail_core::command::{CommitPositions, CreateGroup, DeletePositions};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
-    GroupName, Offset, PositionRow, QueueId, QueueSettings, StreamPosition, join_group, limits,
-    split_group,
+    GroupName, MemberRefusal, MemberRow, Offset, PositionRow, QueueId, QueueSettings,
+    StreamPosition, join_group, limits, split_group,
 };
 
 use super::partitions::check_list;
@@ -56,8 +56,19 @@ impl Model {
             c.positions.iter().map(|it| it.partition),
         )?;
         let full_name = join_group(&c.stream, name);
+        let is_old = self
+            .committer(c)
+            .is_some_and(|it| it.connected_at > c.connected_at);
         if let Some(there) = self.queue(namespace, &full_name) {
             there.need_positions(true)?;
+            let stored = |partition| there.positions.get(&partition).map(|it| it.offset);
+            if is_old
+                && c.positions
+                    .iter()
+                    .any(|it| Some(it.offset) < stored(it.partition))
+            {
+                return Err(MemberRefusal::OldConnection.into());
+            }
         } else {
             self.create_group(&CreateGroup {
                 namespace: namespace.clone(),
@@ -75,7 +86,17 @@ impl Model {
             let passed = self.move_position(id, new.partition, new.offset, &new.metadata);
             self.queue_mut(id).tally.acknowledged += passed;
         }
+        if let Some(member) = self.committer(c) {
+            member.connected_at = member.connected_at.max(c.connected_at);
+        }
         Ok(Outcome::Done)
+    }
+
+    fn committer(&mut self, c: &CommitPositions) -> Option<&mut MemberRow> {
+        self.memberships
+            .get_mut(&c.group)?
+            .members
+            .get_mut(&c.member.as_ref()?.id)
     }
 
     /// Counts what is replayed, and answers how many messages the position has passed.

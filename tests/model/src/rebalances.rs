@@ -52,6 +52,12 @@ impl Membership {
     ) -> Result<(u32, &'static str), MemberRefusal> {
         let former_id = self.former_id(c)?;
         let former = self.members.remove(&former_id);
+        if former
+            .as_ref()
+            .is_some_and(|it| it.connected_at > c.connected_at)
+        {
+            return Err(MemberRefusal::OldConnection);
+        }
         if self.members.is_empty() {
             self.row.protocol_type.clone_from(&c.protocol_type);
         }
@@ -68,6 +74,7 @@ impl Membership {
             profile: c.profile.clone(),
             assignment: former.map(|it| it.assignment).unwrap_or_default(),
             has_joined: quiet.is_none(),
+            connected_at: c.connected_at,
             expires_at: now.plus_ms(c.session_ms.into()),
         };
         self.members.insert(c.member.clone(), member);

@@ -7,14 +7,12 @@ use ticketrail_proto::batch::{Batch, BatchError, Records};
 use ticketrail_proto::stored::Bodies as EntryBodies;
 use ticketrail_raft::Replica;
 
-use super::Entry;
+use super::{Entry, RecentEntries};
 
 /// A batch with up to this many bytes of records is read where it is needed, since another thread would cost more.
-const SMALL_BYTES_MAX: usize = 64 << 10;
-/// The same for the number of its records. Those of an uncompressed batch may have any size.
+pub(super) const SMALL_BYTES_MAX: usize = 64 << 10;
+/// The same for the number of its records. Walking through an uncompressed batch is fast at any size.
 const SMALL_RECORDS_MAX: u32 = 1_024;
-/// How many times its size a batch may unpack to, beyond what its stream accepts uncompressed.
-pub(crate) const UNPACKED_RATIO_MAX: usize = 256;
 
 /// Unpacks a batch to at most `bytes_max`, and passes its records to `read`. `None` means that the node is stopping.
 pub(crate) async fn with_records<T: Send + 'static>(
@@ -26,7 +24,7 @@ pub(crate) async fn with_records<T: Send + 'static>(
     if let Some(records) = unpack_small(batch, bytes_max) {
         return Some(read(&records));
     }
-    let (batch, bytes) = (batch.clone(), batch.bytes().len() * UNPACKED_RATIO_MAX);
+    let (batch, bytes) = (batch.clone(), weight(batch));
     replica
         .unpack(bytes, move || read(&batch.unpack(bytes_max)?))
         .await
@@ -43,16 +41,22 @@ pub(super) fn unpack_small(batch: &Batch, bytes_max: usize) -> Option<Records> {
     }
 }
 
-impl Entry {
-    /// The records of the batch at `at`, as messages.
-    pub(super) fn of_records(
+/// What a batch takes of the budget for unpacking. Even at the highest ratio, the batches that fit together unpack to little more than one may.
+pub(super) fn weight(batch: &Batch) -> usize {
+    batch.bytes().len() * if batch.is_compressed() { 16 } else { 1 }
+}
+
+impl RecentEntries<Position> {
+    /// Turns the records of the batch at `at` into messages, and keeps them.
+    pub(super) fn keep_records(
+        &self,
         at: Position,
         stream: &str,
         records: &Records,
         is_cold: bool,
-    ) -> Result<Self, BatchError> {
+    ) -> Result<Entry, BatchError> {
         let messages = EntryBodies::of_records(at.place, stream, records)?;
-        Ok(Self {
+        let entry = Entry {
             bytes: messages
                 .iter()
                 .map(|(_, _, stored)| stored.message.len())
@@ -60,7 +64,16 @@ impl Entry {
             messages: Arc::new(messages),
             is_cold,
             batch_place: Some(at.place),
-        })
+        };
+        self.keep(at, entry.clone());
+        Ok(entry)
+    }
+}
+
+impl Entry {
+    /// Whether these are the records of a batch.
+    pub(crate) fn is_unpacked(&self) -> bool {
+        self.batch_place.is_some()
     }
 
     /// Whether this has the messages of the command at `place`, given that it is of the right entry.

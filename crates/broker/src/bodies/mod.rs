@@ -16,13 +16,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use ticketrail_core::exchange::Headers;
 use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, Position, QueueId};
-use ticketrail_proto::batch::{Records, UNPACKED_BYTES_MAX};
+use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Bodies as EntryBodies, StoredBody};
 use ticketrail_raft::Replica;
 use tokio::time::{Instant, timeout_at};
 
-pub(crate) use self::batches::{UNPACKED_RATIO_MAX, with_records};
+pub(crate) use self::batches::with_records;
 use self::cold::Cold;
 pub(crate) use self::recent::RecentEntries;
 pub(crate) use self::text_search::{Scanner, Scanners};
@@ -42,7 +42,7 @@ pub(crate) struct Bodies {
     recent: Arc<RecentEntries>,
     cold: Cold,
     /// The record batches that were last turned into messages.
-    unpacked: RecentEntries<Position>,
+    unpacked: Arc<RecentEntries<Position>>,
     pub(crate) scanners: Scanners,
 }
 
@@ -98,7 +98,7 @@ impl Bodies {
     pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<RecentEntries>) -> Self {
         Self {
             cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
-            unpacked: RecentEntries::new(recent.bytes_max() / 2),
+            unpacked: Arc::new(RecentEntries::new(recent.bytes_max() / 2)),
             scanners: Scanners::default(),
             replica,
             recent,
@@ -123,10 +123,10 @@ impl Bodies {
             return Some(entry);
         };
         self.unpacked.get(at).or_else(|| {
-            let records = batches::unpack_small(&batch, UNPACKED_BYTES_MAX)?;
-            let unpacked = Entry::of_records(at, stream, &records, entry.is_cold).ok()?;
-            self.unpacked.keep(at, unpacked.clone());
-            Some(unpacked)
+            let records = batches::unpack_small(&batch, batches::SMALL_BYTES_MAX)?;
+            self.unpacked
+                .keep_records(at, stream, &records, entry.is_cold)
+                .ok()
         })
     }
 
@@ -206,19 +206,25 @@ impl Bodies {
         let Some((stream, batch)) = entry.messages.batch(at.place) else {
             return Ok(entry);
         };
-        if let Some(unpacked) = self.unpacked.get(at) {
+        if let Some(unpacked) = self.at_hand(at) {
             return Ok(unpacked);
         }
-        let (stream, is_cold) = (stream.to_owned(), entry.is_cold);
-        let convert = move |records: &Records| Entry::of_records(at, &stream, records, is_cold);
-        let unpacked = Box::pin(timeout_at(
-            until,
-            with_records(&self.replica, &batch, UNPACKED_BYTES_MAX, convert),
-        ));
-        let unpacked = unpacked.await.ok().flatten().ok_or(NotRead::Late)?;
-        let unpacked = unpacked.map_err(|error| NotRead::unreadable(at.index, error))?;
-        self.unpacked.keep(at, unpacked.clone());
-        Ok(unpacked)
+        let (stream, is_cold, cache) =
+            (stream.to_owned(), entry.is_cold, Arc::clone(&self.unpacked));
+        // The job itself uses the cache. So it serves the jobs that queue behind it, and a caller that has given up and tries again.
+        let unpacked = self.replica.unpack(batches::weight(&batch), move || {
+            cache.get(at).map_or_else(
+                || cache.keep_records(at, &stream, &batch.unpack(UNPACKED_BYTES_MAX)?, is_cold),
+                Ok,
+            )
+        });
+        let unpacked = Box::pin(timeout_at(until, unpacked))
+            .await
+            .ok()
+            .and_then(Result::ok);
+        unpacked
+            .ok_or(NotRead::Late)?
+            .map_err(|error| NotRead::unreadable(at.index, error))
     }
 
     /// Reads an entry as it is stored, without unpacking its record batches.

@@ -279,12 +279,16 @@ pub(crate) fn take(
         if batch.len() >= BATCH_MESSAGES_MAX || *batch_bytes >= BATCH_BYTES_MAX {
             return Ok(false);
         }
-        if let Some(delivery) = first(bodies, &entry.messages, grant, lease_left, resent)? {
+        if let Some(mut delivery) = first(bodies, &entry.messages, grant, lease_left, resent)? {
             let bytes = delivery.answer_bytes();
             if *batch_bytes + bytes > BATCH_BYTES_HARD && !batch.is_empty() {
                 return Ok(false);
             }
             *batch_bytes += bytes;
+            // A slice would keep all records of its batch in memory, outside any cache.
+            if entry.is_unpacked() {
+                delivery.message = Bytes::copy_from_slice(&delivery.message);
+            }
             batch.push(delivery);
         }
         advance(grant);

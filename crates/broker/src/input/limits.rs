@@ -20,6 +20,10 @@ pub const HEADER_KEY_BYTES_MAX: usize = 255;
 pub const HEADER_VALUE_BYTES_MAX: usize = 4 << 10;
 /// The maximum size of the headers of a filter, or of a message with the largest body. A smaller body leaves the rest to its headers.
 pub const HEADERS_BYTES_MAX: usize = 32 << 10;
+/// The headers of one record in a batch.
+pub const RECORD_HEADERS_MAX: u32 = 10_000;
+/// How many times its size a record batch may unpack to, beyond what its stream accepts uncompressed.
+pub const UNPACKED_RATIO_MAX: usize = 256;
 /// The longest `tracestate` that is passed on; W3C asks for at least this.
 pub const TRACESTATE_BYTES_MAX: usize = 512;
 /// The maximum size of a text property.

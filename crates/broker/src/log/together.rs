@@ -57,7 +57,7 @@ impl Log {
     }
 
     /// An entry that the leader cannot store would leave its callers waiting until their deadline.
-    fn check_size(&self, commands: &[StoredCommand]) -> Result<(), Problem> {
+    pub(crate) fn check_size(&self, commands: &[StoredCommand]) -> Result<(), Problem> {
         let max = TOGETHER_BYTES_MAX.min(self.replica.entry_bytes_max() / 8 * 7);
         let bytes = commands.iter().map(StoredCommand::bytes_max).sum();
         crate::input::check::at_most(bytes, max, "operations")

@@ -33,6 +33,8 @@ pub struct Join {
     pub profile: MemberProfile,
     /// How long a group's first members wait for another.
     pub gather: Duration,
+    /// See [`JoinGroup::connected_at`].
+    pub connected_at: u64,
 }
 
 /// A member's part of its generation.
@@ -74,12 +76,16 @@ impl AuthorizedBroker {
             .read(deadline, |state| subscribed(state, group))
             .await?;
         self.check_in_group(Right::Consume, group, profile.streams.iter().chain(&others))?;
+        if others.is_empty() {
+            self.check_not_foreign(Right::Consume, group)?;
+        }
         self.replica()
             .with_state(|state| check_no_leases(state, group, &profile.streams))?;
         let command = Command::JoinGroup(JoinGroup {
             group: group.clone(),
             member: id.clone(),
             is_new: join.is_new,
+            connected_at: join.connected_at,
             protocol_type: join.protocol_type,
             profile: Arc::clone(&profile),
             session_ms: session_ms(&profile),
@@ -99,7 +105,20 @@ impl AuthorizedBroker {
                 .filter(|row| row.generation >= generation);
             Ok(row.map(|row| Membership::of(state, group, row.leader == id)))
         };
-        self.wait_as_member(group, &id, &profile, &begun).await
+        let joined = self.wait_as_member(group, &id, &profile, &begun).await?;
+        if joined.group.leader == id {
+            self.check_leader(group)?;
+        }
+        Ok(joined)
+    }
+
+    /// Members may have joined after the leader's own rights were checked.
+    fn check_leader(&self, group: &GroupName) -> Result<(), Problem> {
+        self.check_in_group(
+            Right::Consume,
+            group,
+            &self.replica().with_state(|state| subscribed(state, group)),
+        )
     }
 
     /// Stores the assignments if the member leads, and waits for its own.
@@ -110,6 +129,7 @@ impl AuthorizedBroker {
         let (group, member) = (sync.group.clone(), sync.member.clone());
         let (row, own) = self.hear_from(&group, &member, deadline).await?;
         if row.leader == member.id && row.phase == GroupPhase::Syncing {
+            self.check_leader(&group)?;
             self.submit_for_group(Command::SyncGroup(sync), Urgency::Now, deadline)
                 .await?;
         }

@@ -48,9 +48,11 @@ impl AuthorizedBroker {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<Outcome, GroupError> {
+        let stored = [command.into()];
+        self.log().check_size(&stored)?;
         match self
             .log()
-            .applied(None, &command, &[], urgency, deadline)
+            .applied(None, &stored[0].command, &[], urgency, deadline)
             .await?
             .1
         {
@@ -104,13 +106,40 @@ impl AuthorizedBroker {
         }
         streams.try_for_each(|stream| check(stream))
     }
+
+    /// Refuses a caller who has the right in none of the group's streams. By adding a stream of its own, it would hide the group from
+    /// its users, or keep them from joining. This node must have caught up.
+    fn check_not_foreign(&self, right: Right, group: &GroupName) -> Result<(), Problem> {
+        let streams = self.replica().with_state(|state| streams_of(state, group));
+        match streams
+            .iter()
+            .any(|it| self.may_in_group(right, group, [it]))
+        {
+            true => Ok(()),
+            false => self.check_in_group(right, group, &streams),
+        }
+    }
 }
 
 /// The streams that a group's members subscribe to.
 fn subscribed(state: &State, group: &GroupName) -> BTreeSet<String> {
-    let names: BTreeSet<_> = state
+    let mut lists: Vec<_> = state
         .members(group)
-        .flat_map(|(_, member)| &member.profile.streams)
+        .map(|(_, member)| &member.profile.streams)
         .collect();
+    // Members mostly have the same list, and comparing is much faster than sorting.
+    lists.dedup();
+    let names: BTreeSet<_> = lists.into_iter().flatten().collect();
     names.into_iter().cloned().collect()
+}
+
+/// The streams that a group subscribes to, or has positions in.
+fn streams_of(state: &State, group: &GroupName) -> BTreeSet<String> {
+    let mut streams = subscribed(state, group);
+    streams.extend(
+        state
+            .streams_with_positions(group)
+            .map(|(stream, _)| stream.to_owned()),
+    );
+    streams
 }

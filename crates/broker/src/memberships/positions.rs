@@ -24,8 +24,16 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<u32, GroupError> {
         let resource = Resource::group(&commit.group.namespace, &commit.stream, &commit.group.name);
-        if commit.member.is_some() || !self.caller().may(Right::Operate, resource) {
-            self.caller().require(Right::Consume, resource).await?;
+        let right = match commit.member.is_none() && self.caller().may(Right::Operate, resource) {
+            true => Right::Operate,
+            false => Right::Consume,
+        };
+        self.caller().require(right, resource).await?;
+        let queue = join_group(&commit.stream, &commit.group.name);
+        let is_first = |state: &State| state.find_queue(&commit.group.namespace, &queue).is_err();
+        if self.replica().with_state(is_first) {
+            self.log().read_barrier(deadline).await?;
+            self.check_not_foreign(right, &commit.group)?;
         }
         let look = |state: &State| {
             let stream = state.find_stream_id(&commit.group.namespace, &commit.stream);

@@ -1,7 +1,5 @@
 //! Lists, describes and deletes groups, and reads their positions.
 
-use std::collections::BTreeSet;
-
 use ticketrail_core::command::{DeleteMembership, DeleteQueue};
 use ticketrail_core::{
     Command, GroupName, MemberRow, MembershipRow, PositionRow, Right, State, join_group,
@@ -10,7 +8,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
-use super::subscribed;
+use super::streams_of;
 use crate::access::Resource;
 use crate::broker::AuthorizedBroker;
 use crate::broker::state::done;
@@ -200,15 +198,4 @@ impl Groups<'_> {
         }
         Ok(true)
     }
-}
-
-/// The streams that a group subscribes to, or has positions in.
-fn streams_of(state: &State, group: &GroupName) -> BTreeSet<String> {
-    let mut streams = subscribed(state, group);
-    streams.extend(
-        state
-            .streams_with_positions(group)
-            .map(|(stream, _)| stream.to_owned()),
-    );
-    streams
 }

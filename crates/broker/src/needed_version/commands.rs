@@ -105,12 +105,12 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::TrimPartitions(TrimPartitions { namespace: _, stream: _, starts: _ })
         | Command::LoadKeys(LoadKeys { stream: _, first: _, keys: _ })
         | Command::UnloadKeys(UnloadKeys { stream: _, first: _, count: _ })
-        | Command::JoinGroup(JoinGroup { group: _, member: _, is_new: _, protocol_type: _, profile: _, session_ms: _, gather_ms: _ })
+        | Command::JoinGroup(JoinGroup { group: _, member: _, is_new: _, protocol_type: _, profile: _, session_ms: _, gather_ms: _, connected_at: _ })
         | Command::SyncGroup(SyncGroup { group: _, member: _, assignments: _ })
         | Command::RenewMember(RenewMember { group: _, member: _, session_ms: _ })
         | Command::LeaveGroup(LeaveGroup { group: _, member: _ })
         | Command::DeleteMembership(DeleteMembership { group: _ })
-        | Command::CommitPositions(CommitPositions { group: _, member: _, stream: _, positions: _, idle_expiry_ms: _ })
+        | Command::CommitPositions(CommitPositions { group: _, member: _, stream: _, positions: _, idle_expiry_ms: _, connected_at: _ })
         | Command::DeletePositions(DeletePositions { group: _, stream: _, partitions: _ }) => OVER_KAFKA,
 
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),

@@ -1,7 +1,7 @@
 //! Fetches the records of many partitions at once, from this node's own state and disk. It writes nothing to the log.
 //!
-//! Records need no read barrier, since no committed entry is taken back. The news that something is missing does: from a node that lags, it
-//! would make a consumer skip or repeat records.
+//! Records need no read barrier, since no committed entry is taken back. The news that something is missing, or that a partition ends here,
+//! does: from a node that lags, it would make a consumer skip or repeat records.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,7 +20,7 @@ use crate::broker::AuthorizedBroker;
 use crate::hub::queue_signal::QueueSignal;
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::log::submit::not_proposed;
-use crate::overload::Share;
+use crate::overload::{Bound, Share};
 
 /// The batches and publishes that one answer reads, unless it has more partitions.
 const RUNS_MAX: usize = 4_096;
@@ -86,14 +86,23 @@ impl AuthorizedBroker {
     /// Reads records from partitions, on whose streams the caller needs `peek`.
     ///
     /// # Errors
-    /// No leader in time; overloaded by other answers. Other errors are those of single partitions.
+    /// No leader in time; overloaded by other answers or waiting calls. Other errors are those of single partitions.
     pub async fn fetch(&self, request: &Fetch<'_>, deadline: Instant) -> Result<Fetched, Problem> {
         let until = deadline.min(Instant::now() + request.wait);
         let mut plan = self.plan_fetch(request, false);
-        if !plan.is_enough && !plan.has_error() {
+        if !plan.is_enough && !plan.has_error() && !request.wait.is_zero() {
+            let _slot = self.admission().slot(Bound::LongPolls)?;
             plan = self.wait_for_records(request, &plan, until).await;
         }
-        if plan.runs.is_empty() || plan.has_error() {
+        let is_missing = |(found, from): (&Result<(_, PartitionView), _>, &FetchFrom<'_>)| {
+            !found.as_ref().is_ok_and(|(_, view)| from.offset < view.end)
+        };
+        if plan
+            .partitions
+            .iter()
+            .zip(&request.partitions)
+            .any(is_missing)
+        {
             self.log().read_barrier(deadline).await?;
             plan = self.plan_fetch(request, true);
         }
@@ -196,7 +205,7 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
         let part = from
             .bytes_max
             .min(bytes_max.saturating_sub(bytes) / (count - before));
-        let runs = state.partition_runs(
+        let mut runs = state.partition_runs(
             stream,
             from.partition.partition,
             from.offset,
@@ -207,9 +216,14 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
             .last()
             .is_some_and(|last| last.offset + u64::from(last.count) < view.end);
         bytes += runs.iter().map(|run| run.bytes as usize).sum::<usize>();
+        // The answer is filled in the order of the log, so an excess would always be cut from the partition with the newest records.
+        let is_full = bytes >= bytes_max;
+        if bytes > bytes_max && plan.runs.len() + runs.len() > 1 {
+            runs.pop();
+        }
         plan.runs
             .extend(runs.into_iter().map(|run| Planned { slot, stream, run }));
-        if bytes >= bytes_max {
+        if is_full {
             break;
         }
     }

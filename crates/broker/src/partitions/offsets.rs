@@ -76,20 +76,13 @@ impl Offsets<'_> {
                 time_ms: None,
             }))
         };
-        let time_ms = match query {
+        let found = match query {
             OffsetQuery::Start => return plain(view.start),
             OffsetQuery::End => return plain(view.end),
-            OffsetQuery::Time(time_ms) => Some(time_ms),
-            OffsetQuery::MaxTime => replica
-                .with_state(|state| state.partition_max_time_ms(stream, at.partition, view.start)),
+            OffsetQuery::Time(time_ms) => self.find_time(stream, at.partition, time_ms).await,
+            OffsetQuery::MaxTime => self.find_max_time(stream, at.partition, view.start).await,
         };
-        match time_ms {
-            Some(time_ms) => self
-                .find_time(stream, at.partition, time_ms)
-                .await
-                .map_err(NotRead::into_problem),
-            None => Ok(None),
-        }
+        found.map_err(NotRead::into_problem)
     }
 
     /// Removes the records before an offset from partitions of one stream; `None` stands for a partition's end. Returns their new starts.
@@ -143,6 +136,30 @@ impl Offsets<'_> {
                 .await?;
         }
         Ok(resolved)
+    }
+
+    /// The state knows the greatest time of whole batches only. If the record with that time is gone, this bisects the times below it.
+    async fn find_max_time(
+        &self,
+        stream: QueueId,
+        partition: u32,
+        start: u64,
+    ) -> Result<Option<FoundOffset>, NotRead> {
+        let bound = |state: &State| state.partition_max_time_ms(stream, partition, start);
+        let Some(mut high) = self.broker.replica().with_state(bound) else {
+            return Ok(None);
+        };
+        // A record without a time has -1.
+        let (mut best, mut low, mut tried) = (None, -1, high);
+        while low <= high {
+            match self.find_time(stream, partition, tried).await? {
+                Some(found) if tried == high => return Ok(Some(found)),
+                Some(found) => (best, low) = (Some(found), tried + 1),
+                None => high = tried - 1,
+            }
+            tried = low.midpoint(high);
+        }
+        Ok(best)
     }
 
     async fn find_time(

@@ -11,14 +11,11 @@ use tokio::time::Instant;
 
 use super::PartitionRef;
 use crate::access::Resource;
-use crate::bodies::{UNPACKED_RATIO_MAX, with_records};
+use crate::bodies::with_records;
 use crate::broker::AuthorizedBroker;
-use crate::input::limits::HEADERS_BYTES_MAX;
+use crate::input::limits::{HEADERS_BYTES_MAX, RECORD_HEADERS_MAX, UNPACKED_RATIO_MAX};
 use crate::log::submit::{stopped, unexpected};
 use crate::publishing::pipeline::Pipeline;
-
-/// The headers of one record.
-const RECORD_HEADERS_MAX: u32 = 10_000;
 
 /// What a stream demands of its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

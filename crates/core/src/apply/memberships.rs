@@ -17,6 +17,11 @@ impl State {
         let all = &mut self.context.memberships;
         let former = former_id(all, command)?;
         let former = former.as_deref();
+        if former
+            .is_some_and(|id| all.has_newer_connection(&command.group, id, command.connected_at))
+        {
+            return Err(MemberRefusal::OldConnection.into());
+        }
         check_protocols(all, command, former)?;
         check_room(all, command, former)?;
         let generation = all.join(command, former, self.context.lease_now);
@@ -145,11 +150,15 @@ fn check_room(
 ) -> Result<(), Rejection> {
     let group = &command.group;
     if all.groups.get(group).is_none() {
-        check_cap("groups with members", all.groups.len(), limits::MEMBERS_MAX)?;
+        check_cap(
+            "groups with members",
+            all.groups.len(),
+            limits::ALL_MEMBERS_MAX,
+        )?;
     }
     let former = former.and_then(|id| all.member(group, id));
     if former.is_none() {
-        check_cap("members", all.members.len(), limits::MEMBERS_MAX)?;
+        check_cap("members", all.members.len(), limits::ALL_MEMBERS_MAX)?;
         check_cap(
             "members of one group",
             all.members_of(group).count(),

@@ -6,6 +6,7 @@ use crate::context::positions::position_bytes;
 use crate::data::group_name::join_group;
 use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{ALL_POSITIONS_BYTES_MAX, POSITION_METADATA_BYTES_MAX};
+use crate::data::membership::MemberRefusal;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Counters, CursorRow};
 use crate::data::settings::QueueSettings;
@@ -30,6 +31,9 @@ impl State {
             self.find_partitions(&group.namespace, &command.stream, partitions)?;
         let name = join_group(&command.stream, &group.name);
         let found = self.find_queue(&group.namespace, &name).ok();
+        if found.is_some_and(|id| self.is_overtaken(id, command)) {
+            return Err(MemberRefusal::OldConnection.into());
+        }
         self.check_room_for(found.unwrap_or(self.next_queue), positions)?;
         let id = match found {
             Some(id) => self.of_group_type(id, true)?,
@@ -48,6 +52,11 @@ impl State {
             }
         };
         self.set_positions(id, positions, |counters| &mut counters.acknowledged);
+        if let Some(member) = &command.member {
+            self.context
+                .memberships
+                .note_connection(group, &member.id, command.connected_at);
+        }
         Ok(Outcome::Done)
     }
 
@@ -79,6 +88,19 @@ impl State {
         self.check_room_for(id, &positions)?;
         self.set_positions(id, &positions, |counters| &mut counters.skipped);
         Ok(())
+    }
+
+    /// Whether a commit might undo a later one of its member.
+    fn is_overtaken(&self, id: QueueId, commit: &CommitPositions) -> bool {
+        let goes_back = |new: &NewPosition| {
+            self.position(id, new.partition)
+                .is_some_and(|old| new.offset < old.offset)
+        };
+        let all = &self.context.memberships;
+        commit.positions.iter().any(goes_back)
+            && commit.member.iter().any(|member| {
+                all.has_newer_connection(&commit.group, &member.id, commit.connected_at)
+            })
     }
 
     /// `counter` chooses what the passed messages count as.

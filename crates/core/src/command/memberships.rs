@@ -3,6 +3,9 @@
 //! A command *looks up* a member by its id and its instance name. If it gives an instance name, a member must have that name, else
 //! `Unknown`, and also the id, else `Fenced`. Otherwise a member must have the id, else `Unknown`. If the command has a [`MemberRef`], its
 //! generation must then be the group's, else `OtherGeneration`. These are the cases of `Rejection::Member`.
+//!
+//! A request can be held up in a frozen node while its client goes on at another. So joins and commits tell when their connection began, as
+//! the log index that its node had applied then. A member remembers the newest connection of its successful joins and commits.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -19,6 +22,7 @@ use crate::data::membership::{GroupName, MemberProfile, MemberRef};
 /// * `InvalidField` for `protocols`: there must be 1 to 16, with names of up to 255 bytes, in a profile of up to 1 MiB. `NamespaceNotFound`.
 /// * Unless it `is_new`, the member is looked up. A new one *replaces* the member with its instance name or else with its id, if there is one.
 ///   `Fenced` if those are two members.
+/// * `OldConnection` if the member that it was or replaces has a newer connection.
 /// * `OtherProtocol` if there are other members, and the `protocol_type` differs or none of its protocols is supported by them all.
 /// * `TooMany` for `groups with members`, `members`, `members of one group` and `bytes of members`.
 ///
@@ -67,6 +71,8 @@ pub struct JoinGroup {
     pub session_ms: u32,
     /// How long a group's first members wait for another.
     pub gather_ms: u32,
+    /// When the request's connection began.
+    pub connected_at: u64,
 }
 
 /// Stores the assignments of a generation, which makes its group `Stable`. Answer: `Done`.
@@ -118,6 +124,7 @@ pub struct DeleteMembership {
 /// * `InvalidName` for `group`; `InvalidField` for `positions` (1 to 10,000) and for `positions.metadata`.
 /// * The member is looked up, and gets `Rebalancing` while the group is `Syncing`. Without a member, the group must have none, else `Unknown`.
 /// * The stream and the partitions, as for [`super::Produce`].
+/// * `OldConnection` if the member has a newer connection, and any offset is below the stored position.
 /// * `TooMany` for `bytes of positions`, if they would grow beyond the limit.
 /// * `WrongGroupType` if the stream's group of this name leases. If there is none, the checks of [`super::CreateGroup`].
 ///
@@ -148,6 +155,8 @@ pub struct CommitPositions {
     pub positions: Vec<NewPosition>,
     /// The idle expiry that the stream's group gets if this command creates it.
     pub idle_expiry_ms: Option<u64>,
+    /// When the request's connection began.
+    pub connected_at: u64,
 }
 
 /// A position to commit.

@@ -363,7 +363,7 @@ pub const SEQUENCE_USE_STEP_MS: u64 = 1_000;
 /// The producers that all partitions remember together.
 pub const SEQUENCES_MAX: usize = 1_000_000;
 /// Members of all groups, and also groups that have or had members.
-pub const MEMBERS_MAX: usize = 100_000;
+pub const ALL_MEMBERS_MAX: usize = 100_000;
 /// Members of one group.
 pub const GROUP_MEMBERS_MAX: usize = 5_000;
 /// Protocols that one member offers.

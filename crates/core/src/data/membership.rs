@@ -121,6 +121,8 @@ pub struct MemberRow {
     pub has_joined: bool,
     /// When it is removed, unless its session is renewed.
     pub expires_at: LeaseTime,
+    /// When its newest connection began, as an index of the log.
+    pub connected_at: u64,
 }
 
 /// How a member names itself in its calls.
@@ -147,4 +149,6 @@ pub enum MemberRefusal {
     Rebalancing,
     /// It has no protocol in common with the other members.
     OtherProtocol,
+    /// The request may be older than one that came on a newer connection. It must be repeated on a new one.
+    OldConnection,
 }

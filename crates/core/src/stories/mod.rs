@@ -2,6 +2,7 @@
 
 mod audit;
 mod auto_delete;
+mod batch_keys;
 mod cancellation;
 mod capacity;
 mod careful_delivery;
@@ -19,8 +20,11 @@ mod keys_in_groups;
 mod keys_prefetch;
 mod labels;
 mod lists;
+mod memberships;
 mod named_consumers;
 mod owners;
+mod partitions;
+mod positions;
 mod priorities;
 mod programs;
 mod quotas;

@@ -13,6 +13,7 @@ mod ids;
 mod keys;
 mod leases;
 mod messages;
+mod partitions;
 mod places;
 mod statuses;
 mod streams;

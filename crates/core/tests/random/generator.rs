@@ -1,5 +1,6 @@
 //! Random commands from a seed: mostly sensible, sometimes wild.
 
+mod kafka;
 mod labels;
 mod letters;
 mod programs;
@@ -57,6 +58,8 @@ pub(crate) struct Generator {
     has_rabbitmq: bool,
     /// The same for clients of Redis.
     has_redis: bool,
+    /// The same for clients of Kafka.
+    has_kafka: bool,
     /// The same for results, progress, cancellations and schedules.
     has_statuses: bool,
     grants: Vec<Grant>,
@@ -74,6 +77,7 @@ impl Generator {
             has_users: seed % 10 == 4,
             has_rabbitmq: seed % 7 < 3,
             has_redis: seed % 11 < 4,
+            has_kafka: false,
             has_statuses: seed % 13 < 6,
             grants: Vec::new(),
             fresh: 100,
@@ -113,6 +117,9 @@ impl Generator {
         }
         if self.has_redis && state.version() >= version::LISTS_AND_NAMES {
             entry.commands.push(self.redis(state));
+        }
+        if self.has_kafka && state.version() >= version::PARTITIONS {
+            entry.commands.push(self.kafka(state));
         }
         if self.has_statuses && state.version() >= version::STATUSES {
             self.add_statuses(state, &mut entry);

@@ -9,7 +9,8 @@ pub(crate) const WANTED: &str = "
     outcome PositionMoved, event PositionMoved, rejected GroupNotFound, rejected GroupRequired, rejected NotAStream,
     rejected PositionOutOfRange, row KeptRuns, row KeptDeaths, row KeptExpirySpans, row KeptKeySpans, row AsideSpans, row Held,
     group cut, group replayed, group skipped, group expired, group dead letter, group parked, group redriven,
-    group moved, group holds what is cut, outcome Held";
+    group moved, group holds what is cut, outcome Held, outcome Produced, outcome Joined, row Pieces, row PartitionStart,
+    row UnloadedKeySpans, row LoadedKeySpans, row Sequence, row Position, row Membership, row Member, waits for keys, assigned";
 
 /// What the answers said of each group so far.
 #[derive(Default)]
@@ -36,7 +37,7 @@ impl Ledger {
         let mut reached = Vec::new();
         for view in state.queues_in_order(None) {
             check_counts(&view, at);
-            let Some(group) = view.group else {
+            let Some(group) = view.group.filter(|group| !group.has_positions) else {
                 continue;
             };
             let stream = state.queue_by_id(group.stream).and_then(|view| view.stream);

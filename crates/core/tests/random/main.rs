@@ -117,6 +117,10 @@ impl Reached {
         for (key, row) in rows {
             self.word("row", key);
             let told = match row {
+                Row::Queue(row) if row.cursor.is_some_and(|it| it.key_wait == KeyWait::Waiting) => {
+                    "waits for keys"
+                }
+                Row::Membership(row) if row.is_assigned => "assigned",
                 Row::Queue(row) if row.active.is_some() => "active consumer",
                 Row::Queue(row) if row.exclusive.is_some() => "ends with its consumer",
                 Row::Queue(row) if row.unused_at.is_some() => "ends unless it is used",
@@ -314,6 +318,10 @@ fn check_views(state: &State, seed: u64) {
         };
         let mut seen: BTreeMap<MessageState, u64> = BTreeMap::new();
         let messages = state.peek(id, None, Offset(0), usize::MAX);
+        if queue.group.is_some_and(|group| group.has_positions) {
+            assert!(messages.is_empty(), "seed {seed}, queue {id}");
+            continue;
+        }
         groups::check_lag(&queue, &messages, seed);
         let all = all_messages(state, id);
         for message in &all {
@@ -366,6 +374,14 @@ fn check_nobody_waits(state: &State, seed: u64) {
         let is_slow = queue.settings.rate.is_some();
         let has_none = queue.ready == queue.waiting_for_key;
         if queue.settings.paused || is_slow || queue.in_flight > 0 || has_none {
+            continue;
+        }
+        // A group may wait for keys, if the leader is told to load some.
+        if !queue.receivable
+            && queue
+                .group
+                .is_some_and(|it| !state.keys_to_load(it.stream).is_empty())
+        {
             continue;
         }
         let mut sessions = state.sessions().filter(|session| session.queue == queue.id);

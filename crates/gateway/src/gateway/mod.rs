@@ -125,6 +125,13 @@ impl Gateway {
             .collect()
     }
 
+    /// How far this node has applied the log.
+    pub fn applied_index(&self) -> u64 {
+        self.broker
+            .replica()
+            .with_state(|state| state.applied_index())
+    }
+
     /// This node's admission control, which has the budgets of calls.
     pub fn admission(&self) -> &Arc<Admission> {
         self.broker.admission()

@@ -1,6 +1,7 @@
 //! The calls of a group's members, by the classic protocol: JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 use bytes::{Buf as _, Bytes};
 use ticketrail_broker::{GroupError, Join, Membership, Name};
@@ -77,12 +78,13 @@ async fn joined(call: &Call, request: &mut JoinGroupRequest) -> Result<Membershi
         protocol_type: request.protocol_type.clone(),
         profile,
         gather: call.settings().initial_rebalance_delay,
+        connected_at: call.session.connected_at,
     };
     let joined = call
         .broker
         .join(&group, join, call.deadline)
         .await
-        .map_err(code_of)?;
+        .map_err(|error| closing_code_of(call, error))?;
     call.reserve_answer(
         joined
             .members
@@ -281,6 +283,14 @@ pub(super) fn member_ref(id: String, instance: Option<String>, generation: i32) 
     }
 }
 
+/// Like [`code_of`], for a join or a commit. A client that still uses an old connection must repeat the call on a new one.
+pub(super) fn closing_code_of(call: &Call, error: GroupError) -> Code {
+    if let GroupError::Member(MemberRefusal::OldConnection) = error {
+        call.session.is_outdated.store(true, Ordering::Relaxed);
+    }
+    code_of(error)
+}
+
 /// No answer to a call on a group has a text, so a cause that its code does not tell goes to the node's log.
 pub(super) fn code_of(error: impl Into<GroupError>) -> Code {
     match error.into() {
@@ -289,6 +299,7 @@ pub(super) fn code_of(error: impl Into<GroupError>) -> Code {
         GroupError::Member(MemberRefusal::OtherGeneration) => Code::IllegalGeneration,
         GroupError::Member(MemberRefusal::Rebalancing) => Code::RebalanceInProgress,
         GroupError::Member(MemberRefusal::OtherProtocol) => Code::InconsistentGroupProtocol,
+        GroupError::Member(MemberRefusal::OldConnection) => Code::NotCoordinator,
         GroupError::Problem(problem) => {
             let code = Code::of(&problem, Subject::Groups);
             if matches!(

@@ -8,7 +8,7 @@ use ticketrail_core::command::{CommitPositions, DeletePositions, NewPosition};
 use ticketrail_core::limits::POSITION_METADATA_BYTES_MAX;
 use ticketrail_core::{MemberRef, Right};
 
-use super::members::{code_of, group_name, member_ref};
+use super::members::{closing_code_of, code_of, group_name, member_ref};
 use crate::call::Call;
 use crate::error::{Code, Error};
 use crate::limits::{COMMITS_TOGETHER, DESCRIBED_PARTITION_BYTES, SMALL_FRAME_BYTES_MAX};
@@ -42,6 +42,7 @@ async fn commit_topic(
             group: group_name(call, group)?,
             member,
             stream: name.clone(),
+            connected_at: call.session.connected_at,
             positions: partitions.iter().flat_map(position_of).collect(),
             idle_expiry_ms: call
                 .settings()
@@ -51,7 +52,7 @@ async fn commit_topic(
         call.broker
             .commit_positions(commit, call.deadline)
             .await
-            .map_err(code_of)
+            .map_err(|error| closing_code_of(call, error))
     };
     let committed = committed.await;
     let result = |it: &CommitPartition| {

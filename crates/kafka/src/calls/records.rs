@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use ticketrail_broker::{Fetch, FetchFrom, OffsetQuery, Problem};
 
-use crate::call::Call;
+use crate::call::{Call, stream_name};
 use crate::error::{Code, Subject};
-use crate::limits::FETCH_WAIT_MAX;
+use crate::limits::{FETCH_WAIT_MAX, LARGE_FETCH_WAIT_MAX};
 use crate::wire::*;
 
 pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchResponse, Problem> {
@@ -25,11 +25,16 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
             bytes_max: size(it.max_bytes),
         })
     });
+    let wait_max = if call.session.kept().is_empty() {
+        FETCH_WAIT_MAX
+    } else {
+        LARGE_FETCH_WAIT_MAX
+    };
     let wanted = Fetch {
         partitions: partitions.collect(),
         bytes_min: size(request.min_bytes),
         bytes_max: size(request.max_bytes),
-        wait: Duration::from_millis(size(request.max_wait_ms) as u64).min(FETCH_WAIT_MAX),
+        wait: Duration::from_millis(size(request.max_wait_ms) as u64).min(wait_max),
     };
     let fetched = call
         .broker
@@ -89,6 +94,7 @@ pub(crate) async fn list_offsets(
             index, timestamp, ..
         } in asked
         {
+            tokio::task::consume_budget().await;
             let query = match timestamp {
                 0.. => Ok(OffsetQuery::Time(timestamp)),
                 -1 => Ok(OffsetQuery::End),
@@ -137,7 +143,9 @@ pub(crate) async fn delete(
                 )
             })
             .collect();
-        let trimmed = offsets.trim(call.namespace(), &name, &starts).await;
+        let trimmed = offsets
+            .trim(call.namespace(), stream_name(&name), &starts)
+            .await;
         let partitions =
             partitions
                 .iter()

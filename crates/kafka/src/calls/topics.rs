@@ -4,6 +4,7 @@
 
 use std::collections::HashMap;
 
+use futures::{StreamExt as _, stream};
 use ticketrail_broker::{Name, StreamShape, Valid};
 use ticketrail_core::Right;
 use ticketrail_core::limits::PARTITIONS_MAX;
@@ -12,6 +13,7 @@ use ticketrail_proto::error::Problem;
 use super::configs::{reserve_configs, source};
 use crate::call::Call;
 use crate::error::{Code, Error};
+use crate::limits::TOPICS_TOGETHER;
 use crate::topics::{Configs, Shown, Topics, refusal};
 use crate::wire::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
@@ -28,14 +30,15 @@ pub(crate) async fn create(
 ) -> Result<CreateTopicsResponse, Problem> {
     reserve_configs(call, request.topics.len()).await?;
     let replication_factor = call.brokers().await?.all().len() as i16;
-    let (topics, mut response) = (Topics::read(call).await?, CreateTopicsResponse::default());
-    for (new, once) in distinct(request.topics, |it| it.name.clone()) {
+    let topics = &Topics::read(call).await?;
+    let asked = distinct(request.topics, |it| it.name.clone());
+    let results = stream::iter(asked).map(|(new, once)| async move {
         let name = new.name.clone();
         let created = async {
             once?;
-            create_one(call, &topics, new, request.validate_only).await
+            create_one(call, topics, new, request.validate_only).await
         };
-        response.topics.push(match created.await {
+        match created.await {
             Ok(created) => CreatedTopic {
                 name,
                 replication_factor,
@@ -47,55 +50,63 @@ pub(crate) async fn create(
                 error_message: error.message,
                 ..Default::default()
             },
-        });
-    }
-    Ok(response)
+        }
+    });
+    Ok(CreateTopicsResponse {
+        topics: results.buffered(TOPICS_TOGETHER).collect().await,
+        ..Default::default()
+    })
 }
 
 pub(crate) async fn delete(
     call: &Call,
     request: DeleteTopicsRequest,
 ) -> Result<DeleteTopicsResponse, Problem> {
-    let (topics, mut response) = (Topics::read(call).await?, DeleteTopicsResponse::default());
-    for (mut asked, once) in distinct(request.into_topics(), |it| {
+    let topics = &Topics::read(call).await?;
+    let asked = distinct(request.into_topics(), |it| {
         format!("{} {:?}", it.topic_id, it.name)
-    }) {
+    });
+    let results = stream::iter(asked).map(|(mut asked, once)| async move {
         let deleted = async {
             once?;
-            delete_one(call, &topics, &mut asked).await
+            delete_one(call, topics, &mut asked).await
         };
         let error = deleted.await.err().unwrap_or_default();
-        response.results.push(DeletedTopic {
+        DeletedTopic {
             name: asked.name,
             topic_id: asked.topic_id,
             error_code: error.code,
             error_message: error.message,
-        });
-    }
-    Ok(response)
+        }
+    });
+    Ok(DeleteTopicsResponse {
+        results: results.buffered(TOPICS_TOGETHER).collect().await,
+        ..Default::default()
+    })
 }
 
 pub(crate) async fn enlarge(
     call: &Call,
     request: CreatePartitionsRequest,
 ) -> Result<CreatePartitionsResponse, Problem> {
-    let (topics, mut response) = (
-        Topics::read(call).await?,
-        CreatePartitionsResponse::default(),
-    );
-    for (new, once) in distinct(request.topics, |it| it.name.clone()) {
+    let topics = &Topics::read(call).await?;
+    let asked = distinct(request.topics, |it| it.name.clone());
+    let results = stream::iter(asked).map(|(new, once)| async move {
         let enlarged = async {
             once?;
-            enlarge_one(&topics, &new, request.validate_only).await
+            enlarge_one(topics, &new, request.validate_only).await
         };
         let error = enlarged.await.err().unwrap_or_default();
-        response.results.push(EnlargedTopic {
+        EnlargedTopic {
             name: new.name,
             error_code: error.code,
             error_message: error.message,
-        });
-    }
-    Ok(response)
+        }
+    });
+    Ok(CreatePartitionsResponse {
+        results: results.buffered(TOPICS_TOGETHER).collect().await,
+        ..Default::default()
+    })
 }
 
 /// The first item for each key, with an error if the key is repeated.

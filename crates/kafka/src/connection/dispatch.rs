@@ -1,13 +1,14 @@
 //! From a frame to its handler: the gate, the memory for the request, and what ends a call early.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use ticketrail_broker::{CallKind, MessageShare, Share};
+use ticketrail_broker::{Budget, CallKind, Share};
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::timeout_at;
 
-use super::input::Frame;
+use super::input::{Frame, FrameShare};
 use super::table::{Manner, Row, TABLE, apis};
 use super::{Close, Connection};
 use crate::addresses::Addresses;
@@ -38,6 +39,10 @@ impl Connection {
             .begin(api.map_or("", |it| it.method));
         let api = supported(api, &header)?;
         if api.key == ProduceRequest::API.key {
+            let share = match share {
+                Some(FrameShare::Publish(share)) => Some(share),
+                _ => None,
+            };
             return self.produce(header, share, open).await;
         }
         self.answer_all().await?;
@@ -46,7 +51,10 @@ impl Connection {
             None => self.greet(&header, open).await?,
         }
         drop(header);
-        self.answer_all().await
+        match self.session.is_outdated.load(Ordering::Relaxed) {
+            true => Err(Close),
+            false => self.answer_all().await,
+        }
     }
 
     /// Passes the gate.
@@ -101,7 +109,7 @@ impl Connection {
         &mut self,
         row: &Row,
         header: &Header,
-        share: Option<MessageShare>,
+        share: Option<FrameShare>,
         open: OpenCall,
     ) -> Result<(), Close> {
         let kind = match row.subject {
@@ -121,11 +129,17 @@ impl Connection {
         if row.manner != Manner::Anywhere {
             Addresses::note_arrived(gateway, call.origin());
         }
-        let (running, _, memory) = decode(&call, &row.api, header.rest.len(), |max| {
+        let port = &call.session.port;
+        let budget = if waits {
+            &port.waiting_requests
+        } else {
+            &port.large_requests
+        };
+        let (running, _, memory) = decode(&call, budget, &row.api, header.rest.len(), |max| {
             (row.start)(&call, header, max)
         })
         .await?;
-        // A call that waits must not hold the budget that the acknowledgements of other protocols need.
+
         self.session.kept().extend(memory);
         drop(share);
         let problem = tokio::select! {
@@ -167,6 +181,7 @@ impl Connection {
 /// Decodes a request, and returns it with the number of its items. A large one first waits for a share that covers them and `bytes`.
 pub(super) async fn decode<T>(
     call: &Call,
+    budget: &Budget,
     api: &Api,
     bytes: usize,
     attempt: impl Fn(usize) -> Result<(T, usize), Malformed>,
@@ -180,11 +195,7 @@ pub(super) async fn decode<T>(
     }
     // The first pass only counts: a request that waits must not hold its items.
     let (_, items) = attempt(ITEMS_MAX).map_err(|why| malformed(api.method, why))?;
-    let share = call
-        .session
-        .port
-        .large_requests
-        .take(STRING_COPIES * bytes + items * ITEM_BYTES);
+    let share = budget.take(STRING_COPIES * bytes + items * ITEM_BYTES);
     let share = timeout_at(call.deadline, share).await.map_err(|_| Close)?;
     let (request, _) = attempt(items).map_err(|why| malformed(api.method, why))?;
     Ok((request, items, Some(share)))

@@ -3,7 +3,7 @@
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{CallBudgets, CallKind, MessageShare};
+use ticketrail_broker::{Budget, CallBudgets, CallKind, MessageShare, Share};
 use ticketrail_gateway::limits::{CALL_TIME_MAX, DEADLINE_DEFAULT, request_bytes_max};
 use ticketrail_gateway::listen::Accepted;
 use tokio::io::{AsyncReadExt, ReadHalf};
@@ -22,7 +22,15 @@ const LENGTH_BYTES: usize = size_of::<i32>();
 pub(super) struct Frame {
     pub(super) bytes: Bytes,
     /// A large frame has one.
-    pub(super) share: Option<MessageShare>,
+    pub(super) share: Option<FrameShare>,
+}
+
+pub(super) enum FrameShare {
+    Publish(MessageShare),
+    /// From a budget of this port: the node keeps its own for acknowledgements.
+    Other {
+        _share: Share,
+    },
 }
 
 pub(super) enum NoFrame {
@@ -38,30 +46,34 @@ pub(super) struct Input {
     frame_bytes_max: usize,
     pub(super) is_admitted: bool,
     pub(super) publishes: CallBudgets,
-    others: CallBudgets,
+    others: Budget,
     large: Option<Large>,
 }
 
 /// A large frame that is being read.
 enum Large {
     /// The future is kept, so that it keeps its place in line.
-    Waiting(BoxFuture<'static, MessageShare>, Instant),
-    Arriving(MessageShare, Instant),
+    Waiting(BoxFuture<'static, FrameShare>, Instant),
+    Arriving(FrameShare, Instant),
 }
 
 impl Input {
     pub(super) fn new(stream: ReadHalf<Accepted>, session: &Session) -> Self {
         let (limits, own) = (session.gateway.limits, &session.connection.publish);
-        // These kinds wait for their share. A frame cannot be refused before it is read.
-        let budgets = |kind| CallBudgets::new(session.gateway.admission(), kind, Some(own));
+
         Self {
             stream,
             buffer: BytesMut::new(),
             frame_bytes_max: request_bytes_max(limits.batch_bytes_max, limits.body_bytes_max)
                 .max(FRAME_BYTES_MAX),
             is_admitted: false,
-            publishes: budgets(CallKind::PublishStream),
-            others: budgets(CallKind::Consume),
+            // This kind waits for its share. A frame cannot be refused before it is read.
+            publishes: CallBudgets::new(
+                session.gateway.admission(),
+                CallKind::PublishStream,
+                Some(own),
+            ),
+            others: session.port.large_frames.clone(),
             large: None,
         }
     }
@@ -123,12 +135,22 @@ impl Input {
         }
         if self.large.is_none() {
             self.fill(SMALL_FRAME_BYTES_MAX, due).await?;
-            let budgets = match (&self.buffer[LENGTH_BYTES..]).get_i16() == ProduceRequest::API.key
-            {
-                true => self.publishes.clone(),
-                false => self.others.clone(),
+            let others = self.others.clone();
+            let share = match (&self.buffer[LENGTH_BYTES..]).get_i16() == ProduceRequest::API.key {
+                true => self
+                    .publishes
+                    .clone()
+                    .take(length)
+                    .map(FrameShare::Publish)
+                    .boxed(),
+                false => async move {
+                    FrameShare::Other {
+                        _share: others.take(length).await,
+                    }
+                }
+                .boxed(),
             };
-            self.large = Some(Large::Waiting(budgets.take(length).boxed(), due));
+            self.large = Some(Large::Waiting(share, due));
         }
         if let Some(Large::Waiting(share, due)) = &mut self.large {
             let share = timeout_at(*due, share).await.map_err(|_| NoFrame::Ended)?;

@@ -16,6 +16,7 @@ use super::output::Output;
 use super::table::refuse;
 use super::{Close, Connection};
 use crate::addresses::Addresses;
+use crate::call::NOTICES;
 use crate::calls::produce::Producing;
 use crate::error::{Error, Subject};
 use crate::limits::{
@@ -138,6 +139,11 @@ impl Connection {
                 let error = Error::of(&problem, Subject::Writing);
                 if let Some(refusal) = refuse::<ProduceRequest>(&header, &error, FREE_ITEMS_MAX) {
                     self.respond(api, &header, &*refusal);
+                } else {
+                    NOTICES.once(&format!(
+                        "records with `acks=0` are lost: {}",
+                        problem.message()
+                    ));
                 }
                 return Err(Close);
             }
@@ -146,7 +152,10 @@ impl Connection {
         let budgets = share.is_none().then(|| self.input.publishes.clone());
         let prepared = async {
             let (request, items, items_share) =
-                decode(&call, api, 0, |max| header.request::<ProduceRequest>(max)).await?;
+                decode(&call, &call.session.port.large_requests, api, 0, |max| {
+                    header.request::<ProduceRequest>(max)
+                })
+                .await?;
             let bytes = header.rest.len() + items * ITEM_BYTES;
             let share = match budgets {
                 Some(budgets) => timeout_at(call.deadline, budgets.take(bytes)).await.ok(),

@@ -67,14 +67,10 @@ impl Records {
     }
 }
 
-/// A message's ordering key, as text or as bytes.
+/// A message's ordering key, if it has one.
 #[must_use]
 pub fn key_of(message: &v1::Message) -> Option<&[u8]> {
-    let properties = message.properties.as_ref()?;
-    let bytes = properties.extra.iter().map(|extra| &extra.key[..]);
-    bytes
-        .chain([properties.group_key.as_bytes()])
-        .find(|key| !key.is_empty())
+    Some(message.properties.as_ref()?.ordering_key()).filter(|key| !key.is_empty())
 }
 
 pub(super) fn value_of(message: &v1::Message) -> Option<&[u8]> {

@@ -26,6 +26,7 @@ pub(super) fn join_group(c: &JoinGroup) -> store::JoinGroup {
         profile: Some(profile(&c.profile)),
         session_ms: c.session_ms,
         gather_ms: c.gather_ms,
+        connected_at: c.connected_at,
     }
 }
 
@@ -38,6 +39,7 @@ pub(super) fn join_group_from(c: store::JoinGroup) -> Decoded<JoinGroup> {
         profile: profile_from(c.profile)?,
         session_ms: c.session_ms,
         gather_ms: c.gather_ms,
+        connected_at: c.connected_at,
     })
 }
 
@@ -109,6 +111,7 @@ pub(super) fn commit_positions(c: &CommitPositions) -> store::CommitPositions {
         stream: c.stream.clone(),
         positions: c.positions.iter().map(position).collect(),
         idle_expiry_ms: c.idle_expiry_ms,
+        connected_at: c.connected_at,
     }
 }
 
@@ -124,6 +127,7 @@ pub(super) fn commit_positions_from(c: store::CommitPositions) -> Decoded<Commit
         stream: c.stream,
         positions: c.positions.into_iter().map(position).collect(),
         idle_expiry_ms: c.idle_expiry_ms,
+        connected_at: c.connected_at,
     })
 }
 
@@ -206,6 +210,7 @@ pub(super) fn member(row: &MemberRow) -> store::MemberRow {
         profile: Some(profile(&row.profile)),
         assignment: Bytes::copy_from_slice(&row.assignment),
         has_joined: row.has_joined,
+        connected_at: row.connected_at,
         expires_at_ms: row.expires_at.0,
     }
 }
@@ -215,6 +220,7 @@ pub(super) fn member_from(row: store::MemberRow) -> Decoded<MemberRow> {
         profile: profile_from(row.profile)?,
         assignment: row.assignment[..].into(),
         has_joined: row.has_joined,
+        connected_at: row.connected_at,
         expires_at: LeaseTime(row.expires_at_ms),
     })
 }

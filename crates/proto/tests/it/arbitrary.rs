@@ -1,5 +1,6 @@
 //! Any value that the core's types can hold, sensible or not: conversions must not care.
 
+mod kafka;
 mod labels;
 mod letters;
 mod redis;
@@ -25,6 +26,7 @@ use ticketrail_proto::stored::Origin;
 use self::letters::message_at;
 use self::settings::{changes, settings};
 
+pub(crate) use kafka::produce;
 pub(crate) use redis::push;
 pub(crate) use rows::{row, row_key};
 pub(crate) use schedules::scheduled;
@@ -189,6 +191,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         labels::command().boxed(),
         streams::command().boxed(),
         redis::command().boxed(),
+        kafka::command(),
         statuses::command().prop_union(schedules::command()).boxed(),
         consuming().boxed(),
         cluster().boxed(),

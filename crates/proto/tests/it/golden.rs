@@ -32,7 +32,7 @@ fn path(name: &str) -> PathBuf {
 }
 
 /// Compares bytes with their fixture, and returns the fixture's bytes.
-fn fixture(name: &str, bytes: &[u8]) -> Bytes {
+pub(crate) fn fixture(name: &str, bytes: &[u8]) -> Bytes {
     let path = path(name);
     if env::var_os("TICKETRAIL_WRITE_FIXTURES").is_some() && !path.exists() {
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -117,7 +117,10 @@ fn calls_are_one_command_once_all_nodes_can_read_that() {
     let (of_statuses, others): (_, Vec<_>) = samples::frequent_calls()
         .into_iter()
         .partition(is_of_statuses);
-    let (of_redis, others) = others.into_iter().partition(is_of_redis);
+    let (of_redis, others): (_, Vec<_>) = others.into_iter().partition(is_of_redis);
+    let is_of_kafka = |call: &StoredCommand| matches!(call.command, Command::Produce(_));
+    let (of_kafka, others) = others.into_iter().partition(is_of_kafka);
+    check_merged("store/command_calls_of_kafka", of_kafka);
     check_merged("store/command_calls_of_statuses", of_statuses);
     check_merged("store/command_calls", others);
     check_merged("store/command_calls_of_redis", of_redis);

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod arbitrary;
+mod batches;
 mod completeness;
 mod garbage;
 mod golden;

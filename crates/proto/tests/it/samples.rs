@@ -1,6 +1,7 @@
 //! One example of each thing that is stored or sent, every field set.
 
 mod holders;
+mod kafka;
 mod keys;
 mod labels;
 mod letters;
@@ -28,6 +29,7 @@ use ticketrail_proto::stored::{Origin, StoredCommand, encode_entry};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 
+pub(crate) use kafka::produce;
 pub(crate) use released::{commands, messages};
 pub(crate) use rows::rows;
 pub(crate) use users::act;
@@ -173,6 +175,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(redis::commands());
     all.extend(statuses::commands());
     all.extend(schedules::commands());
+    all.extend(kafka::commands());
     for (name, command) in commands_with_newer_scalars() {
         all.push((name.leak(), command, Vec::new()));
     }
@@ -225,6 +228,7 @@ pub(crate) fn frequent_calls() -> Vec<StoredCommand> {
                     | Command::SettleWithOutput(_)
                     | Command::Receive(_)
                     | Command::AcknowledgePending(_)
+                    | Command::Produce(_)
             )
         {
             calls.push(call.clone());

@@ -55,6 +55,7 @@ impl Generator {
                     .map(|_| self.new_position(model, stream))
                     .collect(),
                 idle_expiry_ms: self.dice.maybe(3, |dice| (*dice.pick(&TIMES_MS)).into()),
+                connected_at: (!self.dice.one_in(8)).into(),
             }),
         }
     }
@@ -110,6 +111,7 @@ impl Generator {
             },
             session_ms: *self.dice.pick(&TIMES_MS[1..]),
             gather_ms: *self.dice.pick(&TIMES_MS[..3]),
+            connected_at: (!self.dice.one_in(8)).into(),
         })
     }
 

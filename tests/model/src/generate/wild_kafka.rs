@@ -38,6 +38,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             profile: profile(dice).into(),
             session_ms: small(dice),
             gather_ms: small(dice),
+            connected_at: dice.below(3),
         }),
         9 => Command::SyncGroup(SyncGroup {
             group,
@@ -69,6 +70,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
                 metadata: name(dice),
             }),
             idle_expiry_ms: dice.maybe(4, number),
+            connected_at: dice.below(3),
         }),
     }
 }

@@ -108,5 +108,6 @@ fn join(id: &str, instance: Option<&str>) -> Command {
         profile: profile.into(),
         session_ms: SESSION_MS,
         gather_ms: GATHER_MS,
+        connected_at: 1,
     })
 }

@@ -101,6 +101,28 @@ impl Memberships {
         }
     }
 
+    pub(crate) fn has_newer_connection(
+        &self,
+        group: &GroupName,
+        id: &str,
+        connected_at: u64,
+    ) -> bool {
+        self.member(group, id)
+            .is_some_and(|member| member.connected_at > connected_at)
+    }
+
+    pub(crate) fn note_connection(&mut self, group: &GroupName, id: &str, connected_at: u64) {
+        let key = (group.clone(), id.into());
+        if let Some(member) = self
+            .members
+            .get_unmarked(&key)
+            .filter(|member| member.connected_at < connected_at)
+        {
+            member.connected_at = connected_at;
+            self.members.mark(&key);
+        }
+    }
+
     /// Adds or replaces a member, without any effect on its group's phase.
     pub(crate) fn put_member(&mut self, group: &GroupName, id: &str, member: MemberRow) {
         if let Some(old) = self

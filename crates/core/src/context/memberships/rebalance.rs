@@ -27,6 +27,7 @@ impl Memberships {
             assignment: before
                 .map_or_else(Arc::default, |(_, member)| Arc::clone(&member.assignment)),
             has_joined: !stays,
+            connected_at: join.connected_at,
             expires_at: now.plus_ms(join.session_ms.into()),
         };
         if let Some(replaced) = former.filter(|former| *former != id) {

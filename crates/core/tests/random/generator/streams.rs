@@ -5,7 +5,7 @@ use ticketrail_core::*;
 
 use super::{Generator, QUEUES};
 
-const STREAMS: [&str; 3] = ["s", "s", "t"];
+pub(super) const STREAMS: [&str; 3] = ["s", "s", "t"];
 const GROUPS: [&str; 3] = ["g", "g", "h"];
 
 impl Generator {
@@ -13,6 +13,7 @@ impl Generator {
     pub(crate) fn with_streams(seed: u64, wild: bool) -> Self {
         Self {
             has_streams: true,
+            has_kafka: seed % 5 < 2,
             ..Self::new(seed, wild)
         }
     }

@@ -7,7 +7,7 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::{
-    client, exchange_settings, labels, letters, mode, name, owner, repeats, rule, schedules,
+    client, exchange_settings, kafka, labels, letters, mode, name, owner, repeats, rule, schedules,
     settings, statuses, streams, tls, users,
 };
 
@@ -17,7 +17,7 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
     let number = || prop_oneof![0_u64..3, 254_u64..258, any::<u64>()];
     let at = move || (number().prop_map(QueueId), number().prop_map(Offset));
     let id = || prop_oneof![0_u128..300, any::<u128>()];
-    prop_oneof![
+    let others = prop_oneof![
         Just(RowKey::Meta),
         Just(RowKey::TlsRule),
         number().prop_map(|id| RowKey::User(UserId(id))),
@@ -68,8 +68,8 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         number().prop_map(|id| RowKey::Labels(LabelsOf::Exchange(ExchangeId(id)))),
         (number(), number())
             .prop_map(|(id, n)| RowKey::Labels(LabelsOf::Binding(ExchangeId(id), n))),
-    ]
-    .boxed()
+    ];
+    prop_oneof![3 => others, 1 => kafka::row_key()].boxed()
 }
 
 pub(super) fn reason() -> impl Strategy<Value = DeathReason> {
@@ -97,6 +97,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         users::row().boxed(),
         statuses::row(),
         schedules::row(),
+        kafka::row(),
     ]
     .boxed()
 }

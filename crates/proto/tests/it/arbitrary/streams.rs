@@ -49,12 +49,14 @@ pub(super) fn stream() -> impl Strategy<Value = StreamRow> {
 }
 
 pub(super) fn cursor() -> impl Strategy<Value = CursorRow> {
-    any::<([u64; 5], Option<u64>)>().prop_map(|(n, seeking)| CursorRow {
+    any::<([u64; 6], Option<u64>, bool)>().prop_map(|(n, seeking, has_positions)| CursorRow {
         stream: QueueId(n[0]),
         position: Offset(n[1]),
         seen_end: Offset(n[2]),
         cut_below: Offset(n[3]),
         first_fence: Fence(n[4]),
         seeking: seeking.map(Offset),
+        key_wait: [KeyWait::No, KeyWait::Waiting, KeyWait::Loaded][(n[5] % 3) as usize],
+        has_positions,
     })
 }

@@ -270,6 +270,8 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(redis::rows());
     all.extend(super::statuses::rows());
     all.extend(super::schedules::rows());
+    all.extend(super::kafka::partition_rows());
+    all.extend(super::kafka::group_rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
     all.extend(super::messages::rows());

@@ -96,6 +96,7 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             cut_below: Offset(650),
             first_fence: Fence(12),
             seeking: Some(Offset(750)),
+            ..CursorRow::default()
         }),
         ..queue_row()
     };

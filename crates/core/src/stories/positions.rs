@@ -1,0 +1,147 @@
+//! Groups that commit positions: who may commit, and their lag.
+
+use std::string::String;
+use std::vec;
+
+use crate::command::*;
+use crate::stories::memberships::*;
+use crate::stories::partitions::*;
+use crate::stories::script::*;
+use crate::stories::streams::*;
+use crate::*;
+
+fn commit(member: Option<MemberRef>, partition: u32, offset: u64) -> Command {
+    let positions = vec![NewPosition {
+        partition,
+        offset,
+        metadata: String::new(),
+    }];
+    Command::CommitPositions(CommitPositions {
+        group: g(),
+        member,
+        stream: "s".into(),
+        positions,
+        idle_expiry_ms: None,
+        connected_at: 0,
+    })
+}
+
+#[test]
+fn only_a_member_of_the_newest_generation_commits() {
+    let mut script = stable();
+    assert_eq!(
+        script.refused(commit(None, 0, 1)),
+        MemberRefusal::Unknown.into()
+    );
+    script.run(join("c", None));
+    assert_eq!(
+        script.run(commit(Some(member("a", 1)), 0, 1)),
+        Outcome::Done
+    );
+    assert!(matches!(
+        script.refused(seek("g", 0)),
+        Rejection::QueueInUse { consumers: 3, .. }
+    ));
+    script.pass(10_000);
+    for (id, generation, refusal) in [
+        ("a", 1, MemberRefusal::Unknown),
+        ("b", 1, MemberRefusal::OtherGeneration),
+        ("c", 2, MemberRefusal::Rebalancing),
+    ] {
+        assert_eq!(
+            script.refused(commit(Some(member(id, generation)), 0, 2)),
+            refusal.into()
+        );
+    }
+    script.run(sync("c", 2));
+    assert_eq!(
+        script.run(commit(Some(member("c", 2)), 0, 2)),
+        Outcome::Done
+    );
+}
+
+#[test]
+fn the_lag_follows_commits_cuts_and_seeks() {
+    let mut script = topic(2, for_ever());
+    script.produce(batch(0, 10));
+    script.produce(batch(1, 10));
+    // Each step with the lag, the oldest pending offset, and the counts of acknowledged and cut messages.
+    for (command, expected) in [
+        (commit(None, 1, 4), [6, 14, 0, 0]),
+        (commit(None, 0, 2), [14, 2, 0, 0]),
+        (trim(0, 5), [11, 5, 0, 3]),
+        (commit(None, 0, 99), [6, 14, 5, 3]),
+        (seek("g", 8), [12, 8, 5, 3]),
+    ] {
+        script.run(command);
+        let QueueView {
+            group: Some(group),
+            counters,
+            ..
+        } = script.queue(&of_s("g"))
+        else {
+            panic!()
+        };
+        assert_eq!(
+            [
+                group.lag,
+                group.oldest_pending_offset.0,
+                counters.acknowledged,
+                counters.cut
+            ],
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_group_either_leases_or_has_positions() {
+    let mut script = Script::with_stream(for_ever(), &["g"]);
+    assert!(matches!(
+        script.refused(commit(None, 0, 0)),
+        Rejection::WrongGroupType {
+            has_positions: false,
+            ..
+        }
+    ));
+    let mut script = topic(1, for_ever());
+    script.run(commit(None, 0, 0));
+    let (g, pause) = (
+        of_s("g"),
+        QueueChanges {
+            paused: Some(true),
+            ..QueueChanges::default()
+        },
+    );
+    for command in [
+        receive(&g, 1, "a"),
+        attach(&g, 1, 1),
+        update(&g, pause),
+        group("g", StreamPosition::Latest, QueueSettings::default()),
+    ] {
+        assert!(matches!(
+            script.refused(command),
+            Rejection::WrongGroupType {
+                has_positions: true,
+                ..
+            }
+        ));
+    }
+}
+
+#[test]
+fn a_request_from_an_old_connection_undoes_nothing() {
+    let mut script = stable();
+    let on = |connected_at, offset| match commit(Some(member("b", 1)), 0, offset) {
+        Command::CommitPositions(commit) => Command::CommitPositions(CommitPositions {
+            connected_at,
+            ..commit
+        }),
+        _ => unreachable!(),
+    };
+    script.run(on(9, 900));
+    for late in [on(0, 100), join("b", Some("pod")), join("b0", Some("pod"))] {
+        assert_eq!(script.refused(late), MemberRefusal::OldConnection.into());
+    }
+    assert_eq!(script.run(on(9, 100)), Outcome::Done);
+}
