@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ticketrail_broker::{Credentials, NewUser, RequestedSecret, SecretRequest, Source, Valid};
-use ticketrail_core::version::ACCESS_KEYS;
+use ticketrail_core::version::{ACCESS_KEYS, RELEASE_0_3_0};
 use ticketrail_core::{DeadLetter, Permission, QueueSettings, Right};
 use ticketrail_proto::error::Reason;
 
@@ -83,4 +83,21 @@ async fn no_access_key_is_written_before_the_cluster_is_upgraded() {
     let problem = added.err().unwrap();
     assert_eq!(problem.reason(), Reason::NotYet);
     assert!(problem.message().contains("an access key"), "{problem:?}");
+}
+
+/// An older node compares the whole verifier with the secret's hash.
+#[tokio::test]
+async fn no_keys_for_scram_are_written_before_the_cluster_is_upgraded() {
+    let node = Node::start_knowing(RELEASE_0_3_0).await;
+    log_in_new_user(&node, "shop", &[]).await;
+    let user = node.broker.user("shop", soon()).await.unwrap();
+    assert_eq!(user.secrets[0].verifier.len(), 32);
+    let password = node.broker.valid(SecretRequest {
+        kind: RequestedSecret::ScramPassword("correct horse".to_owned()),
+        valid_for_ms: None,
+    });
+    let added = node.broker.add_secret("shop", &password, None, soon());
+    let problem = added.await.err().unwrap();
+    assert_eq!(problem.reason(), Reason::NotYet);
+    assert!(problem.message().contains("SCRAM"), "{problem:?}");
 }
