@@ -343,6 +343,12 @@ fn not_void(done: &Counts, seeds: u64) {
         ),
         ("published occurrences", done.occurrences, 1),
         ("skipped occurrences", done.occurrences_skipped, 1),
+        ("record batches", done.batches, 3),
+        ("fetched records", done.records_fetched, 5),
+        ("leased records", done.records_leased, 5),
+        ("loaded keys", done.keys_loaded, 3),
+        ("assignments of partitions", done.assignments, 1),
+        ("commits of positions", done.commits, 1),
         ("leaders", done.leaders, 2),
         ("crashes", done.crashes, 1),
     ];
@@ -414,6 +420,17 @@ fn not_void(done: &Counts, seeds: u64) {
             done.cancelled_waiting,
         ),
         ("messages cancelled in flight", done.cancelled_in_flight),
+        ("plain batches stored again", done.batches_stored_again),
+        ("idempotent batches that came again", done.batches_repeated),
+        ("batches in snapshots", done.batches_sent),
+        ("batches read after a compaction", done.batches_compacted),
+        ("cuts by a trim of partitions", done.cut_by_trim),
+        ("fetches of trimmed offsets", done.fetches_of_trimmed),
+        ("commits of older generations", done.stale_commits),
+        ("commits from old connections", done.late_commits),
+        ("expired members of a group", done.group_members_expired),
+        ("rebalances that timed out", done.group_members_late),
+        ("replaced static members", done.group_members_replaced),
     ];
     for (what, times) in reached_by_some {
         assert!(

@@ -196,6 +196,40 @@ pub struct Counts {
     pub occurrences: u64,
     /// Steps that skipped occurrences.
     pub occurrences_skipped: u64,
+    /// Record batches that were stored.
+    pub batches: u64,
+    /// Of these, repetitions by a producer that is not idempotent.
+    pub batches_stored_again: u64,
+    /// Idempotent batches recognized as stored before.
+    pub batches_repeated: u64,
+    /// Entries with batches in snapshots, compared.
+    pub batches_sent: u64,
+    /// Reads of compacted entries with batches, compared.
+    pub batches_compacted: u64,
+    /// Records that were fetched from partitions.
+    pub records_fetched: u64,
+    /// Records that came to the worker of a group that leases.
+    pub records_leased: u64,
+    /// Keys of records that a leader loaded.
+    pub keys_loaded: u64,
+    /// Cuts of a stream by a trim of its partitions.
+    pub cut_by_trim: u64,
+    /// Fetches of an offset that was trimmed.
+    pub fetches_of_trimmed: u64,
+    /// Assignments that came to members of a group.
+    pub assignments: u64,
+    /// Commits of positions that were confirmed.
+    pub commits: u64,
+    /// Commits that were tried after their generation.
+    pub stale_commits: u64,
+    /// Commits that were refused, since one on a newer connection had overtaken them.
+    pub late_commits: u64,
+    /// Members of a group whose session expired.
+    pub group_members_expired: u64,
+    /// Generations that began without some members.
+    pub group_members_late: u64,
+    /// Static members that restarted without a rebalance.
+    pub group_members_replaced: u64,
     /// What happened to messages between the nodes.
     pub carried: Carried,
     /// Faults, by name.
@@ -235,7 +269,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 98] {
+    fn numbers(&mut self) -> [&mut u64; 115] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -330,6 +364,23 @@ impl Counts {
             &mut self.cancelled_in_flight,
             &mut self.occurrences,
             &mut self.occurrences_skipped,
+            &mut self.batches,
+            &mut self.batches_stored_again,
+            &mut self.batches_repeated,
+            &mut self.batches_sent,
+            &mut self.batches_compacted,
+            &mut self.records_fetched,
+            &mut self.records_leased,
+            &mut self.keys_loaded,
+            &mut self.cut_by_trim,
+            &mut self.fetches_of_trimmed,
+            &mut self.assignments,
+            &mut self.commits,
+            &mut self.stale_commits,
+            &mut self.late_commits,
+            &mut self.group_members_expired,
+            &mut self.group_members_late,
+            &mut self.group_members_replaced,
             &mut self.carried.sent,
             &mut self.carried.lost,
             &mut self.carried.duplicated,

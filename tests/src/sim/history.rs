@@ -9,12 +9,12 @@ use ticketrail_broker::NewMessage;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
 use ticketrail_core::version::{
-    KEYS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, SESSION_MODES, STATUSES, STREAMS,
+    KEYS, PARTITIONS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, SESSION_MODES, STATUSES, STREAMS,
 };
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
 };
-use ticketrail_proto::stored::decode_bodies;
+use ticketrail_proto::stored::{decode_bodies, may_have_batches};
 use ticketrail_raft::{AppliedEntry, Replaced};
 use ticketrail_storage::StorageError;
 use tokio::time::Instant;
@@ -22,12 +22,14 @@ use tokio::time::Instant;
 use super::clients::{DEAD_ID, WORK_ID, neighbour};
 use super::counts::Counts;
 use super::invariants::{
-    DeadLetters, Delivered, Deliveries, Gone, Memberships, Payloads, Redeliveries, Replay,
-    Replicas, ReplicatedTime, Statuses, Violation, Writes, conserved, not_dropped,
+    DeadLetters, Delivered, Deliveries, Gone, Memberships, Partition, Payloads, Redeliveries,
+    Replay, Replicas, ReplicatedTime, Statuses, Violation, Writes, conserved, message_at,
+    not_dropped,
 };
 use super::network::Reachable;
 use super::statuses::StatusLedger;
 use super::streams::StreamRecord;
+use super::topic::TopicRecord;
 use crate::model::key_order::KeyOrder;
 
 /// The version of the state machine that brought exchanges and priorities, times and limits, and work on dead letters.
@@ -70,6 +72,7 @@ struct Record {
     memberships: Memberships,
     payloads: Payloads,
     stream: StreamRecord,
+    topic: TopicRecord,
     ledger: StatusLedger,
     key_order: KeyOrder,
 }
@@ -97,6 +100,7 @@ impl History {
             memberships: Memberships::default(),
             payloads: Payloads::default(),
             stream: StreamRecord::new(),
+            topic: TopicRecord::default(),
             ledger: StatusLedger::default(),
             key_order: KeyOrder::default(),
         };
@@ -192,6 +196,11 @@ impl History {
         self.lock().version >= STATUSES
     }
 
+    /// The same for partitions and groups with members.
+    pub(crate) fn has_partitions(&self) -> bool {
+        self.lock().version >= PARTITIONS
+    }
+
     /// Tells the invariant of statuses something, or asks it.
     pub(crate) fn statuses<T>(&self, tell: impl FnOnce(&mut Statuses) -> T) -> T {
         tell(&mut self.lock().ledger.statuses)
@@ -205,6 +214,26 @@ impl History {
     /// Tells the invariants of the stream something, or asks them.
     pub(crate) fn stream<T>(&self, tell: impl FnOnce(&mut StreamRecord) -> T) -> T {
         tell(&mut self.lock().stream)
+    }
+
+    /// The same for the topic.
+    pub(crate) fn topic<T>(&self, tell: impl FnOnce(&mut TopicRecord) -> T) -> T {
+        tell(&mut self.lock().topic)
+    }
+
+    /// The same for one of its partitions.
+    pub(crate) fn partition<T>(&self, number: u32, tell: impl FnOnce(&mut Partition) -> T) -> T {
+        self.topic(|topic| tell(&mut topic.partitions[number as usize]))
+    }
+
+    /// Notes what the invariant of a partition says.
+    pub(crate) fn check_partition(
+        &self,
+        number: u32,
+        check: impl FnOnce(&mut Partition) -> Result<(), Violation>,
+    ) {
+        let checked = self.partition(number, check);
+        self.must(checked.map_err(|what| format!("partition {number}: {what}")));
     }
 
     /// A client got these bytes as those of a message.
@@ -329,6 +358,10 @@ impl History {
         let checked = {
             let mut record = self.lock();
             record.counts.bodies_sent += bodies.len() as u64;
+            let with_batches = bodies
+                .iter()
+                .filter(|(_, payload)| may_have_batches(payload));
+            record.counts.batches_sent += with_batches.count() as u64;
             let mut sent = bodies.iter();
             sent.try_for_each(|(index, payload)| record.payloads.check(*index, payload))
         };
@@ -367,9 +400,13 @@ impl History {
                 return self.violation(format!("n{} has no body of {what}: {error}", node.id));
             }
         };
+        if may_have_batches(&payload) {
+            let checked = self.lock().read_batches(body.position.index, &payload);
+            self.must(checked.map_err(|what| format!("on n{}, {what}", node.id)));
+        }
         let found = decode_bodies(payload)
             .ok()
-            .and_then(|bodies| Some(bodies.get(body.position.place, body.item)?.message.clone()));
+            .and_then(|bodies| message_at(&bodies, body.position.place, body.item));
         if found.is_none() || stored != found {
             let n = node.id;
             self.violation(format!(
@@ -433,6 +470,12 @@ impl History {
             waited_for_key: replay.reached("waits for its key"),
             recalled: replay.reached("lease recalled"),
             held_keys: replay.reached("key held by its head"),
+            batches_repeated: replay.reached("duplicate batch"),
+            keys_loaded: replay.reached("key loaded"),
+            cut_by_trim: replay.reached("cut by a trim of partitions"),
+            group_members_expired: replay.reached("member expired"),
+            group_members_late: replay.reached("generation begins without the late members"),
+            group_members_replaced: replay.reached("static member replaced without a rebalance"),
             ..record.counts.clone()
         };
         (
@@ -500,6 +543,8 @@ impl Record {
         self.gone(applied.events);
         self.stream.committed(state, applied, &self.last_fences)?;
         self.granted(applied)?;
+        self.topic
+            .committed(state, applied, (&mut self.writes, &mut self.counts))?;
         let kept = (&mut self.writes, &mut self.counts);
         self.ledger
             .committed(applied, state.wall_now(), &self.last_fences, kept)?;
@@ -508,6 +553,12 @@ impl Record {
         state
             .queues_in_order(None)
             .try_for_each(|queue| conserved(index, &queue))
+    }
+
+    /// An entry with batches was read from a disk. They must be the same byte for byte, not only in their records.
+    fn read_batches(&mut self, index: u64, payload: &Bytes) -> Result<(), Violation> {
+        self.counts.batches_compacted += u64::from(self.payloads.is_compacted(index, payload));
+        self.payloads.check(index, payload)
     }
 
     /// The id of a request is known for some minutes, and clocks leap by an hour: perhaps between two tries.

@@ -28,5 +28,6 @@ mod snapshots;
 mod statuses;
 mod streams;
 pub mod succession;
+mod topic;
 mod unreachable;
 mod world;

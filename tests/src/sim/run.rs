@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 
 use super::clients::{
     COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, reports,
-    streams,
+    streams, topic,
 };
 use super::counts::Counts;
 use super::dice::Dice;
@@ -43,11 +43,12 @@ const AGREEMENT: Duration = Duration::from_secs(40);
 const DRAIN: Duration = Duration::from_secs(60);
 
 /// Namespaces that have invariants of their own, and keep their messages.
-const APART: [&str; 4] = [
+const APART: [&str; 5] = [
     streams::NAMESPACE,
     orders::NAMESPACE,
     connections::NAMESPACE,
     reports::NAMESPACE,
+    topic::NAMESPACE,
 ];
 
 /// What is simulated.
@@ -59,6 +60,7 @@ pub struct Options {
     pub nodes: u64,
     /// How many clients in the default namespace. One more works in a second one, some on a stream in a third one, some
     /// with keys and transactions in a fourth one, some with bound sessions in a fifth one, and some with results and schedules in a sixth one.
+    /// With an odd seed, some work on a stream with partitions in a seventh one.
     pub clients: u64,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
@@ -176,6 +178,11 @@ async fn simulate(options: Options) -> Arc<History> {
     if has_snapshots && options.planted.is_none() {
         let violation = "not all reports end, or a schedule does not catch up";
         apart.push((tokio::spawn(reports::run(&mut next_client)), violation));
+        // Half of the seeds save the time. The odd ones begin with a version that has streams.
+        if !options.seed.is_multiple_of(2) {
+            let violation = "the groups of the topic do not become stable, or do not catch up";
+            apart.push((tokio::spawn(topic::run(&mut next_client)), violation));
+        }
     }
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);

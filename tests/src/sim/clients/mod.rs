@@ -15,6 +15,7 @@ pub(crate) mod reports;
 mod routing;
 mod settling;
 pub(crate) mod streams;
+pub(crate) mod topic;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -59,12 +60,14 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const ANSWER_WAIT: Duration = Duration::from_millis(200);
 
 /// Refusals that no trouble explains.
-const MIXED_UP: [Reason; 5] = [
+const MIXED_UP: [Reason; 7] = [
     Reason::AlreadyExists,
     Reason::InvalidField,
     Reason::NamespaceNotFound,
+    Reason::OutOfSequence,
     Reason::QueueNotFound,
     Reason::RequestIdReused,
+    Reason::UnknownProducer,
 ];
 
 /// What became of a call.

@@ -3,13 +3,16 @@
 
 mod conservation;
 mod deliveries;
+mod generations;
 mod given_up;
 mod groups;
 mod invoices;
 mod memberships;
 mod occurrences;
 mod offsets;
+mod partitions;
 mod payloads;
+mod record_keys;
 mod redeliveries;
 mod replay;
 mod replicas;
@@ -21,13 +24,16 @@ mod writes;
 
 pub use conservation::conserved;
 pub use deliveries::{DeadLetters, Delivered, Deliveries};
+pub use generations::{Generations, Positions, positions_kept};
 pub use given_up::not_dropped;
 pub use groups::{Groups, Progress};
 pub use invoices::{Order, invoiced_once_in_order};
 pub use memberships::Memberships;
 pub use occurrences::{INTERVAL_MS, Occurrences};
 pub use offsets::Offsets;
-pub use payloads::Payloads;
+pub use partitions::{Batches, Partition};
+pub use payloads::{Payloads, message_at};
+pub use record_keys::RecordKeys;
 pub use redeliveries::Redeliveries;
 pub use replay::{Gone, Replay};
 pub use replicas::Replicas;

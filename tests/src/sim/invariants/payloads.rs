@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use ticketrail_proto::stored::decode_bodies;
+use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
+use ticketrail_proto::stored::{Bodies, decode_bodies};
 
 use super::Violation;
 
@@ -21,6 +22,12 @@ impl Payloads {
         self.committed.insert(index, payload);
     }
 
+    /// Whether compaction has changed an entry that was read as these bytes.
+    #[must_use]
+    pub fn is_compacted(&self, index: u64, read: &Bytes) -> bool {
+        self.committed.get(&index) != Some(read)
+    }
+
     /// These bytes were read as the body of an entry; compaction may have left messages out.
     ///
     /// # Errors
@@ -35,29 +42,33 @@ impl Payloads {
     }
 }
 
-/// Whether what was read has messages of this payload at their places, and none other there.
+/// Whether what was read has messages or batches of this payload at their places, and none other there.
 fn is_part(payload: &Bytes, read: &Bytes) -> bool {
     let (Ok(whole), Ok(part)) = (decode_bodies(payload.clone()), decode_bodies(read.clone()))
     else {
         return false;
     };
-    let mut kept = 0;
-    for place in 0..COMMANDS_MAX {
-        for item in 0.. {
-            let Some(message) = whole.get(place, item) else {
-                break;
-            };
-            match part.get(place, item) {
-                Some(found) if found != message => return false,
-                found => kept += u32::from(found.is_some()),
-            }
-        }
-    }
-    kept > 0
+    let has_messages = part
+        .iter()
+        .all(|(place, item, kept)| match whole.get(place, item) {
+            Some(published) => published == kept,
+            None => message_at(&whole, place, item).as_ref() == Some(kept.message),
+        });
+    let has_batches = part
+        .batches()
+        .all(|(place, stream, batch)| whole.batch(place) == Some((stream, batch)));
+    has_messages && has_batches && !part.is_empty()
 }
 
-/// Commands of an entry at most, as the proposer drains them.
-const COMMANDS_MAX: u32 = 512;
+/// A message of a publish, or a record of a batch in the form of a message.
+#[must_use]
+pub fn message_at(bodies: &Bodies, place: u32, item: u32) -> Option<Bytes> {
+    let Some((_, batch)) = bodies.batch(place) else {
+        return Some(bodies.get(place, item)?.message.clone());
+    };
+    let messages = batch.unpack(UNPACKED_BYTES_MAX).ok()?.messages().ok()?;
+    messages.into_iter().nth(item as usize)
+}
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -46,6 +46,14 @@ impl Writes {
         if previous.is_some_and(|previous| !self.id_of.contains_key(previous)) {
             return Err(format!("message {id} overtook the one sent before it"));
         }
+        self.got_id(id, message)
+    }
+
+    /// The log gives an id to a message, or to a record of a batch. Batches have their own rules for order and repetition.
+    ///
+    /// # Errors
+    /// The id was given before.
+    pub fn got_id(&mut self, id: MessageId, message: Bytes) -> Result<(), Violation> {
         if self.stored.insert(id, message).is_some() {
             return Err(format!("message id {id} was given twice"));
         }
