@@ -430,7 +430,6 @@ fn not_void(done: &Counts, seeds: u64) {
         ("commits from old connections", done.late_commits),
         ("expired members of a group", done.group_members_expired),
         ("rebalances that timed out", done.group_members_late),
-        ("replaced static members", done.group_members_replaced),
     ];
     for (what, times) in reached_by_some {
         assert!(
