@@ -212,7 +212,7 @@ pub struct Counts {
     pub records_leased: u64,
     /// Keys of records that a leader loaded.
     pub keys_loaded: u64,
-    /// Cuts of a stream by a trim of its partitions.
+    /// Records that a stream cut because its partitions were trimmed.
     pub cut_by_trim: u64,
     /// Fetches of an offset that was trimmed.
     pub fetches_of_trimmed: u64,
