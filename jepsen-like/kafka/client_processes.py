@@ -11,7 +11,7 @@ from pathlib import Path
 from support.threads import STALL_MAX_S
 from topic_history import Commit, History, Placed, Position
 
-WORK_S = 0.2  # between a member's poll and its commit
+WORK_S = 0.4  # between a member's poll and its commit
 
 
 def placed(text: str) -> Placed:

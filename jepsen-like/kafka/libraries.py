@@ -17,7 +17,7 @@ RDKAFKA_TIMEOUTS = {
     "metadata.max.age.ms": 900_000,  # the default, which would else follow the line above
 }
 JAVA_TIMEOUTS = TIMEOUTS | {"socket.connection.setup.timeout.ms": 3000}
-SESSION = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
+SESSION = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000}
 LARGE_POLLS = {"max.poll.records": 10_000}
 
 
@@ -48,4 +48,4 @@ def libraries(folder: Path) -> list[Library]:
 
 
 def idempotent(codec: str) -> dict[str, object]:
-    return {"enable.idempotence": "true", "compression.type": codec, "linger.ms": 5}
+    return {"enable.idempotence": "true", "compression.type": codec, "linger.ms": 50}

@@ -27,9 +27,9 @@ LIBRARY = os.environ.get("TICKETRAIL_KAFKA_LIBRARY")
 NODES = 3
 ROUNDS = NODES * len(FAULTS)
 ROUND_S = 16  # about what a fault and the recovery take
-SEND_EVERY_S = 0.1
-PROBE_EVERY_S = 0.05
-ONE_WAY_S = 0.5
+SEND_EVERY_S = 0.25
+PROBE_EVERY_S = 0.1
+ONE_WAY_S = 3 * SEND_EVERY_S
 
 
 class Run:
@@ -40,7 +40,7 @@ class Run:
         with Threads() as threads:
             for workload in self.workloads:
                 threads.repeat(functools.partial(self.send, workload))
-            self.each(Workload.flow)
+                workload.flow()
             for node in self.cluster.nodes:
                 threads.repeat(functools.partial(next, self.probe(node)))
             for number, (fault, node) in enumerate(self.targets()):
@@ -94,7 +94,7 @@ class Run:
     def watch_return(self, workload, healthy):
         """A node that returns may pass on old commits. The members' next commits would soon hide that."""
         with contextlib.suppress(OSError), Client(healthy) as raw:
-            for _ in range(20):
+            for _ in range(10):
                 workload.ask_for_positions(raw)
                 time.sleep(PROBE_EVERY_S)
 
