@@ -90,6 +90,8 @@ class Suite:
                     command, cwd=folder, env=env, stdout=file, stderr=file, timeout=TEST_SECONDS_MAX, check=True
                 )
             except subprocess.SubprocessError as error:
+                # A repetition must not overwrite it.
+                log = log.replace(log.with_suffix(".failed"))
                 print(f"{log}: {error}", *log.read_text(errors="replace").splitlines()[-FAILURE_LINES:], sep="\n")
                 return "failed"
         passed = rf"\[ {subtest}:.*: PASS" if subtest else f"Test {test} PASSED"

@@ -19,8 +19,8 @@ QUICK = [
     "test_consumer_integration.py::test_kafka_consumer__offset_commit_resume",
     "test_consumer_integration.py::test_kafka_consumer_max_bytes_one_msg",
     "test_consumer_integration.py::test_kafka_consumer_offsets_for_time",
-    "test_producer_integration.py::test_end_to_end",
-    "test_producer_integration.py::test_idempotent_producer_max_in_flight",
+    "test_producer_integration.py::test_end_to_end[zstd]",
+    "test_producer_integration.py::test_idempotent_producer_max_in_flight[5]",
 ]
 
 
