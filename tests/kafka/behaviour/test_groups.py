@@ -109,6 +109,17 @@ def test_a_silent_member_is_removed_after_its_session_timeout(member, instance):
 
 
 @pytest.mark.slow
+def test_commits_keep_a_session_alive_without_heartbeats(member):
+    busy, silent = form(member(session_timeout_ms=3000), member(session_timeout_ms=8000))
+
+    def has_outlived_the_other():
+        assert busy.commit(1) == 0
+        return silent.id not in [one.member_id for one in busy.raw.describe_group(busy.group).members]
+
+    wait_for(has_outlived_the_other)
+
+
+@pytest.mark.slow
 def test_a_join_outwaits_its_own_session_for_a_member_that_does_not_join_again(member):
     (busy,) = form(member(rebalance_timeout_ms=9000))
     new, began = member(rebalance_timeout_ms=1000, session_timeout_ms=6000), time.monotonic()

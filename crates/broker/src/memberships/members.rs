@@ -221,6 +221,25 @@ impl AuthorizedBroker {
         Ok((row, own))
     }
 
+    /// Renews the session of a member that commits, if half of it has passed. Its heartbeats may wait behind many commits on its connection.
+    pub(super) async fn renew_if_overdue(
+        &self,
+        group: &GroupName,
+        member: &MemberRef,
+        deadline: Instant,
+    ) -> Result<(), GroupError> {
+        let overdue = self.replica().with_state(|state: &State| {
+            let (_, own) = state.current_member(group, member).ok()?;
+            let half_ms = u64::from(own.profile.session_timeout_ms / 2);
+            (own.expires_at < state.lease_now().plus_ms(LEASE_STEP_MS_MAX + half_ms))
+                .then(|| Arc::clone(&own.profile))
+        });
+        match overdue {
+            Some(profile) => self.renew(group, &member.id, &profile, deadline).await,
+            None => Ok(()),
+        }
+    }
+
     async fn renew(
         &self,
         group: &GroupName,

@@ -35,6 +35,10 @@ impl AuthorizedBroker {
             self.log().read_barrier(deadline).await?;
             self.check_not_foreign(right, &commit.group)?;
         }
+        if let Some(member) = &commit.member {
+            self.renew_if_overdue(&commit.group, member, deadline)
+                .await?;
+        }
         let look = |state: &State| {
             let stream = state.find_stream_id(&commit.group.namespace, &commit.stream);
             (
