@@ -10,7 +10,8 @@ from batches import CODECS, TIME_MS, Record, batch, encode, numbers, sized, vari
 from members import Member, form
 from raw import PATIENCE_MS, Error, frame, ok
 
-GROWTH_MAX = 64 << 20
+# The batches that a node unpacks at one time may take 64 MiB, in buffers that grow by doubling.
+GROWTH_MAX = 128 << 20
 MOST = 2**31 - 1
 GOOD = batch([b"a", b"b"])
 FIRST = encode(Record(b"a"), 0)
@@ -131,7 +132,7 @@ def test_times_at_their_limits_break_no_reader(raw, client, topic):
 @pytest.mark.parametrize("codec", ["gzip", "zstd"])
 def test_batches_that_unpack_to_a_thousand_times_their_size_are_refused(connect, node, topic, codec):
     size = 20 << 20
-    bomb, senders = batch([bytes(size)], codec), [connect(node) for _ in range(16)]
+    bomb, senders = batch([bytes(size)], codec), [connect(node) for _ in range(48)]
     assert 1000 * len(bomb) < size
     for raw in senders:
         raw.send_produce(topic, {0: bomb})
