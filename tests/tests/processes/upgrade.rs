@@ -7,10 +7,11 @@ mod letters;
 pub(crate) mod old_program;
 mod secure;
 mod small_calls;
+mod topics;
 
 use std::time::Duration;
 
-use ticketrail_core::version::{CREATION_TIMES, STATE_VERSION};
+use ticketrail_core::version::{CREATION_TIMES, STATE_VERSION, STREAMS};
 use ticketrail_proto::v1::{GetQueueRequest, SettleKind, SettleOutcome};
 use ticketrail_tests::cluster::checks::{agreed, all_acknowledged};
 use ticketrail_tests::cluster::consumer::{receive, settle};
@@ -21,6 +22,7 @@ use ticketrail_tests::release::Release;
 
 use self::old_program::OldProgram;
 use self::small_calls::SmallCalls;
+use self::topics::OldStream;
 use crate::number;
 use crate::rolling::load::{Load, QUEUE, QUIET_QUEUE};
 use crate::tls::rollout::{OldPrograms, Rollout};
@@ -83,7 +85,7 @@ async fn is_refused(cluster: &Cluster, id: NodeId, release: Release, because: &[
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs Python, and the program of the newest release: tests/released.sh"]
+#[ignore = "needs Python, kcat, and the program of the newest release: tests/released.sh"]
 async fn a_cluster_of_the_newest_release_is_upgraded_while_it_works() {
     upgrade_from(Release::NEWEST).await;
 }
@@ -139,8 +141,19 @@ async fn upgrade_from(release: Release) {
         false => SmallCalls::default(),
     };
     small_calls.flow("before").await;
+    let mut stream = match release.state_version >= STREAMS {
+        true => Some(OldStream::create(&cluster).await),
+        false => None,
+    };
     let ids = cluster.ids();
     for (done, id) in ids.iter().enumerate() {
+        if let Some(stream) = &mut stream {
+            stream.publish(&cluster).await;
+            // The first node gets the old program again.
+            if done > 0 {
+                stream.open_port(&cluster, *id);
+            }
+        }
         change_program(&cluster, *id, Program::Product).await;
         load.flows(&cluster, "with a node upgraded").await;
         small_calls.flow("with a node upgraded").await;
@@ -187,6 +200,9 @@ async fn upgrade_from(release: Release) {
         .await;
     }
     small_calls.flow("at the new version").await;
+    if let Some(stream) = stream {
+        stream.is_a_topic(&cluster).await;
+    }
     // They connect without TLS, which the cluster is about to require.
     small_calls.finish(&cluster).await;
     let said = cluster.ok(&["cluster", "status"]).await;
