@@ -69,6 +69,7 @@ def write_and_delete(raw, megabytes):
     ok(raw.delete(topic))
 
 
+@pytest.mark.slow
 def test_records_sequences_and_groups_outlive_the_leader(new_cluster, connect):
     cluster = new_cluster(3)
     shop = Shop(cluster, connect(leader := cluster.leader()))

@@ -30,7 +30,7 @@ class PinnedClient(Client):
         super().send(call, version, **fields)
 
 
-@pytest.mark.parametrize("version", range(NEWEST + 1))
+@pytest.mark.parametrize("version", [0, *(pytest.param(n, marks=pytest.mark.slow) for n in range(1, NEWEST)), NEWEST])
 def test_all_calls(cluster, node, name, group, version):
     with PinnedClient(node, version) as raw:
         greet(raw, cluster)
