@@ -77,7 +77,7 @@ type Group struct {
 	// It is a group of Kafka's consumers, which commit a position in each partition. Its `lag` counts the messages from these positions
 	// on, and `stats.consumers` counts its members. Since release 0.4.0, as are the following fields.
 	HasPositions bool `protobuf:"varint,16,opt,name=has_positions,json=hasPositions,proto3" json:"has_positions,omitempty"`
-	// The partitions in which it has a position, in ascending order. Only in responses of GetGroup.
+	// All partitions of the stream, in ascending order. Only in responses of GetGroup.
 	Positions []*PartitionPosition `protobuf:"bytes,17,rep,name=positions,proto3" json:"positions,omitempty"`
 	// The first 1,000 of its members, including those that read only other streams. Only in responses of GetGroup.
 	Members []*GroupMember `protobuf:"bytes,18,rep,name=members,proto3" json:"members,omitempty"`
@@ -258,13 +258,13 @@ type PartitionPosition struct {
 
 	// The partition, from 0.
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
-	// The committed offset: that of the next record to read. A consumer may commit one that is out of range.
+	// The committed offset: that of the next record to read, or -1 before the first commit. A consumer may commit one that is out of range.
 	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	// The offset of the partition's oldest record.
 	FirstOffset uint64 `protobuf:"varint,3,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// The offset that the partition's next record gets.
 	EndOffset uint64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// The number of retained records from `offset` on.
+	// The number of retained records from `offset` on; 0 before the first commit.
 	Lag uint64 `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`
 }
 

@@ -17,13 +17,13 @@ export function partitionTable({ positions, members }) {
   return [
     plainTable("partitions", [
       ["Partition", "number", (one) => String(one.partition)],
-      ["Position", "number", (one) => [count(one.offset), (one.offset < one.first_offset || one.offset > one.end_offset) && h("small", {}, " out of range")]],
+      ["Position", "number", (one) => one.offset < 0 ? "no commit" : [count(one.offset), (one.offset < one.first_offset || one.offset > one.end_offset) && h("small", {}, " out of range")]],
       ["End", "number", (one) => count(one.end_offset)],
-      ["Lag", "number", (one) => count(one.lag)],
+      ["Lag", "number", (one) => one.offset < 0 ? "–" : count(one.lag)],
       ["Member", null, (one) => named(readers.get(one.partition) ?? "–")],
     ], shown),
     h("p", { class: "note" }, isCut && `These ${PARTITIONS_SHOWN_MAX} of ${count(positions.length)} partitions have the most lag. `,
-      "Each partition has its own offsets. A partition appears here, and counts for the lag, after the group's first commit in it."),
+      "Each partition has its own offsets. A partition counts for the lag only after the group's first commit in it."),
   ];
 }
 

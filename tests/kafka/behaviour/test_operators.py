@@ -116,7 +116,8 @@ def test_group_show_has_the_partitions_and_members(cluster, node, topic, behind)
         consumer.subscribe([topic])
         rdkafka.consume(consumer, 1)
         shown = rows(cluster.cli("group", "show", topic, behind))
-    assert shown[-6:-3] == [["PARTITION", "POSITION", "END", "LAG"], ["0", "4", "10", "6"], ["1", "10", "10", "0"]]
+    assert [" ".join(row) for row in shown[-6:-3]] == ["0 4 10 6", "1 10 10 0", "2 - 10 - no commit"]
+    assert "lag 6 messages, and up to 10 in partitions without a commit" in map(" ".join, shown)
     assert (shown[-1][1:3], shown[-1][-1]) == (["pod-0", "indexer"], "0-2")
 
 
@@ -127,7 +128,7 @@ def test_odd_positions_and_assignments_are_shown(cluster, raw, topic, behind):
     assert ["state", "rebalancing"] in rows(cluster.cli("group", "show", topic, behind))
     ok(member.sync({member.id: struct.pack(f">hih{len(topic)}si", 0, 1, len(topic), topic.encode(), 2**31 - 1)}))
     (shown,) = objects(cluster.cli, "group", "show", topic, behind)
-    assert ([one["lag"] for one in shown["positions"]], shown["members"][0]["partitions"]) == ([3, 0], [])
+    assert ([one["lag"] for one in shown["positions"]], shown["members"][0]["partitions"]) == ([3, 0, 0], [])
     assert cluster.cli("group", "show", topic, behind).stdout.count("out of range") == 2
 
 
@@ -166,7 +167,7 @@ def test_the_forecast_of_a_lower_retention_allows_for_compression_and_positions(
 
 def test_the_console_shows_a_group_and_changes_its_idle_expiry(client, console, topic, behind):
     shown = console(f"group?namespace=default&queue={topic}&group={behind}")
-    assert (shown["has_positions"], [one["lag"] for one in shown["positions"]]) == (True, [6, 0])
+    assert (shown["has_positions"], [one["lag"] for one in shown["positions"]]) == (True, [6, 0, 0])
     of = {"namespace": "default", "queue": topic, "group": behind}
     (change,) = console("queue/settings", **of, settings={"idle_expiry_seconds": 3600})["changes"]
     assert change["settings"] == [{"name": "idle_expiry", "before": "none", "after": "1h"}]

@@ -2,7 +2,9 @@
 
 use ticketrail_core::command::{DeleteMembership, JoinGroup, LeaveGroup, RenewMember, SyncGroup};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{GroupName, GroupPhase, LeaseTime, MemberRef, MemberRefusal, limits};
+use ticketrail_core::{
+    GroupName, GroupPhase, LeaseTime, MemberRef, MemberRefusal, limits, split_group,
+};
 
 use super::queues::{check_length, check_name};
 use super::rebalances::Membership;
@@ -54,6 +56,7 @@ impl Model {
     pub(super) fn leave_group(&mut self, c: &LeaveGroup) -> Answer {
         let now = self.lease_now;
         self.group_of(&c.group, &c.member)?.lose(&c.member, now);
+        self.use_if_emptied(&c.group);
         Ok(Outcome::Done)
     }
 
@@ -78,6 +81,22 @@ impl Model {
                 Err(MemberRefusal::Rebalancing)
             }
             _ => Ok(()),
+        }
+    }
+
+    fn use_if_emptied(&mut self, name: &GroupName) {
+        let is_empty = self
+            .memberships
+            .get(name)
+            .is_some_and(|it| it.members.is_empty());
+        let its_own = self.queues.values().filter(|it| {
+            is_empty
+                && it.has_positions()
+                && it.namespace == name.namespace
+                && split_group(&it.name).1 == Some(&name.name)
+        });
+        for id in its_own.map(|it| it.id).collect::<Vec<_>>() {
+            self.use_queue(id);
         }
     }
 
@@ -137,6 +156,7 @@ impl Model {
             } else {
                 group.time_out(now)
             };
+            self.use_if_emptied(&name);
             self.reached(place);
         }
     }

@@ -14826,7 +14826,7 @@ pub struct Group {
     /// on, and `stats.consumers` counts its members. Since release 0.4.0, as are the following fields.
     #[prost(bool, tag = "16")]
     pub has_positions: bool,
-    /// The partitions in which it has a position, in ascending order. Only in responses of GetGroup.
+    /// All partitions of the stream, in ascending order. Only in responses of GetGroup.
     #[prost(message, repeated, tag = "17")]
     pub positions: ::prost::alloc::vec::Vec<PartitionPosition>,
     /// The first 1,000 of its members, including those that read only other streams. Only in responses of GetGroup.
@@ -14842,7 +14842,7 @@ pub struct PartitionPosition {
     /// The partition, from 0.
     #[prost(uint32, tag = "1")]
     pub partition: u32,
-    /// The committed offset: that of the next record to read. A consumer may commit one that is out of range.
+    /// The committed offset: that of the next record to read, or -1 before the first commit. A consumer may commit one that is out of range.
     #[prost(int64, tag = "2")]
     pub offset: i64,
     /// The offset of the partition's oldest record.
@@ -14851,7 +14851,7 @@ pub struct PartitionPosition {
     /// The offset that the partition's next record gets.
     #[prost(uint64, tag = "4")]
     pub end_offset: u64,
-    /// The number of retained records from `offset` on.
+    /// The number of retained records from `offset` on; 0 before the first commit.
     #[prost(uint64, tag = "5")]
     pub lag: u64,
 }

@@ -13,14 +13,15 @@ pub(super) fn add_positions(state: &State, id: QueueId, group: &mut v1::Group) {
     let Ok(stream) = state.find_stream_id(&group.namespace, &group.stream) else {
         return;
     };
-    let positions = state.positions(id).filter_map(|(partition, row)| {
+    let positions = (0..).map_while(|partition| {
+        let offset = state.position(id, partition).map(|row| row.offset);
         let PartitionView { start, end } = state.partition(stream, partition)?;
         Some(v1::PartitionPosition {
             partition,
-            offset: row.offset.cast_signed(),
+            offset: offset.map_or(-1, u64::cast_signed),
             first_offset: start,
             end_offset: end,
-            lag: end.saturating_sub(row.offset.max(start)),
+            lag: end.saturating_sub(offset.unwrap_or(end).max(start)),
         })
     });
     group.positions = positions.collect();

@@ -63,6 +63,7 @@ impl State {
         let all = &mut self.context.memberships;
         all.look_up(&command.group, &command.member, None)?;
         all.leave(&command.group, &command.member, self.context.lease_now);
+        self.use_emptied_groups();
         Ok(Outcome::Done)
     }
 

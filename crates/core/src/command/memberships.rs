@@ -130,7 +130,8 @@ pub struct DeleteMembership {
 ///
 /// # A group with positions
 ///
-/// The first commit creates a consumer group of the stream that has positions instead of messages. Each commit counts as its use. Its
+/// The first commit creates a consumer group of the stream that has positions instead of messages. Each commit counts as its use, and so
+/// does the moment at which the group loses its last member. Its
 /// `consumers` are the members that subscribe to the stream, also for `if_unused` and its idle expiry. It is never receivable. `DeleteQueue`
 /// counts its lag as its messages. Deleting it, its stream or its namespace does not affect the members.
 ///

@@ -145,3 +145,19 @@ fn a_request_from_an_old_connection_undoes_nothing() {
     }
     assert_eq!(script.run(on(9, 100)), Outcome::Done);
 }
+
+#[test]
+fn positions_outlast_the_last_member_by_their_whole_idle_expiry() {
+    let mut script = stable();
+    script.run(commit(Some(member("a", 1)), 0, 0));
+    script.run(update(
+        &of_s("g"),
+        QueueChanges {
+            idle_expiry_ms: Some(Some(30_000)),
+            ..QueueChanges::default()
+        },
+    ));
+    // The last session ends after 27 s.
+    assert_eq!(script.pass(56_999), [""; 0]);
+    assert_eq!(script.pass(1), [std::format!("q2 `{}` deleted", of_s("g"))]);
+}

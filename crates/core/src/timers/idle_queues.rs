@@ -43,6 +43,22 @@ impl State {
             && bindings.next().is_none()
     }
 
+    /// Restarts the idle timers of the positions whose groups have just lost their last member.
+    pub(crate) fn use_emptied_groups(&mut self) {
+        while let Some(group) = self.context.memberships.emptied.pop() {
+            let ids = self
+                .namespaces
+                .get(&group.namespace)
+                .and_then(|space| space.with_positions.get(&group.name));
+            for id in ids.into_iter().flatten() {
+                if let Some(queue) = self.queues.get_mut(id) {
+                    queue.note_use(&mut self.context);
+                    self.context.dirty.insert(*id);
+                }
+            }
+        }
+    }
+
     /// Restarts the timer of an expired queue that must not be deleted yet. Returns whether it did.
     fn postpone_end(&mut self, id: QueueId) -> bool {
         let queue = self.queues.get(&id).filter(|_| self.has(PENDING_IS_USE));

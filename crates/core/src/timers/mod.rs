@@ -88,6 +88,7 @@ impl State {
         self.end_queues(left);
         self.remove_unbound_exchanges();
         self.context.memberships.fire_due(self.context.lease_now);
+        self.use_emptied_groups();
     }
 
     /// Fires a timer and returns its cost: 1 per message, or 1 for a session without messages.

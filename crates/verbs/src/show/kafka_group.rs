@@ -22,12 +22,12 @@ fn pairs(group: &Group) -> Vec<(&'static str, String)> {
     pairs.extend(Owner::Group.shown(&group.settings.clone().unwrap_or_default()));
     pairs.extend([
         ("", String::new()),
-        ("lag", count_of(group.lag, "message")),
+        ("lag", lag(group)),
         ("lag time", lag_time(group)),
         ("stream offset", show_count(group.oldest_pending_offset)),
         ("consumers", stats.consumers.to_string()),
         ("", String::new()),
-        ("committed", show_count(stats.acknowledged)),
+        ("advanced by", show_count(stats.acknowledged)),
         ("replayed", show_count(stats.replayed)),
         ("skipped", show_count(stats.skipped)),
         ("cut", show_count(stats.cut)),
@@ -35,14 +35,36 @@ fn pairs(group: &Group) -> Vec<(&'static str, String)> {
     pairs
 }
 
+/// Only its consumers know where they begin in a partition without a commit.
+fn lag(group: &Group) -> String {
+    let without_commit = group.positions.iter().filter(|it| it.offset < 0);
+    let lag = count_of(group.lag, "message");
+    match without_commit
+        .map(|it| it.end_offset.saturating_sub(it.first_offset))
+        .sum()
+    {
+        0 => lag,
+        more => format!(
+            "{lag}, and up to {} in partitions without a commit",
+            show_count(more)
+        ),
+    }
+}
+
 fn partitions(group: &Group) -> String {
     let rows = group.positions.iter().map(|position| {
-        let offset = u64::try_from(position.offset).unwrap_or_default();
+        let (partition, end) = (
+            position.partition.to_string(),
+            show_count(position.end_offset),
+        );
+        let Ok(offset) = u64::try_from(position.offset) else {
+            return [partition, "-".into(), end, "-".into(), "no commit".into()];
+        };
         let is_kept = (position.first_offset..=position.end_offset).contains(&offset);
         [
-            position.partition.to_string(),
+            partition,
             show_count(offset),
-            show_count(position.end_offset),
+            end,
             show_count(position.lag),
             if is_kept { "" } else { "out of range" }.to_owned(),
         ]

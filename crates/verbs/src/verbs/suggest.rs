@@ -62,7 +62,7 @@ fn wrong_group_type(error: &Error) -> String {
     let stream = quoted(error.metadata("queue").unwrap_or("STREAM"));
     format!(
         "look at the messages with `ticketrail stream read {stream}`, or work on them in another group: ticketrail group create {stream} NAME \
-         --from earliest"
+         --from POSITION"
     )
 }
 
@@ -108,7 +108,9 @@ fn group(error: &Error, may_create: bool) -> Option<String> {
     let list = format!("see its groups: ticketrail group list {stream}");
     Some(match may_create {
         true => {
-            format!("{list}\n  create it: ticketrail group create {stream} {group} --from earliest")
+            format!(
+                "{list}\n  create it: ticketrail group create {stream} {group} --from earliest\n  Kafka's consumers need no such step: their group appears with its first commit"
+            )
         }
         false => list,
     })

@@ -108,7 +108,7 @@ class Group(google.protobuf.message.Message):
 
     @property
     def positions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PartitionPosition]:
-        """The partitions in which it has a position, in ascending order. Only in responses of GetGroup."""
+        """All partitions of the stream, in ascending order. Only in responses of GetGroup."""
 
     @property
     def members(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___GroupMember]:
@@ -156,13 +156,13 @@ class PartitionPosition(google.protobuf.message.Message):
     partition: builtins.int
     """The partition, from 0."""
     offset: builtins.int
-    """The committed offset: that of the next record to read. A consumer may commit one that is out of range."""
+    """The committed offset: that of the next record to read, or -1 before the first commit. A consumer may commit one that is out of range."""
     first_offset: builtins.int
     """The offset of the partition's oldest record."""
     end_offset: builtins.int
     """The offset that the partition's next record gets."""
     lag: builtins.int
-    """The number of retained records from `offset` on."""
+    """The number of retained records from `offset` on; 0 before the first commit."""
     def __init__(
         self,
         *,

@@ -25,6 +25,8 @@ pub(crate) struct Memberships {
     pub(crate) bytes: usize,
     /// See [`crate::State::membership_changes`].
     pub(crate) changes: u64,
+    /// The groups that have just lost their last member.
+    pub(crate) emptied: Vec<GroupName>,
 }
 
 impl Memberships {

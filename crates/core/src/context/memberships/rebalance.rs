@@ -103,6 +103,7 @@ impl Memberships {
     fn rebalance(&mut self, group: &GroupName, now: LeaseTime) {
         let phase = self.groups.get(group).map_or(Empty, |row| row.phase);
         if self.members_of(group).next().is_none() {
+            self.emptied.push(group.clone());
             self.enter(group, Empty, now, Some(now.plus_ms(EMPTY_MEMBERSHIP_MS)));
         } else if phase != Gathering && self.members_of(group).all(|(_, member)| member.has_joined)
         {
