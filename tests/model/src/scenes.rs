@@ -17,10 +17,10 @@ mod times;
 
 use ticketrail_core::command::{
     AttachConsumer, Command, CreateNamespace, DetachConsumer, Settle, SettleKind, SettleRange,
-    UpdateQueue,
+    Transact, UpdateQueue,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{Offset, QueueChanges, QueueSettings, SessionId, limits};
+use ticketrail_core::{Fence, KeyHash, Offset, QueueChanges, QueueSettings, SessionId, limits};
 
 use self::stage::{Stage, attach, dead_letters_to, owner};
 pub use self::stage::{publish, receive};
@@ -34,7 +34,8 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 51] = [
+pub const SCENES: [(&str, Scene); 52] = [
+    ("recalled in a transaction", recalled_in_a_transaction),
     ("cuts and trims within batches", partitions::within_batches),
     ("more pieces than one row holds", partitions::many_pieces),
     ("an idle producer of batches", partitions::idle_producer),
@@ -363,7 +364,7 @@ fn exact_ends() -> Played {
             queue: id,
             first_offset: Offset(0),
             count: 1,
-            first_fence: ticketrail_core::Fence(fence),
+            first_fence: Fence(fence),
             kind: SettleKind::Ack,
             reason: None,
         }],
@@ -381,5 +382,45 @@ fn exact_ends() -> Played {
             stage.play(vec![receive("orders", 1, 1), ack.clone()])?;
         }
     }
+    stage.end()
+}
+
+/// A transaction gives back the head of a key, and then the follower that this has recalled.
+fn recalled_in_a_transaction() -> Played {
+    let mut stage = Stage::new()?;
+    let queue = stage.queue("jobs", QueueSettings::default())?;
+    let mut keyed = publish("jobs", 2, None)
+        .publish()
+        .expect("it is one")
+        .clone();
+    keyed.keys = vec![Some(KeyHash::new(1)); 2];
+    let consumer = AttachConsumer {
+        key_prefetch: 2,
+        ..attach("jobs", 1, 1, 2)
+    };
+    stage.play(vec![
+        Command::Publish(keyed.clone()),
+        Command::AttachConsumer(consumer),
+    ])?;
+    let release = |at| SettleRange {
+        queue,
+        first_offset: Offset(at),
+        count: 1,
+        first_fence: Fence(at + 1),
+        kind: SettleKind::Release { delay_ms: 0 },
+        reason: None,
+    };
+    let outcome = stage.one(Command::Transact(Transact {
+        namespace: limits::DEFAULT_NAMESPACE.to_owned(),
+        request: None,
+        settle: Settle {
+            session: None,
+            owner: None,
+            ranges: vec![release(0), release(1)],
+            reasons: Vec::new(),
+        },
+        publish: keyed,
+    }))?;
+    assert!(matches!(outcome, Outcome::Transacted { .. }), "{outcome:?}");
     stage.end()
 }

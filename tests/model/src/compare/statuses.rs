@@ -54,7 +54,7 @@ impl Pair {
             for offset in some_of(offsets) {
                 if let Some(stage) = self.compare_status(queue, offset)? {
                     self.coverage.see_stage(&stage);
-                    if matches!(stage, Stage::Done { .. }) {
+                    if matches!(stage, Stage::Done { .. }) && !has_come_back(queue, offset) {
                         self.done.insert((queue.id, offset), stage);
                     }
                 }
@@ -160,4 +160,10 @@ impl Pair {
 fn some_of<T>(all: BTreeSet<T>) -> impl Iterator<Item = T> {
     let step = all.len() / LOOKS_MAX + 1;
     all.into_iter().step_by(step)
+}
+
+/// Whether the queue has a newer record of the same message. A search finds only that one, so no client sees the status at this offset.
+fn has_come_back(queue: &Queue, offset: Offset) -> bool {
+    let mut ids = queue.records.range(offset..).map(|(_, record)| record.id);
+    ids.next().is_some_and(|own| ids.any(|id| id == own))
 }
