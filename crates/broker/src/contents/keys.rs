@@ -12,6 +12,7 @@ use ticketrail_proto::{public, v1};
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
+use super::group_type::refuse_positions;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
 use crate::input::hashes::key_hash;
@@ -20,7 +21,6 @@ use crate::input::limits::{
 };
 use crate::input::names::QueueRef;
 use crate::overload::Share;
-use crate::streams::group_type::refuse_positions;
 
 /// How many keys are examined per lock of the state. No entry is applied meanwhile.
 const LOOK_KEYS: usize = 512;

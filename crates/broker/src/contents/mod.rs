@@ -6,6 +6,7 @@
 pub(crate) mod delayed;
 pub(crate) mod events;
 pub(crate) mod filter;
+pub(crate) mod group_type;
 pub(crate) mod keys;
 pub(crate) mod leases;
 pub(crate) mod peek;

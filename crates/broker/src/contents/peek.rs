@@ -9,6 +9,7 @@ use ticketrail_proto::settings::duration;
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
+use super::group_type::refuse_positions;
 use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::bodies::Copied;
 use crate::broker::Broker;
@@ -21,7 +22,6 @@ use crate::input::names::QueueRef;
 use crate::input::valid::{PageSize, Valid};
 use crate::overload::Share;
 use crate::runtime::half_way;
-use crate::streams::group_type::refuse_positions;
 
 /// Messages that a `Peek` looks up at a time.
 const PEEK_AT_ONCE: usize = 16;

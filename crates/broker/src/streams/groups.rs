@@ -7,11 +7,11 @@ use ticketrail_core::{
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
-use super::group_type::refuse_positions;
 use super::position::{StartPosition, Stream};
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::state::Committed;
 use crate::broker::tuning::Fit;
+use crate::contents::group_type::refuse_positions;
 use crate::input::names::{GroupRef, Name};
 use crate::input::valid::Valid;
 use crate::log::submit::unexpected;

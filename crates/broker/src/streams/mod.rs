@@ -4,7 +4,6 @@
 //! Otherwise a group is just a queue whose name combines the stream and group names ([`ticketrail_core::join_group`]), so the calls in other
 //! folders work on groups unchanged. Protocols never see the combined name: they use [`crate::QueueRef`] and [`crate::QueueName`].
 
-pub(crate) mod group_type;
 pub(crate) mod groups;
 pub(crate) mod largest;
 pub(crate) mod position;

@@ -13,10 +13,10 @@ use tokio::time::Instant;
 use super::changes::Subject;
 use super::exchanges::fits_budget;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::contents::group_type::has_positions;
 use crate::input::limits::{BINDINGS_BUDGET, TOPOLOGY_GROUPS_MAX, TOPOLOGY_PARTS_MAX};
 use crate::input::names::Namespace;
 use crate::log::visibility::Visibility;
-use crate::streams::group_type::has_positions;
 use crate::streams::position::StartPosition;
 
 /// Queues, exchanges, bindings and schedules of a namespace. The headers of a binding come in the order of their names.

@@ -12,9 +12,9 @@ use ticketrail_proto::error::Problem;
 use super::changes::Subject;
 use super::declared::{DeclaredTopology, declarable_groups};
 use super::exchanges::{bindings_between, fits_budget};
+use crate::contents::group_type::has_positions;
 use crate::input::limits::BINDINGS_BUDGET;
 use crate::log::visibility::Visibility;
-use crate::streams::group_type::has_positions;
 use crate::streams::position::Stream;
 
 /// The existing parts of a namespace, against which a declaration is planned.
