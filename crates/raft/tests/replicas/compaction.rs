@@ -53,6 +53,8 @@ struct Scene {
     exchange: &'static str,
     /// Messages come in transactions, and not in publishes.
     transacts: bool,
+    /// The factor by which a publish understates its size, as a compressed batch does.
+    compression: u64,
     dice: Dice,
     attempts: u64,
 }
@@ -78,6 +80,7 @@ impl Scene {
             published: BTreeMap::new(),
             exchange: "",
             transacts: false,
+            compression: 1,
             dice: Dice(seed),
             attempts: 0,
         }
@@ -98,12 +101,13 @@ impl Scene {
                 })
             })
             .collect();
+        let bytes: u64 = messages.iter().map(|message| message.len() as u64).sum();
         let run = PublishRun {
             exchange: self.exchange.to_owned(),
             priority: ticketrail_core::limits::PRIORITY_DEFAULT,
             routing_key: "work".to_owned(),
             count: BATCH,
-            bytes: messages.iter().map(|message| message.len() as u64).sum(),
+            bytes: bytes / self.compression,
             mandatory: true,
             timing: ticketrail_core::command::Timing::default(),
         };
@@ -355,6 +359,32 @@ async fn messages_that_stay_do_not_keep_the_files_of_those_that_went() {
         scene.delete(queue).await;
     }
     scene.freed().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn messages_that_are_larger_than_estimated_are_not_rewritten_for_ever() {
+    let mut scene = Scene::start(23).await;
+    scene.compression = 50;
+    for _ in 0..100 {
+        scene.publish().await;
+    }
+    let large = scene.published.len();
+    let bytes: u64 = scene.published.values().map(|body| body.len() as u64).sum();
+    // Other traffic causes further jobs, each of which could choose the same messages again.
+    scene.compression = 1;
+    scene.send_to_each(&["other"]).await;
+    let jobs = |scene: &Scene| scene.replica().compactions().jobs.load(Ordering::Relaxed);
+    for round in 0.. {
+        if jobs(&scene) >= 10 {
+            break;
+        }
+        assert!(round < 5_000, "only {} jobs ran", jobs(&scene));
+        scene.round_of_each(&["other"]).await;
+    }
+    let counts = scene.replica().compactions();
+    let moved = counts.bytes_moved.load(Ordering::Relaxed);
+    assert!(moved < 4 * bytes, "moved {moved} for {bytes} bytes");
+    assert_eq!(scene.check_bodies(&["work"]), large);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
