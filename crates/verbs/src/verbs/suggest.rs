@@ -61,8 +61,8 @@ pub(super) async fn explained(context: &Context, failure: Failure, verb: VerbHin
 fn wrong_group_type(error: &Error) -> String {
     let stream = quoted(error.metadata("queue").unwrap_or("STREAM"));
     format!(
-        "look at the messages with `ticketrail stream read {stream}`, or work on them in another group: ticketrail group create {stream} NAME \
-         --from POSITION"
+        "look at the messages with `ticketrail stream read {stream}`, or work on them in another group: \
+         ticketrail group create {stream} NAME --from POSITION"
     )
 }
 
