@@ -201,7 +201,7 @@ async fn upgrade_from(release: Release) {
     }
     small_calls.flow("at the new version").await;
     if let Some(stream) = stream {
-        stream.is_a_topic(&cluster).await;
+        stream.use_as_topic(&cluster).await;
     }
     // They connect without TLS, which the cluster is about to require.
     small_calls.finish(&cluster).await;

@@ -40,7 +40,7 @@ impl OldStream {
     }
 
     /// kcat adds a record, and reads the whole topic in a group.
-    pub(super) async fn is_a_topic(mut self, cluster: &Cluster) {
+    pub(super) async fn use_as_topic(mut self, cluster: &Cluster) {
         let file = cluster.folder().join("record");
         fs::write(&file, "charged").unwrap();
         let (file, once) = (file.to_str().unwrap(), "-Xenable.idempotence=true");
