@@ -36,7 +36,7 @@ pub struct RawKafka {
     pub default_retention_ms: Option<i64>,
     /// Time that a new group waits for more members (default 3,000; 0 to 300,000).
     pub initial_rebalance_delay_ms: Option<u64>,
-    /// Time for which an unused group keeps its positions (default for ever; 1,000 to 31,536,000,000).
+    /// Time for which an unused group keeps its positions (default for ever; 1,000 to 31,622,400,000).
     pub position_retention_ms: Option<u64>,
 }
 
