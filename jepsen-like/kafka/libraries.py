@@ -16,7 +16,12 @@ RDKAFKA_TIMEOUTS = {
     "topic.metadata.refresh.interval.ms": 2000,
     "metadata.max.age.ms": 900_000,  # the default, which would else follow the line above
 }
-JAVA_TIMEOUTS = TIMEOUTS | {"socket.connection.setup.timeout.ms": 3000}
+JAVA_TIMEOUTS = TIMEOUTS | {
+    "socket.connection.setup.timeout.ms": 3000,
+    # It asks no other node for metadata while it connects to a frozen one, so the pause between must outlast a retry's.
+    "reconnect.backoff.ms": 1000,
+    "retry.backoff.max.ms": 200,
+}
 SESSION = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000}
 LARGE_POLLS = {"max.poll.records": 10_000}
 
