@@ -14,7 +14,7 @@
 # TICKETRAIL_KAFKA_1, ...     the ports that Kafka's clients outside use [9092, 9093, 9094]
 # TICKETRAIL_BIND             the address of this machine at which they are published [127.0.0.1]
 # TICKETRAIL_HOST             the name at which clients reach this machine: a stopping node redirects its clients to the
-#                             other nodes under this name, and Kafka's clients are told it [127.0.0.1]
+#                             other nodes under this name, and Kafka's clients are told it, also in containers [127.0.0.1]
 
 x-node: &node
   image: ${TICKETRAIL_IMAGE:-ticketrail}

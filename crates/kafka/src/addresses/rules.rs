@@ -96,15 +96,17 @@ impl Brokers {
         let mut source = Source::Published;
         let broker = |node: &LiveNode| {
             let listen = Address::parse(&node.port.listen)?;
-            let address = match &node.port.advertise {
-                // Only a wildcard is sure to be open at the peer host.
-                _ if place == Place::PeerNetwork && listen.is_wildcard() => {
+            // Only a wildcard is sure to be open at the peer host.
+            let reaches_peer_host = place == Place::PeerNetwork && listen.is_wildcard();
+            let address = match node.port.advertise.as_deref().and_then(Address::parse) {
+                // Loopback is meant for the host of a container, and would lead another container to itself.
+                Some(advertise) if !(reaches_peer_host && advertise.is_loopback()) => advertise,
+                _ if reaches_peer_host => {
                     source = Source::PeerHosts;
                     listen.at_host_of(&node.member.peer)?
                 }
-                Some(advertise) => Address::parse(advertise)?,
-                None if live.is_alone => of_lone_node(node, listen, place, socket)?,
-                None => published(node, listen)?,
+                _ if live.is_alone => of_lone_node(node, listen, place, socket)?,
+                _ => published(node, listen)?,
             };
             Some(address.of(broker_id(node.id)))
         };
@@ -261,6 +263,13 @@ mod tests {
         for place in [Place::Router, Place::Elsewhere] {
             assert_eq!(at(place), "127.0.0.1:19092,[fd00::2]:9092,c.example:9094");
         }
+    }
+
+    #[test]
+    fn a_proxy_in_the_network_of_the_peers_gets_the_advertised_address() {
+        let nodes = [node(1, "0.0.0.0:9092", Some("a.example:19092"), "a")];
+        let brokers = told(&nodes, 1, Place::PeerNetwork);
+        assert_eq!(brokers.to_string(), "a.example:19092");
     }
 
     #[test]

@@ -158,8 +158,8 @@ fn advice(source: Source) -> &'static str {
             "correct `kafka.shared_address`, or put `tr_address=HOST:PORT` into its client id"
         }
         Source::PeerHosts => {
-            "let it resolve the nodes' peer hosts, set `kafka.shared_address` to one address for all nodes, or put \
-             `tr_address=HOST:PORT` into its client id"
+            "let it resolve the nodes' peer hosts, set `kafka.advertise` on each node, set `kafka.shared_address` to one address for \
+             all nodes, or put `tr_address=HOST:PORT` into its client id"
         }
         Source::Published => {
             "set `kafka.advertise` on each node, set `kafka.shared_address` to one address for all nodes, or put \
