@@ -62,3 +62,16 @@ def test_200_000_producers_of_one_record_lock_nobody_out(new_cluster, connect):
     with cluster.client() as client:
         client.producer("ours").publish(topic, b"by gRPC")
     assert raw.node.resident_bytes() < 400 << 20
+
+
+def test_batches_behind_one_that_exceeds_the_quota_are_told_whether_they_are_stored(new_cluster, connect):
+    cluster = new_cluster()
+    raw, large = connect(*cluster.nodes), batch([bytes(60_000)])
+    cluster.cli("namespace", "quota", "default", "--max-bytes=100KiB")
+    ok(raw.produce(topic := raw.create("events", 3), large))
+    # An idempotent producer must not take the gap for a loss of its records.
+    after_a_gap = batch([b"b"], producer=raw.new_producer(), sequence=1)
+    raw.send_produce(topic, {0: large, 1: batch([b"a"]), 2: after_a_gap})
+    full = (Error.NOT_ENOUGH_REPLICAS, -1)
+    assert [(part.error_code, part.base_offset) for part in raw.produced()] == [full, (0, 0), full]
+    assert [connect(*cluster.nodes).bounds(topic, partition) for partition in range(3)] == [(0, 1), (0, 1), (0, 0)]

@@ -98,10 +98,21 @@ impl Producing {
             match self.publisher.next().await {
                 Some(Ok(offset)) => answer.base_offset = offset as i64,
                 Some(Err(problem)) => {
-                    let error = Error::of(&problem, Subject::Writing);
+                    let mut error = Error::of(&problem, Subject::Writing);
                     if is_repeated(error.code) {
-                        (self.publisher, self.stopped) =
-                            (BatchPublisher::default(), Some(error.clone()));
+                        self.stopped = Some(error.clone());
+                        // After a full quota, the later batches are in the log. A client that did not learn their outcomes would
+                        // store them again at each try.
+                        if problem.reason() != Reason::QueueFull {
+                            self.publisher = BatchPublisher::default();
+                        }
+                    } else if let Some(cause) = &self.stopped
+                        && matches!(
+                            error.code,
+                            Code::OutOfOrderSequenceNumber | Code::UnknownProducerId
+                        )
+                    {
+                        error = cause.clone();
                     }
                     *answer = ProducedPartition {
                         log_start_offset: answer.log_start_offset,
