@@ -1,10 +1,13 @@
 """Kafka's clients share streams with gRPC, the command line, and the clients of RabbitMQ and Redis."""
 
 import collections
+import contextlib
 import itertools
 import random
 
+import kafka
 import pytest
+import rdkafka
 import ticketrail
 from batches import CODECS, TIME_MS, Record, batch, numbers
 from raw import Error, ok
@@ -198,3 +201,30 @@ def test_redis_cli_reads_and_writes_a_topic(new_cluster, connect):
     assert redis("XRANGE events - +")[2::3] == ["a", "b", "c"]
     redis("XGROUP CREATE events billing 0")
     assert redis("XREADGROUP GROUP billing ada STREAMS events >")[3::3] == ["a", "b", "c"]
+
+
+@pytest.mark.slow
+def test_consumers_pass_the_messages_that_a_redis_client_has_deleted(new_cluster, connect):
+    (node,) = new_cluster(redis=True).nodes
+
+    def redis(*command):
+        return output("redis-cli", "-h", node.host, "-p", str(node.redis_port), *command).strip()
+
+    def add_and_delete():
+        assert redis("XDEL", topic, redis("XADD", topic, "*", "body", "gone")) == "1"
+
+    topic = connect(node).create("events")
+    redis("XADD", topic, "*", "body", "a")
+    add_and_delete()
+    with rdkafka.consumer(node, "billing") as consumer:
+        consumer.subscribe([topic])
+        assert [message.value() for message in rdkafka.consume(consumer, 1)] == [b"a"]
+        consumer.pause(assigned := consumer.assignment())
+        add_and_delete()
+        consumer.resume(assigned)
+        wait_for(lambda: not rdkafka.checked(consumer.consume(1, 0.1)) and consumer.position(assigned)[0].offset == 3)
+    assert kcat(node, "-t", topic, "-C", "-o", "beginning", "-e", "-q").stdout == "a\n"
+    options = {"bootstrap_servers": node.kafka_address, "auto_offset_reset": "earliest"}
+    with contextlib.closing(kafka.KafkaConsumer(topic, **options)) as consumer:
+        assert next(consumer).value == b"a"
+        wait_for(lambda: not consumer.poll(100) and consumer.position(kafka.TopicPartition(topic, 0)) == 3)

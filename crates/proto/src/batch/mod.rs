@@ -38,6 +38,7 @@ const HEADER_BYTES: usize = 61;
 const CODEC: u16 = 0b111;
 const APPEND_TIME: u16 = 1 << 3;
 const TRANSACTIONAL: u16 = 1 << 4;
+const CONTROL: u16 = 1 << 5;
 
 /// A record batch whose header is whole and consistent.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,8 +4,11 @@ use bytes::BufMut as _;
 use prost::encoding::{encode_varint, encoded_len_varint};
 
 use super::message::{headers_of, key_of, value_of};
-use super::{BatchProducer, HEADER_BYTES, seal};
+use super::{BatchProducer, CONTROL, HEADER_BYTES, TRANSACTIONAL, seal};
 use crate::v1;
+
+/// The control record that aborts a transaction: a key of 4 zeros, a value of 6, and no headers.
+const ABORT_RECORD: [u8; 17] = [32, 0, 0, 0, 8, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0];
 
 /// A batch that is being appended to a buffer. Each call must get the same buffer.
 #[derive(Debug)]
@@ -15,6 +18,8 @@ pub struct BatchWriter {
     first_offset: u64,
     /// The offsets that the batch covers, including the skipped ones.
     offsets: u32,
+    /// The skipped offsets after the last record.
+    gap: u32,
     count: u32,
     /// The first and the greatest time.
     times: Option<(i64, i64)>,
@@ -29,6 +34,7 @@ impl BatchWriter {
             start,
             first_offset,
             offsets: 0,
+            gap: 0,
             count: 0,
             times: None,
         }
@@ -69,18 +75,36 @@ impl BatchWriter {
             out.put_slice(bytes);
         }
         self.times = Some((base_time, max_time.max(time_ms)));
-        (self.offsets, self.count) = (self.offsets + 1, self.count + 1);
+        (self.offsets, self.gap, self.count) = (self.offsets + 1, 0, self.count + 1);
         true
     }
 
     /// Leaves the next offsets without records. Consumers pass over them, as in a compacted topic.
     pub fn skip(&mut self, count: u32) {
         self.offsets += count;
+        self.gap += count;
     }
 
-    /// Writes the header, or removes a batch that covers no offset.
+    /// Ends the batch. A gap at its end becomes a transaction's marker, which consumers skip. Without one, librdkafka's position would stay
+    /// before the gap, and it would take an answer without records for a record that is too large.
     pub fn finish(self, producer: Option<BatchProducer>, out: &mut Vec<u8>) {
-        let Some(last_offset_delta) = self.offsets.checked_sub(1) else {
+        self.write_header(0, producer, out);
+        if self.gap > 0 {
+            let mut marker = Self::new(self.first_offset + u64::from(self.offsets) - 1, out);
+            out.put_slice(&ABORT_RECORD);
+            (marker.offsets, marker.count) = (1, 1);
+            let nobody = BatchProducer {
+                id: 0,
+                epoch: 0,
+                first_sequence: u32::MAX,
+            };
+            marker.write_header(TRANSACTIONAL | CONTROL, Some(nobody), out);
+        }
+    }
+
+    /// Removes a batch without records instead.
+    fn write_header(&self, attributes: u16, producer: Option<BatchProducer>, out: &mut Vec<u8>) {
+        let Some(last_offset_delta) = (self.offsets - self.gap).checked_sub(1) else {
             return out.truncate(self.start);
         };
         let (base_time, max_time) = self.times.unwrap_or((-1, -1));
@@ -89,8 +113,9 @@ impl BatchWriter {
         header.put_u32(0);
         header.put_i32(-1);
         header.put_u8(2);
-        // The checksum and the attributes.
-        header.put_bytes(0, 6);
+        // The checksum.
+        header.put_u32(0);
+        header.put_u16(attributes);
         header.put_u32(last_offset_delta);
         header.put_i64(base_time);
         header.put_i64(max_time);
