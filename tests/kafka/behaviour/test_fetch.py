@@ -66,6 +66,20 @@ def test_a_backlog_starves_no_other_partition(raw, filled):
         assert served == set(STARTS), batches
 
 
+@pytest.mark.slow
+def test_a_backlog_in_large_entries_does_not_keep_new_records_waiting(new_cluster, connect):
+    raw = connect(*new_cluster().nodes)
+    topic, small, large = raw.create("events", 3), batch([b"old"]), batch([bytes(400_000)])
+    # Each small batch shares its entry of the log with a large one.
+    for _ in range(500):
+        raw.send_produce(topic, {0: small, 2: large})
+        assert [part.error_code for part in raw.produced()] == [0, 0]
+    ok(raw.produce(topic, BATCH, 1))
+    raw.send_fetch(topic, {0: 0, 1: 0})
+    backlog, live = raw.fetched()
+    assert 0 < len(decode(backlog.records)) < 500 and live.records == BATCH
+
+
 @pytest.mark.parametrize("isolation_level", [0, 1])
 def test_a_fetch_begins_with_the_batch_that_has_the_offset(raw, filled, isolation_level):
     for offset in range(9):

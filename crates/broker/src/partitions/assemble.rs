@@ -18,7 +18,8 @@ use crate::broker::AuthorizedBroker;
 use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::overload::Share;
 
-/// The size of the entries that one answer reads, however little of them is for it.
+/// The size of the entries that one answer reads, however little of them is for it. Beyond that it takes only those that are in memory,
+/// so that a partition's backlog does not keep the newest records of others waiting.
 const READ_BYTES_MAX: usize = 32 << 20;
 /// How many bytes of entries are read before other tasks get a turn.
 const TURN_BYTES: usize = 1 << 20;
@@ -120,6 +121,10 @@ impl<'a> Assembly<'a> {
                     ..Partition::default()
                 }
             });
+            let is_cached =
+                |it: BodyRef| self.bodies.replica.cached_body(it.position.index).is_some();
+            partition.is_closed |=
+                self.read_bytes >= READ_BYTES_MAX && !planned.run.body.is_none_or(is_cached);
             if partition.is_closed {
                 continue;
             }
@@ -133,9 +138,6 @@ impl<'a> Assembly<'a> {
                     .is_live(planned.stream, planned.run.stream_offset)
             {
                 partition.error = Some(not_read.into_problem());
-            }
-            if self.read_bytes >= READ_BYTES_MAX {
-                break;
             }
             if self.read_bytes >= turn_at {
                 turn_at = self.read_bytes + TURN_BYTES;
