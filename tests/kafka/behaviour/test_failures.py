@@ -154,16 +154,17 @@ def test_an_idempotent_producer_stores_each_record_once_across_a_kill(new_cluste
         if len(reports) == 100:
             doomed.kill()
 
-    for value in numbers(300):
+    for value in numbers(1000):
         producer.produce(topic, value, on_delivery=confirmed)
     assert producer.flush(2 * PATIENCE_S) == 0
-    assert reports == list(range(300))
-    assert connect(cluster.follower()).values(topic) == numbers(300)
+    assert reports == list(range(1000))
+    assert connect(cluster.follower()).values(topic) == numbers(1000)
 
 
 def test_a_node_that_was_held_back_denies_nothing_that_is_confirmed(cluster, connect, node, raw, topic, group):
     writer, new = connect(cluster.leader()), f"{topic}-new"
-    fetch, fetch_new, produce, offsets, position, metadata, heartbeat = (connect(node) for _ in range(7))
+    fetch, fetch_new, produce, larger, offsets, position, metadata, heartbeat = (connect(node) for _ in range(8))
+    small = raw.create(f"{topic}-small", 1, {"max.message.bytes": 1})
     with frozen(node):
         # The node reads the requests long before it has caught up with this.
         write_and_delete(writer, 8)
@@ -171,10 +172,12 @@ def test_a_node_that_was_held_back_denies_nothing_that_is_confirmed(cluster, con
             ok(writer.produce(where, batch(numbers(5))))
         (member,) = form(Member(writer, group, topic))
         assert member.commit(3) == 0
+        ok(writer.alter(small, {"max.message.bytes": 1000}))
 
         fetch.send_fetch(topic, {0: 3})
         fetch_new.send_fetch(new, {0: 0})
         produce.send_produce(new, {0: batch([b"a"])})
+        larger.send_produce(small, {0: batch([b"a"])})
         offsets.send("ListOffsets", replica_id=-1, topics=[{"name": topic, "partitions": [{"timestamp": LATEST}]}])
         position.send("OffsetFetch", 1, group_id=group, topics=[{"name": topic, "partition_indexes": [0]}])
         metadata.send("Metadata", topics=[{"name": new}], allow_auto_topic_creation=False)
@@ -184,6 +187,7 @@ def test_a_node_that_was_held_back_denies_nothing_that_is_confirmed(cluster, con
         (fetch.fetched, {"high_watermark": 5}),
         (fetch_new.fetched, {}),
         (produce.produced, {"base_offset": 5}),
+        (larger.produced, {"base_offset": 0}),
         (lambda: offsets.receive().topics[0].partitions, {"offset": 5}),
         (lambda: position.receive().topics[0].partitions, {"committed_offset": 3}),
         (lambda: metadata.receive().topics, {}),

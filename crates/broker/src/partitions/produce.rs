@@ -104,8 +104,9 @@ impl BatchPublisher {
                 .map(|(id, view)| (rules(&state.labels(&LabelsOf::Queue(id))), view))
         };
         let (rules, view) = match broker.replica().with_state(look) {
-            Ok(found) => found,
-            Err(_) => broker
+            Ok((rules, view)) if batch.len() <= rules.bytes_max => (rules, view),
+            // A refusal must not come from a state that lags.
+            _ => broker
                 .broker()
                 .read(deadline, look)
                 .await?

@@ -79,8 +79,13 @@ impl Configs {
     /// All settings of a topic.
     pub(crate) fn show(self, shape: StreamShape, labels: &Labels) -> Vec<Shown> {
         let show = |config: &'static Config| {
-            let default = retention(self.default_shape(1), config.name)
-                .unwrap_or_else(|| config.default.to_owned());
+            let default = match config.name {
+                MAX_MESSAGE_BYTES => MAX_MESSAGE_BYTES_DEFAULT
+                    .min(self.batch_bytes_max)
+                    .to_string(),
+                name => retention(self.default_shape(1), name)
+                    .unwrap_or_else(|| config.default.to_owned()),
+            };
             // Labels and retention can also be changed over other protocols. Only what is in force is shown.
             let asked = label(labels, config.name).and_then(|it| read(config, it).ok());
             let asked = asked.filter(|it| with_value(shape, config.name, it) == shape);
@@ -149,7 +154,7 @@ impl Configs {
             _ => return Err("can only be set or deleted".into()),
         };
         let value = read(config, text.trim())?;
-        let max = self.batch_bytes_max.max(MAX_MESSAGE_BYTES_DEFAULT);
+        let max = self.batch_bytes_max;
         if config.name == MAX_MESSAGE_BYTES && value.parse().is_ok_and(|it: usize| it > max) {
             return Err(format!(
                 "must be at most {max}; for more, raise `limits.batch_bytes_max` on all nodes"

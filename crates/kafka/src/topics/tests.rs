@@ -59,6 +59,25 @@ fn what_would_be_ignored_is_refused() {
 }
 
 #[test]
+fn a_low_limit_of_the_node_is_the_default_and_the_bound_of_a_batch() {
+    let node = Configs {
+        batch_bytes_max: 1_000,
+        ..NODE
+    };
+    let all = node.show(node.default_shape(1), &Labels::default());
+    let shown = all.iter().find(|it| it.config.name == "max.message.bytes");
+    assert_eq!(shown.unwrap().default, "1000");
+    let set = |value: &str| {
+        node.edit(vec![ConfigEdit {
+            name: "max.message.bytes".into(),
+            operation: SET,
+            value: Some(value.into()),
+        }])
+    };
+    assert!(set("1000").is_ok() && set("1001").is_err());
+}
+
+#[test]
 fn retention_becomes_the_streams_and_is_shown_as_it_was_asked_for() {
     for (name, value, limits) in [
         ("retention.ms", "5000", (Some(5_000), None)),
