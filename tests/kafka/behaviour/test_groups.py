@@ -195,3 +195,19 @@ def test_positions_expire_by_a_setting_unless_their_group_has_members(new_cluste
     assert reader.commit(1) == raw.commit("unused", topic, 1).error_code == 0
     wait_for(lambda: raw.position("unused", topic) == -1)
     assert raw.position("used", topic) == 1
+
+
+@pytest.mark.slow
+def test_a_repeated_commit_keeps_a_position_from_expiring(new_cluster, connect):
+    raw = connect(*new_cluster(kafka={"position_retention_ms": 5000}).nodes)
+    # No member subscribes to the topic, so only the commits keep its position.
+    (member,) = form(Member(raw, "used", raw.create("other")))
+    member.topic = topic = raw.create("events")
+    assert member.commit(1) == raw.commit("unused", topic, 1).error_code == 0
+
+    def unused_has_expired():
+        has_expired = raw.position("unused", topic) == -1
+        assert (raw.position("used", topic), member.commit(1)) == (1, 0)
+        return has_expired
+
+    wait_for(unused_has_expired)

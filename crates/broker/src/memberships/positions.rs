@@ -24,7 +24,12 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<u32, GroupError> {
         let resource = Resource::group(&commit.group.namespace, &commit.stream, &commit.group.name);
-        let right = match commit.member.is_none() && self.caller().may(Right::Operate, resource) {
+        let may = |right| self.caller().may(right, resource);
+        if commit.member.is_none() && !may(Right::Operate) && !may(Right::Consume) {
+            // Either right may just have been granted.
+            self.log().read_barrier(deadline).await?;
+        }
+        let right = match commit.member.is_none() && may(Right::Operate) {
             true => Right::Operate,
             false => Right::Consume,
         };
@@ -99,6 +104,6 @@ fn changes_nothing(state: &State, commit: &CommitPositions) -> bool {
     };
     commit.positions.iter().all(is_same)
         && state.check_commit(&commit.group, commit.member.as_ref()).is_ok()
-        // Without members, only commits keep a group from its idle expiry.
-        && (commit.member.is_some() || state.queue_by_id(id).is_some_and(|view| view.unused_at.is_none()))
+        // A commit restarts the timer of an idle expiry.
+        && state.queue_by_id(id).is_some_and(|view| view.unused_at.is_none())
 }

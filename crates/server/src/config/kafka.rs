@@ -20,8 +20,9 @@ const FOR_EVER: i64 = -1;
 pub struct RawKafka {
     /// Addresses for Kafka's clients: `host:port,...`. With `[tls]`, each also serves TLS (default off).
     pub listen: Option<String>,
-    /// This node's address as clients are told it. Without it, a wildcard host is replaced by that of the node's address for gRPC
-    /// (default the first of `listen`).
+    /// This node's address as clients are told it. Without it, a wildcard host is replaced by that of the node's address for gRPC,
+    /// or by its peer host for clients in the nodes' subnet. Those also get the peer host instead of a loopback address (default the
+    /// first of `listen`).
     pub advertise: Option<String>,
     /// One address that leads to all nodes, such as a load balancer. Clients are told no other. Give all nodes the same (default
     /// none).
@@ -36,7 +37,8 @@ pub struct RawKafka {
     pub default_retention_ms: Option<i64>,
     /// Time that a new group waits for more members (default 3,000; 0 to 300,000).
     pub initial_rebalance_delay_ms: Option<u64>,
-    /// Time for which an unused group keeps its positions (default for ever; 1,000 to 31,622,400,000).
+    /// Time for which an unused group keeps its positions. It becomes a group's `idle_expiry` at its first commit, so a change affects
+    /// only new groups (default for ever; 1,000 to 31,622,400,000).
     pub position_retention_ms: Option<u64>,
 }
 
