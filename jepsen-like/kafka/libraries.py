@@ -22,7 +22,8 @@ JAVA_TIMEOUTS = TIMEOUTS | {
     "reconnect.backoff.ms": 1000,
     "retry.backoff.max.ms": 200,
 }
-SESSION = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000}
+# The poll interval is also how long a member waits for a frozen node to answer its JoinGroup.
+SESSION = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000, "max.poll.interval.ms": 20_000}
 LARGE_POLLS = {"max.poll.records": 10_000}
 
 
