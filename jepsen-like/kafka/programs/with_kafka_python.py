@@ -1,5 +1,6 @@
 """The producer and the member of `lines.py`, with kafka-python."""
 
+import contextlib
 import itertools
 import sys
 from collections.abc import Iterable
@@ -7,8 +8,10 @@ from typing import Any
 
 import lines
 from kafka import ConsumerRebalanceListener, KafkaConsumer, KafkaProducer, OffsetAndMetadata, TopicPartition
-from kafka.errors import KafkaError
+from kafka.errors import KafkaError, KafkaTimeoutError
 from lines import POLL_MS, say
+
+BOOTSTRAP_MS = 3000
 
 
 class Listener(ConsumerRebalanceListener):
@@ -30,8 +33,16 @@ def produce(topic: str, settings: dict[str, Any]) -> None:
     producer.close()
 
 
+def connect(settings: dict[str, Any]) -> KafkaConsumer:
+    """The library spends its whole `bootstrap_timeout_ms` on the first node that it draws, even if that is frozen."""
+    options = {"enable_auto_commit": False, "auto_offset_reset": "none", "bootstrap_timeout_ms": BOOTSTRAP_MS}
+    while True:
+        with contextlib.suppress(KafkaTimeoutError):
+            return KafkaConsumer(**settings, **options)
+
+
 def consume(topic: str, settings: dict[str, Any]) -> None:
-    consumer = KafkaConsumer(**settings, enable_auto_commit=False, auto_offset_reset="none")
+    consumer = connect(settings)
     consumer.subscribe([topic], listener=Listener())
     while (offsets := lines.ask_for_commit()) is not None:
         if offsets:
