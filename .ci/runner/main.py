@@ -133,13 +133,15 @@ def find_tests(suites: list[Suite]) -> dict[str, list[Test]]:
 
 
 def install(suites: list[Suite]) -> str:
-    """The command that installs the Debian packages of these suites, if any is missing."""
+    """The command that installs the Debian packages of these suites, if any is missing, and what else they list."""
     # The harness sends signals with the `kill` of procps.
     packages = " ".join(sorted({"procps", *(package for suite in suites for package in suite.packages)}))
     apt = "DEBIAN_FRONTEND=noninteractive apt-get -qq"
+    others = "\n".join(line for suite in suites for line in suite.install)
     return f"""
         states=$(dpkg-query --show --showformat='${{db:Status-Status}}\\n' {packages} 2>&1 | sort -u) || true
         [ "$states" = installed ] || {{ {apt} update && {apt} install -y --no-install-recommends {packages}; }}
+        {others}
     """
 
 

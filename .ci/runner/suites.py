@@ -28,6 +28,7 @@ class Suite:
     again: list[str] = field(default_factory=list)
     commands: list[str] = field(default_factory=list)
     packages: list[str] = field(default_factory=list)
+    install: list[str] = field(default_factory=list)
     needs: dict[str, str] = field(default_factory=dict)
     setup: list[str] = field(default_factory=list)
     env: dict[str, str] = field(default_factory=dict)
