@@ -99,7 +99,8 @@ def test_a_topology_file_leaves_partitions_and_kafkas_groups_alone(new_cluster, 
 def test_lists_and_metrics_mark_a_group_and_show_its_lag(cluster, node, raw, client, topic, behind):
     client.create_group(topic, "ours", start="earliest")
     form(Member(raw, behind, topic))
-    _, kafkas, ours = rows(cluster.cli("group", "list", topic))
+    _, kafkas, ours = rows(listed := cluster.cli("group", "list", topic))
+    assert "without a commit" in listed.stderr
     assert (kafkas[:4], ours[:3]) == ([behind, "Kafka", "4", "6"], ["ours", "0", "30"])
     (row,) = (row for row in rows(cluster.cli("top", "--once")) if behind in row)
     assert (row[2], row[-2:]) == ("6", ["1", "Kafka"])

@@ -121,6 +121,11 @@ async fn list(context: &Context, stream: Option<&str>) -> Result {
     let receivers = |group: &GroupInfo| workers.receivers(group.incarnation);
     let table = show::group::table(&groups, stream.is_none(), receivers);
     context.show.line(&table)?;
+    if groups.iter().any(|group| group.has_positions) {
+        context.remark(
+            "a Kafka group's lag leaves out partitions without a commit, which `group show` lists",
+        );
+    }
     workers.tell_gap();
     tell_cut(&groups);
     Ok(())
