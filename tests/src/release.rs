@@ -15,7 +15,7 @@ pub struct Release {
 
 impl Release {
     /// All of them, the oldest first.
-    pub const ALL: [Self; 3] = [
+    pub const ALL: [Self; 4] = [
         Self {
             name: "0.1.0",
             state_version: 1,
@@ -27,6 +27,10 @@ impl Release {
         Self {
             name: "0.3.0",
             state_version: 3,
+        },
+        Self {
+            name: "0.4.0",
+            state_version: 4,
         },
     ];
     /// The last of them.

@@ -359,14 +359,15 @@ fn not_void(done: &Counts, seeds: u64) {
             "void: of {what} only {times} in {seeds} seeds"
         );
     }
-    for (release, times) in [
-        ("0.1.0", done.upgraded_from_0_1_0),
-        ("0.2.0", done.upgraded_from_0_2_0),
-        ("0.3.0", done.upgraded_from_0_3_0),
+    for (release, times, one_in) in [
+        ("0.1.0", done.upgraded_from_0_1_0, 4),
+        ("0.2.0", done.upgraded_from_0_2_0, 4),
+        ("0.3.0", done.upgraded_from_0_3_0, 4),
+        ("0.4.0", done.upgraded_from_0_4_0, 8),
     ] {
-        // Each fourth seed begins with it, unless a node with the new program is the first to lead.
+        // One in so many seeds begins with it, unless a node with the new program is the first to lead.
         assert!(
-            times >= seeds / 8,
+            times >= seeds / (2 * one_in),
             "void: only {times} upgrades from {release} in {seeds} seeds"
         );
     }

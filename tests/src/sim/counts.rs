@@ -46,6 +46,8 @@ pub struct Counts {
     pub upgraded_from_0_2_0: u64,
     /// Clusters that were upgraded from release 0.3.0.
     pub upgraded_from_0_3_0: u64,
+    /// Clusters that were upgraded from release 0.4.0.
+    pub upgraded_from_0_4_0: u64,
     /// Nodes that stopped themselves for their disk.
     pub stopped: u64,
     /// Entries applied on the nodes, again after restarts.
@@ -269,7 +271,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 115] {
+    fn numbers(&mut self) -> [&mut u64; 116] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -289,6 +291,7 @@ impl Counts {
             &mut self.upgraded_from_0_1_0,
             &mut self.upgraded_from_0_2_0,
             &mut self.upgraded_from_0_3_0,
+            &mut self.upgraded_from_0_4_0,
             &mut self.stopped,
             &mut self.applied,
             &mut self.purged,

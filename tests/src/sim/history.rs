@@ -9,7 +9,8 @@ use ticketrail_broker::NewMessage;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
 use ticketrail_core::version::{
-    KEYS, PARTITIONS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, SESSION_MODES, STATUSES, STREAMS,
+    KEYS, PARTITIONS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, SESSION_MODES,
+    STATUSES, STREAMS,
 };
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
@@ -576,6 +577,7 @@ impl Record {
         self.counts.upgraded_from_0_1_0 += left(RELEASE_0_1_0);
         self.counts.upgraded_from_0_2_0 += left(RELEASE_0_2_0);
         self.counts.upgraded_from_0_3_0 += left(RELEASE_0_3_0);
+        self.counts.upgraded_from_0_4_0 += left(RELEASE_0_4_0);
     }
 
     /// Notes the grants, and the last fence that each queue gave.

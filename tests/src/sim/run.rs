@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use ticketrail_broker::Valid;
 use ticketrail_core::command::JobChange;
-use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0};
+use ticketrail_core::version::{RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0};
 use ticketrail_core::{
     DeadLetter, JobId, JobState, MessageId, NodeId, Offset, Peeked, QueueId, QueueSettings,
     QueueView, RetryBackoff, STATE_VERSION, State,
@@ -98,10 +98,11 @@ impl Options {
 
     /// The version of the state machine that the cluster begins with. From that of a release its nodes are upgraded one by one.
     pub(crate) fn first_version(&self) -> u32 {
-        match self.seed % 4 {
-            0 => RELEASE_0_1_0,
-            2 => RELEASE_0_2_0,
-            3 => RELEASE_0_3_0,
+        match self.seed % 8 {
+            0 | 4 => RELEASE_0_1_0,
+            2 | 6 => RELEASE_0_2_0,
+            3 | 7 => RELEASE_0_3_0,
+            5 => RELEASE_0_4_0,
             _ => STATE_VERSION,
         }
     }

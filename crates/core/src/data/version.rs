@@ -4,7 +4,7 @@
 //! `State::has` (or `ApplyContext::has`): the old behaviour applies until the log raises the state to the new version.
 
 /// The newest state machine version that this program supports. Never gate a feature on this constant: it changes with each release.
-pub const STATE_VERSION: u32 = RELEASE_0_4_0;
+pub const STATE_VERSION: u32 = RELEASE_0_5_0;
 
 /// The version of release 0.1.0. Never add a feature to a released version: nodes that run that release would not support it.
 pub const RELEASE_0_1_0: u32 = 1;
@@ -15,8 +15,11 @@ pub const RELEASE_0_2_0: u32 = 2;
 /// The version of release 0.3.0.
 pub const RELEASE_0_3_0: u32 = 3;
 
-/// The version of the next release. New features require this one.
+/// The version of release 0.4.0.
 pub const RELEASE_0_4_0: u32 = 4;
+
+/// The version of the next release. New features require this one.
+pub const RELEASE_0_5_0: u32 = 5;
 
 /// Queues and namespaces remember when they were created.
 pub const CREATION_TIMES: u32 = RELEASE_0_2_0;
