@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the Debian package: the binary, its service and user, the backup timer, monitoring files, manual pages and completions.
 #
-#     deploy/package.sh                                  # ticketrail_0.4.0_amd64.deb, say; builds the binary first
+#     deploy/package.sh                                  # ticketrail_0.5.0_amd64.deb, say; builds the binary first
 #     deploy/package.sh --program FILE --to DIRECTORY    # packages a binary that is already built
 #
 # The package runs on the Debian that it was made on, and on newer ones. The script prints the name of its file.
