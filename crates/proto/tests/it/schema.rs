@@ -17,10 +17,11 @@ use prost_types::{
 };
 
 const PATH: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/schema.txt");
-const RELEASED: [&str; 3] = [
+const RELEASED: [&str; 4] = [
     include_str!("../../fixtures/schema_of_release_0.1.0.txt"),
     include_str!("../../fixtures/schema_of_release_0.2.0.txt"),
     include_str!("../../fixtures/schema_of_release_0.3.0.txt"),
+    include_str!("../../fixtures/schema_of_release_0.4.0.txt"),
 ];
 
 /// Rows, and a part of one, that release 0.1.0 could read and never wrote. They are gone, and [`RESERVED`] in their place.
