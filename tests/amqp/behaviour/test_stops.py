@@ -130,9 +130,8 @@ def test_acks_pass_publishes_that_a_full_disk_blocks(new_cluster):
         assert "disk" in reasons[0] and client.stats("jobs").published == published
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("end", ["stop", "kill"])
-@pytest.mark.parametrize("role", ["leader", "follower"])
+@pytest.mark.parametrize("end", [pytest.param("stop", marks=pytest.mark.slow), "kill"])
+@pytest.mark.parametrize("role", ["leader", pytest.param("follower", marks=pytest.mark.slow)])
 def test_a_client_goes_on_at_another_node(new_cluster, role, end):
     cluster = new_cluster(3)
     node = getattr(cluster, role)()
@@ -155,7 +154,6 @@ def test_a_client_goes_on_at_another_node(new_cluster, role, end):
             ready(channel, "temporary")
 
 
-@pytest.mark.slow
 def test_the_clients_of_a_follower_do_not_notice_the_death_of_the_leader(new_cluster):
     cluster = new_cluster(3)
     leader, node = cluster.leader(), cluster.follower()

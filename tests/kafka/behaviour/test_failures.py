@@ -69,7 +69,6 @@ def write_and_delete(raw, megabytes):
     ok(raw.delete(topic))
 
 
-@pytest.mark.slow
 def test_records_sequences_and_groups_outlive_the_leader(new_cluster, connect):
     cluster = new_cluster(3)
     shop = Shop(cluster, connect(leader := cluster.leader()))
@@ -139,8 +138,7 @@ def test_the_compaction_of_the_log_keeps_batches_and_the_dead_letters_of_a_delet
         assert [(letter.body, letter.group_key) for letter in client.receive("dead")] == [(b"7", "7")]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("victim", ["leader", "follower"])
+@pytest.mark.parametrize("victim", ["leader", pytest.param("follower", marks=pytest.mark.slow)])
 def test_an_idempotent_producer_stores_each_record_once_across_a_kill(new_cluster, connect, victim):
     cluster = new_cluster(3)
     raw, doomed = connect(cluster.leader()), getattr(cluster, victim)()

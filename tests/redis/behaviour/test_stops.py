@@ -60,9 +60,8 @@ def test_a_stopping_node_ends_blocked_calls_empty_and_answers_all_that_it_stores
         assert r("LLEN jobs") == confirmed
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("end", ["stop", "kill"])
-@pytest.mark.parametrize("role", ["leader", "follower"])
+@pytest.mark.parametrize("end", [pytest.param("stop", marks=pytest.mark.slow), "kill"])
+@pytest.mark.parametrize("role", ["leader", pytest.param("follower", marks=pytest.mark.slow)])
 def test_a_client_goes_on_at_another_node(new_cluster, role, end):
     cluster = new_cluster(3)
     node = getattr(cluster, role)()

@@ -99,7 +99,6 @@ def test_a_stopping_node_ends_long_polls_empty_and_keeps_all_that_it_answered(ne
     assert_filled(at(node), at(node, "jobs.fifo"), hidden)
 
 
-@pytest.mark.slow
 def test_all_that_was_answered_survives_a_kill_of_all_nodes(new_cluster, at):
     cluster = new_cluster(3)
     node = cluster.follower()
@@ -110,9 +109,8 @@ def test_all_that_was_answered_survives_a_kill_of_all_nodes(new_cluster, at):
     assert_filled(at(node), at(node, "jobs.fifo"), hidden)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("end", ["stop", "kill"])
-@pytest.mark.parametrize("role", ["leader", "follower"])
+@pytest.mark.parametrize("end", [pytest.param("stop", marks=pytest.mark.slow), "kill"])
+@pytest.mark.parametrize("role", ["leader", pytest.param("follower", marks=pytest.mark.slow)])
 def test_a_program_goes_on_at_another_node_with_its_handle(new_cluster, at, role, end):
     cluster = new_cluster(3)
     node = getattr(cluster, role)()
