@@ -9,7 +9,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from support.outside import TEST_SECONDS_MAX, unpack
+from support.outside import TEST_SECONDS_MAX, Outcome, unpack
 from support.programs import GO_ENV, output
 
 GO_PACKAGE = "github.com/rabbitmq/amqp091-go"
@@ -74,7 +74,9 @@ def test_amqp091_go(server, judge, tmp_path):
         command = [program, "-test.v", f"-test.run=^{name}$", f"-test.timeout={TEST_SECONDS_MAX}s"]
         done = subprocess.run(command, env={"AMQP_URL": server.url()}, stdout=subprocess.PIPE, text=True)
         print(done.stdout)
-        return "failed" if done.returncode else "skipped" if "--- SKIP" in done.stdout else "passed"
+        if done.returncode:
+            return Outcome("failed", [done.stdout])
+        return Outcome("skipped" if "--- SKIP" in done.stdout else "passed")
 
     left_out = judge.exceptions("amqp091-go", "left_out")
     chosen = [name for name in names if judge.word in name and not name.startswith(left_out)]

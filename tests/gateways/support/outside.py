@@ -5,14 +5,23 @@ That file has groups of `tests`, each with its reason in `why`:
     [[PACKAGE.left_out]]   are never started. Each entry is the beginning of their names.
     [[PACKAGE.fails]]      must fail, since Ticketrail differs on purpose. Each entry is a part of their names.
                            An entry that ends in `[` fits no longer name, but any parameters or none.
+    [[PACKAGE.flaky]]      may fail by chance, and are then repeated and reported. The entries are as in `fails`.
+
+Groups of the last two kinds also have an `error`: a regular expression, which must be found in the test's error.
+Any other failure fails the suite, and is not repeated.
 """
 
 import collections
 import importlib.metadata
+import json
+import os
+import re
 import subprocess
 import sys
+import warnings
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+from typing import Literal, NamedTuple
 
 import pytest
 import tomllib
@@ -20,11 +29,36 @@ import tomllib
 from support.programs import output
 
 TEST_SECONDS_MAX = 120
-# Many of these tests sleep for 10 or 100 ms instead of waiting, so one slow sync fails them.
 REPEATS_MAX = 2
+# It gets a line for each flaky test. Read here, because `fixtures.py` removes such variables before the first test.
+FLAKY_FILE = os.environ.get("TICKETRAIL_FLAKY_FILE")
 
-# Runs the tests with these names, and returns "passed", "failed" or "skipped" for each.
-Run = Callable[[Sequence[str]], dict[str, str]]
+
+class Outcome(NamedTuple):
+    how: Literal["passed", "failed", "skipped"]
+    errors: Sequence[str] = ()
+
+
+# Runs the tests with these names.
+Run = Callable[[Sequence[str]], dict[str, Outcome]]
+
+
+class Group(NamedTuple):
+    """A table of `exceptions.toml`."""
+
+    why: str
+    tests: Sequence[str]
+    error: str = ""
+
+    def has(self, name: str) -> bool:
+        return any(part in f"{name}[" for part in self.tests)
+
+    def explains(self, outcome: Outcome) -> bool:
+        return bool(outcome.errors) and all(re.search(self.error, error, re.DOTALL) for error in outcome.errors)
+
+
+class FlakyTest(UserWarning):
+    """Puts a test that passed only when it was repeated into pytest's summary."""
 
 
 def unpack(package: str, folder: Path, *paths: str) -> Path:
@@ -48,25 +82,19 @@ class Judge:
         self.tests_original: bool = config.getoption("original")
 
     def exceptions(self, package: str, kind: str) -> tuple[str, ...]:
-        groups = tomllib.loads((self.folder / "exceptions.toml").read_text()).get(package, {}).get(kind, ())
-        assert all(group["why"] for group in groups)
-        return tuple(name for group in groups for name in group["tests"])
+        return tuple(name for group in self._groups(package, kind) for name in group.tests)
 
     def suite(self, package: str, run: Run, tests: Sequence[str]) -> None:
-        """Runs a suite, prints its counts and what was repeated, and compares its failures with the list."""
-        listed = () if self.tests_original else self.exceptions(package, "fails")
-
-        def is_listed(name: str) -> bool:
-            return any(part in f"{name}[" for part in listed)
-
+        """Runs a suite, prints its counts, and compares its failures with the list."""
+        fails = [] if self.tests_original else self._groups(package, "fails")
+        flaky = self._groups(package, "flaky")
         outcomes = run(tests)
-        for _ in range(REPEATS_MAX):
-            if failed := [name for name, how in outcomes.items() if how == "failed" and not is_listed(name)]:
-                self._say(f"{package}: repeating {' '.join(failed)}")
-                outcomes |= run(failed)
-        counts = collections.Counter(outcomes.values())
-        self._say(f"{package}: " + ", ".join(f"{count} {outcome}" for outcome, count in counts.most_common()))
-        wrong = [f"{how}: {name}" for name, how in outcomes.items() if (how == "failed") != is_listed(name)]
+        for group in flaky:
+            for name in filter(group.has, outcomes):
+                outcomes[name] = _repeat(package, run, name, outcomes[name], group)
+        counts = collections.Counter(outcome.how for outcome in outcomes.values())
+        self._say(f"{package}: " + ", ".join(f"{count} {how}" for how, count in counts.most_common()))
+        wrong = [line for name, outcome in outcomes.items() for line in _objections(name, outcome, fails)]
         assert counts.total() > counts["skipped"], "no test ran"
         assert not wrong, "\n".join(["not as exceptions.toml says:", *wrong])
 
@@ -88,15 +116,60 @@ class Judge:
         command += [f"--timeout={TEST_SECONDS_MAX}"]
         command += [f"--deselect={name}" for name in self.exceptions(package, "left_out")]
 
-        def run(names: Sequence[str]) -> dict[str, str]:
+        def run(names: Sequence[str]) -> dict[str, Outcome]:
             outcomes.write_text("")
             done = subprocess.run([*command, *names], cwd=source, env=env)
             assert done.returncode in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED)
-            lines = (line.split(" ", 1) for line in outcomes.read_text().splitlines())
-            return {name: outcome for outcome, name in lines}
+            return _read_outcomes(outcomes)
 
         self.suite(package, run, tests)
+
+    def _groups(self, package: str, kind: str) -> list[Group]:
+        tables = tomllib.loads((self.folder / "exceptions.toml").read_text()).get(package, {}).get(kind, ())
+        groups = [Group(**table) for table in tables]
+        for group in groups:
+            assert group.why, f"{group.tests} need a reason"
+            assert kind == "left_out" or not re.search(group.error, ""), f"{group.tests} need an error"
+        return groups
 
     def _say(self, line: str) -> None:
         with self.capsys.disabled():
             print(f"\n{line}")
+
+
+def _repeat(package: str, run: Run, name: str, outcome: Outcome, flaky: Group) -> Outcome:
+    """Repeats a test while it fails with the error of its group."""
+    for _ in range(REPEATS_MAX):
+        if not flaky.explains(outcome):
+            break
+        again = run([name])[name]
+        if again.how == "passed":
+            _report_flaky(f"{package}: {name}: {' '.join(flaky.why.split())}")
+        if again.how != "skipped":
+            outcome = again
+    return outcome
+
+
+def _report_flaky(line: str) -> None:
+    warnings.warn(line, FlakyTest, stacklevel=1)
+    if FLAKY_FILE:
+        with open(FLAKY_FILE, "a") as file:
+            print(line, file=file)
+
+
+def _objections(name: str, outcome: Outcome, fails: Sequence[Group]) -> list[str]:
+    """What to print about a test, or nothing if it ended as the list says."""
+    group = next((group for group in fails if group.has(name)), None)
+    lines = [f"{outcome.how}: {name}", *(f"    error: {error}" for error in outcome.errors)]
+    if group:
+        return [] if group.explains(outcome) else [*lines, f"    expected: {group.error}"]
+    return lines if outcome.how == "failed" else []
+
+
+def _read_outcomes(file: Path) -> dict[str, Outcome]:
+    """Reads what `inside_suite.py` writes. A later line for a test never hides its earlier failure."""
+    outcomes: dict[str, Outcome] = {}
+    for name, how, errors in map(json.loads, file.read_text().splitlines()):
+        errors = [*outcomes[name].errors, *errors] if name in outcomes else errors
+        outcomes[name] = Outcome("failed" if errors else how, errors)
+    return outcomes

@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import confluent_kafka
+from support.outside import Outcome
 from support.programs import output
 
 CRATE_VERSION = "4.11.1+2.16.0"
@@ -24,7 +25,8 @@ KAFKA_VERSION = "4.0.0"
 # The tests mostly wait.
 TESTS_AT_ONCE = 8
 TEST_SECONDS_MAX = 900
-FAILURE_LINES = 12
+# The broker's answer is often some lines above the assertion that fails.
+FAILURE_LINES = 20
 HERE = Path(__file__).parent
 
 
@@ -62,7 +64,7 @@ class Suite:
         numbers = " ".join({name[:4] for name in names} | {built.name[:4] for built in self.source.glob("0*.o")})
         output("make", "-f", HERE / "librdkafka.mk", f"LIBRARY={library}", f"NUMBERS={numbers}", cwd=self.source)
 
-    def run(self, scenario: str, brokers: str, folder: Path, names: Sequence[str]) -> dict[str, str]:
+    def run(self, scenario: str, brokers: str, folder: Path, names: Sequence[str]) -> dict[str, Outcome]:
         """The outcome of each. Their logs stay in `folder`, and they get no variable of this process."""
         (folder / "test.conf").write_text(f"bootstrap.servers={brokers}\n")
         env = {
@@ -78,7 +80,7 @@ class Suite:
         with ThreadPoolExecutor(TESTS_AT_ONCE) as pool:
             return dict(pool.map(lambda name: (name, self._outcome(name, folder, env)), names))
 
-    def _outcome(self, name: str, folder: Path, env: dict[str, str]) -> str:
+    def _outcome(self, name: str, folder: Path, env: dict[str, str]) -> Outcome:
         test, _, subtest = name.partition("/")
         env = env | {"TESTS": test, "SUBTESTS": f"{subtest}:"}
         log = folder / f"{name.replace('/', '.')}.log"
@@ -92,10 +94,17 @@ class Suite:
             except subprocess.SubprocessError as error:
                 # A repetition must not overwrite it.
                 log = log.replace(log.with_suffix(".failed"))
-                print(f"{log}: {error}", *log.read_text(errors="replace").splitlines()[-FAILURE_LINES:], sep="\n")
-                return "failed"
+                return Outcome("failed", [f"{log}: {error}\n{_first_failure(log)}"])
         passed = rf"\[ {subtest}:.*: PASS" if subtest else f"Test {test} PASSED"
-        return "passed" if re.search(passed, log.read_text(errors="replace")) else "skipped"
+        return Outcome("passed" if re.search(passed, log.read_text(errors="replace")) else "skipped")
+
+
+def _first_failure(log: Path) -> str:
+    """The lines that end with its message, or the log's last lines after a crash."""
+    text = log.read_text(errors="replace")
+    if failure := re.search(r'### Test ".*" failed at .*\n.*', text):
+        text = text[: failure.end()]
+    return "\n".join([line for line in text.splitlines() if "test(s) running" not in line][-FAILURE_LINES:])
 
 
 def _download(crate: Path) -> None:
