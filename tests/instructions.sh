@@ -13,13 +13,13 @@ command -v valgrind >/dev/null || { echo "valgrind is missing: apt-get install v
 commit=${1:-$(cat "tests/fixtures/$(ls tests/fixtures | sort -V | tail -n 1)/commit")}
 commit=$(git rev-parse --short --verify "$commit^{commit}")
 messages=100000
-target="${CARGO_TARGET_DIR:-$PWD/target}"
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
 # Builds the test of the checkout in $1 into the folder $2, and prints the path of its program.
 build() {
-    (cd "$1" && CARGO_TARGET_DIR=$2 cargo test --release --locked -p ticketrail-core --test work --no-run --message-format json-render-diagnostics) |
+    (cd "$1/crates/core/tests" && CARGO_TARGET_DIR=$2 cargo test --release --locked --test work --no-run --message-format json-render-diagnostics) |
         sed -n 's/.*"executable":"\([^"]*\)".*/\1/p'
 }
 

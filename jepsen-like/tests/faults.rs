@@ -1,6 +1,11 @@
 //! The long forms in small, and faults of a single machine: a disk that refuses to sync, a wrong clock.
 #![allow(clippy::unwrap_used)]
 
+// For its unit test, since the library has no test program.
+#[path = "../src/grpc/body.rs"]
+mod body;
+#[path = "faults/building.rs"]
+mod building;
 #[path = "faults/reads.rs"]
 mod reads;
 #[path = "faults/runs.rs"]

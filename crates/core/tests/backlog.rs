@@ -1,6 +1,6 @@
 //! What a backlog costs in the state machine: bytes per message by a counting allocator, held to a bound
 //! each, and CPU time per message; then what it costs to write the state as rows, to read it back and to
-//! purge the queue. `TICKETRAIL_BACKLOG_MESSAGES=10000000 cargo test --release -p ticketrail-core --test
+//! purge the queue. `TICKETRAIL_BACKLOG_MESSAGES=10000000 cargo test --release -p ticketrail-core-tests --test
 //! backlog -- --nocapture` is the long form. `TICKETRAIL_KEPT_MESSAGES` sets another number for streams.
 #![allow(clippy::unwrap_used)]
 

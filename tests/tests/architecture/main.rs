@@ -54,7 +54,14 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs", "kafka"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
-const TEST_PACKAGES: &[&str] = &["tests", "model", "jepsen-like", "checker"];
+const TEST_PACKAGES: &[&str] = &[
+    "core-tests",
+    "tests",
+    "model",
+    "sim",
+    "jepsen-like",
+    "checker",
+];
 
 /// Libraries that live in few crates; the name is a prefix.
 const LIVES_ONLY_IN: &[(&str, &[&str])] = &[

@@ -5,7 +5,7 @@
 //! This module only computes the needed version; `log/version.rs` waits for it.
 //!
 //! `commands` and `kinds` match every field and variant without `..` or a wildcard, and `settings` reads the core's table. So nothing new
-//! compiles until it has a version. The test `versions` in `tests/tests/model.rs` checks the results against each release's schema.
+//! compiles until it has a version. The test `versions` in `tests/model/tests/model/main.rs` checks the results against each release's schema.
 #![deny(
     clippy::wildcard_enum_match_arm,
     clippy::match_wildcard_for_single_variants

@@ -295,7 +295,7 @@ async fn what_is_not_for_this_node_is_refused() {
     }
 }
 
-/// It alone has the last entry, and the higher id. That it takes one election depends on time: see `tests/tests/sim/succession.rs`.
+/// It alone has the last entry, and the higher id. That it takes one election depends on time: see `tests/sim/src/tests/succession.rs`.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_follower_with_the_longest_log_succeeds_a_dead_leader() {
     let mut cluster = Cluster::start(3).await;

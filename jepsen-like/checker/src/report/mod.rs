@@ -170,6 +170,3 @@ fn seconds(time: Micros) -> String {
 fn clock(time: Micros) -> String {
     format!("{}:{:02}", time / SECOND / 60, time / SECOND % 60)
 }
-
-#[cfg(test)]
-mod tests;

@@ -3,6 +3,7 @@
 mod availability;
 mod invariants;
 mod reading;
+mod report;
 mod size;
 mod story;
 mod void;

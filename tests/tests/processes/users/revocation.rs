@@ -1,6 +1,6 @@
 //! What a user can still do after a right, or the user itself, is gone.
 //!
-//! This checks the order of events. The second within which a right ends is measured in the simulator: `tests/tests/sim/rights.rs`.
+//! This checks the order of events. The second within which a right ends is measured in the simulator: `tests/sim/src/tests/rights.rs`.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
