@@ -195,10 +195,19 @@ impl<T> Watcher<T> {
         mut wanted: impl FnMut(&T) -> bool,
     ) -> Result<Look<'_, T>, WatchEnded> {
         loop {
-            if wanted(&self.borrow_and_update()) {
-                return Ok(self.borrow());
+            let changed = self.shared.changed.notified();
+            {
+                // One lock for the check and the answer, or another thread could change the value in between.
+                let held = self.shared.read();
+                self.seen = held.version;
+                if wanted(&held.value) {
+                    return Ok(Look(held));
+                }
+                if held.ended {
+                    return Err(WatchEnded);
+                }
             }
-            self.changed().await?;
+            changed.await;
         }
     }
 }

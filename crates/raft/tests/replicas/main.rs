@@ -10,3 +10,4 @@ mod lease;
 mod membership;
 mod reopened;
 mod snapshots;
+mod watched;
