@@ -83,7 +83,9 @@ impl Cluster {
     /// hear from all members, and return an empty map.
     pub(crate) fn silences(&self) -> BTreeMap<NodeId, Duration> {
         let led_for = self.log.led_for();
-        let members = match self.log.leadership.borrow().is_leader {
+        // The borrow must end before `status` locks the state: applying an entry takes the two locks in the other order.
+        let leads = self.log.leadership.borrow().is_leader;
+        let members = match leads {
             true => self.log.replica.status().members,
             false => BTreeMap::new(),
         };

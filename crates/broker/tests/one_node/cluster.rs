@@ -1,5 +1,7 @@
 //! Versions and members.
 
+use std::sync::mpsc;
+use std::thread;
 use std::time::Duration;
 
 use futures::FutureExt;
@@ -63,4 +65,31 @@ async fn an_id_that_was_never_admitted_is_retired_however_its_removal_is_cut_off
     let node_id_status = node.broker.node.node_id_status(never, DiskId(9));
     assert_eq!(node_id_status, NodeIdStatus::Retired);
     node.broker.node.shutdown().await;
+}
+
+/// Applying an entry reads the leadership while it has the state, and that read waits for a pending change. So this would be a deadlock.
+#[tokio::test]
+async fn metrics_that_wait_for_the_state_hold_up_no_change_of_leader() {
+    let node = Node::start().await;
+    let broker = &node.broker.node;
+    let (applying, scraping) = (broker.clone(), broker.clone());
+    let ((locked, has_locked), (changed, has_changed)) = (mpsc::channel(), mpsc::channel());
+    let apply = thread::spawn(move || {
+        applying.replica().with_state(|_| {
+            locked.send(()).unwrap();
+            has_changed.recv_timeout(Duration::from_secs(20))
+        })
+    });
+    has_locked.recv().unwrap();
+    let scrape = thread::spawn(move || scraping.silences());
+    // Nothing shows that a thread waits for a lock. If it comes too late, the test passes.
+    thread::sleep(Duration::from_millis(100));
+    let watch = async {
+        let mut leadership = broker.leadership();
+        assert!(leadership.wait_for(|now| !now.is_leader).await.is_ok());
+        let _ = changed.send(());
+    };
+    tokio::join!(broker.shutdown(), watch);
+    assert_eq!(apply.join().unwrap(), Ok(()));
+    scrape.join().unwrap();
 }
