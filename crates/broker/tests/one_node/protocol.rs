@@ -5,8 +5,8 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::{BoxFuture, pending};
 use ticketrail_broker::{
-    ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Host, MessageLimits, OpenedConsumer, Problem,
-    PublisherEvent, Trace,
+    Buffered, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Host, MessageLimits,
+    OpenedConsumer, Problem, PublisherEvent, Step, Trace,
 };
 use ticketrail_core::outcome::RefusedItem;
 use ticketrail_core::{SessionId, State};
@@ -168,5 +168,35 @@ async fn a_publisher_answers_in_order_and_takes_nothing_after_a_stop() {
     expect!(publisher, PublisherEvent::GoAway);
     expect!(publisher, PublisherEvent::Ended(Err(why)) if *why == stop.drained());
     assert_eq!(node.counts(), (0, 2));
+    node.broker.node.shutdown().await;
+}
+
+#[tokio::test]
+async fn a_publisher_reads_on_after_a_shortage_that_ends_before_it_is_told() {
+    let (node, open) = (Node::start().await, v1::PublishOpen::default());
+    let publisher = node.broker.publisher(&open, None, Arc::<Stop>::default());
+    let (mut publisher, admission) = (publisher.await.unwrap(), node.broker.admission());
+    admission.memory_measured(1 << 40);
+    // Stands for another thread, which ends the shortage in the middle of the step.
+    let write = async {
+        admission.memory_measured(0);
+        pending::<()>().await;
+    };
+    let step = publisher
+        .step(Buffered::Nothing, write, async {})
+        .now_or_never();
+    assert!(matches!(step, Some(Step::Read(()))), "{step:?}");
+
+    admission.memory_measured(1 << 40);
+    let mut step = || {
+        publisher
+            .step(Buffered::Nothing, pending::<()>(), async {})
+            .now_or_never()
+    };
+    assert!(matches!(
+        step(),
+        Some(Step::Event(PublisherEvent::Paused(_)))
+    ));
+    assert!(step().is_none());
     node.broker.node.shutdown().await;
 }

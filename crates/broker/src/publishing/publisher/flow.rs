@@ -62,6 +62,11 @@ impl Flow {
         self.blocked.borrow().is_some()
     }
 
+    /// Whether the client was told to pause, so that another notice will follow.
+    pub(super) fn is_paused(&self) -> bool {
+        self.again_at.is_some()
+    }
+
     /// Waits for the next notice to send to the client: `Some` to pause, or `None` to resume. Cancel safe.
     pub(super) async fn next(&mut self) -> Option<Pause> {
         loop {

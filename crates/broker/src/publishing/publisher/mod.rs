@@ -222,7 +222,10 @@ impl Publisher {
             if let Some(event) = self.due_event(buffered) {
                 return Step::Event(event);
             }
-            let (is_open, reads) = (self.is_open(), has_room && self.wants_input());
+            // A new shortage is left to `flow`, which is polled before `read`. If it ended before that poll, no notice would resume the reading.
+            let is_held = self.flow.is_paused() && self.flow.is_blocked();
+            let is_open = self.is_open();
+            let reads = has_room && is_open && !is_held;
             tokio::select! {
                 biased;
                 problem = &mut self.signals.interrupted => self.phase = Phase::Ended(Err(problem)),
