@@ -121,6 +121,21 @@ def number_in_entry(answer):
     return number
 
 
+@pytest.mark.usefixtures("group")
+@pytest.mark.parametrize(
+    ("wait", "push", "number_in"),
+    [
+        ("BLPOP jobs 0", "RPUSH jobs", lambda answer: answer[1]),
+        (READ_GROUP.format(0), "XADD orders * n", number_in_entry),
+    ],
+    ids=["list", "group"],
+)
+def test_waiters_that_wake_together_are_served_in_order(r, block, wait, push, number_in):
+    waiters = [block(wait) for _ in range(16)]
+    r.multi(*(f"{push} {number}" for number in range(16)))
+    assert [int(number_in(waiter.answer())) for waiter in waiters] == list(range(16))
+
+
 @pytest.fixture
 def logged_commands(request):
     """Counts the commands that have gone into the cluster's log."""

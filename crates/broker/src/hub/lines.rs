@@ -3,6 +3,9 @@
 //! A long poll wakes with all others of its queue. Here only as many waiters get a *turn* as there are ready messages that no other turn
 //! accounts for, so a message costs the log one command for each node and not one for each waiter. Lines go by names, which need not exist.
 //!
+//! The log decides who gets which message, and woken tasks run in any order. So at a list or a group, a turn sends its commands only after
+//! those of the earlier waiters. It does not wait for their answers, so they can still share an entry.
+//!
 //! The state is always locked before the lines.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,6 +66,8 @@ struct Line {
     waiting: BTreeSet<(TimedOffset, Ticket)>,
     /// Turns that have not ended.
     turns: u64,
+    /// The waiters whose turn, in this line or another, has not sent its commands yet.
+    unsent: BTreeSet<Ticket>,
     /// The places in this line, also of waiters that have a turn.
     places: usize,
     /// When the queue last had news, by the table's clock.
@@ -89,7 +94,7 @@ impl Lines {
         self.waiters.load(Ordering::Relaxed)
     }
 
-    /// Adds a waiter at the end of its lines. `wake` is notified of each turn.
+    /// Adds a waiter at the end of its lines. `wake` is notified of each turn, and when that [may send](Self::may_send).
     pub(crate) fn join(&self, state: &State, places: Vec<Place>, wake: Arc<Notify>) -> Ticket {
         let mut table = lock(&self.table);
         self.waiters.fetch_add(1, Ordering::Relaxed);
@@ -112,6 +117,7 @@ impl Lines {
     /// Removes a waiter, and passes on a turn that it has not taken.
     pub(crate) fn leave(&self, state: &State, ticket: Ticket) {
         let mut table = lock(&self.table);
+        table.note_sent(ticket);
         let Some(waiter) = table.waiters.remove(&ticket) else {
             return;
         };
@@ -137,6 +143,21 @@ impl Lines {
     pub(crate) fn take_turn(&self, ticket: Ticket) -> Option<Arc<LineName>> {
         let mut table = lock(&self.table);
         Some(table.waiters.get_mut(&ticket)?.offer.take()?.line)
+    }
+
+    /// Whether the turns of all earlier waiters in this waiter's lines have sent their commands, or its turn need not wait for them.
+    pub(crate) fn may_send(&self, ticket: Ticket) -> bool {
+        let table = lock(&self.table);
+        let waiter = table.waiters.get(&ticket).into_iter();
+        waiter
+            .flat_map(|waiter| &waiter.places)
+            .filter_map(|(name, _)| table.lines.get(name))
+            .all(|line| line.unsent.first() == Some(&ticket) || !line.unsent.contains(&ticket))
+    }
+
+    /// Records that the commands of a waiter's turn have their place on the way to the log.
+    pub(crate) fn note_sent(&self, ticket: Ticket) {
+        lock(&self.table).note_sent(ticket);
     }
 
     /// Ends a turn. Its waiter, if it still waits, has its old places again.
@@ -214,7 +235,23 @@ impl Table {
         }
     }
 
+    /// Lets the next turn in each of a waiter's lines send its commands.
+    fn note_sent(&mut self, ticket: Ticket) {
+        let Some(waiter) = self.waiters.get(&ticket) else {
+            return;
+        };
+        for (name, _) in &waiter.places {
+            if let Some(line) = self.lines.get_mut(name)
+                && line.unsent.remove(&ticket)
+                && let Some(next) = line.unsent.first().and_then(|next| self.waiters.get(next))
+            {
+                next.wake.notify_one();
+            }
+        }
+    }
+
     fn end_turn(&mut self, state: &State, ticket: Ticket, name: &Arc<LineName>) {
+        self.note_sent(ticket);
         self.change(name, |line| line.turns -= 1);
         self.line_up(state, ticket);
         self.serve(state, name);
@@ -252,14 +289,21 @@ impl Table {
         {
             line.turns += 1;
             let before = waiter.offered_at.replace(self.clock);
+            let is_repeat = before.is_some_and(|before| line.news_at <= before);
+            // A repeat is taken after a pause, which must not hold up the others.
+            let is_ordered =
+                !is_repeat && matches!(name.awaited, Awaited::Element | Awaited::Delivery(_));
             waiter.offer = Some(Offer {
                 line: Arc::clone(name),
-                is_repeat: before.is_some_and(|before| line.news_at <= before),
+                is_repeat,
             });
             waiter.wake.notify_one();
             for (name, from) in &waiter.places {
                 if let Some(line) = self.lines.get_mut(name) {
                     line.waiting.remove(&(*from, ticket));
+                    if is_ordered {
+                        line.unsent.insert(ticket);
+                    }
                 }
             }
         }

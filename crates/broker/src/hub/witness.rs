@@ -7,6 +7,7 @@ use ticketrail_core::{Outcome, State};
 use ticketrail_raft::{Observer, Origin};
 
 use super::Hub;
+use super::lines::Ticket;
 use crate::runtime::lock;
 
 /// Follows several commands of one call. It is called with the state locked, and only for the attempt that is applied.
@@ -16,6 +17,9 @@ pub(crate) trait Witness: Send + Sync {
 
     /// Whether it needs [`Self::between`].
     fn reads(&self) -> bool;
+
+    /// The waiter in whose turn the commands are sent.
+    fn ticket(&self) -> Option<Ticket>;
 
     /// Sees the state after the first `done` commands, for each `done` from none to all.
     fn between(&self, state: &State, done: usize);

@@ -172,6 +172,7 @@ impl Log {
         place: Option<ChainPlace>,
         deadline: Instant,
     ) -> Result<Attempt, Problem> {
+        let ticket = witness.as_ref().and_then(|witness| witness.ticket());
         let (correlation, answer) = self.hub.wait(witness);
         let owner = self.hub.owner();
         command.origin = Some(Origin {
@@ -198,6 +199,10 @@ impl Log {
             };
             let sent = self.routes.of(lane).send(outgoing).await;
             sent.map_err(|_| stopped())?;
+            // From here on the lane keeps the order.
+            if let Some(ticket) = ticket {
+                self.hub.lines.note_sent(ticket);
+            }
             let answer = answer.await.map_err(|_| stopped())?;
             drop(share);
             Ok(answer)

@@ -14,6 +14,7 @@ use super::load::Load;
 use super::reads::Reader;
 use super::transcript::{Noted, Step, Transcript};
 use super::types::{Action, Answer, Operation};
+use super::waiting::Turn;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::batch::MessageLimits;
 use crate::input::names::Namespace;
@@ -44,9 +45,24 @@ impl AuthorizedBroker {
     /// # Errors
     /// `OUTCOME_UNKNOWN`. After any other, nothing was done: no leader in time; overloaded; beyond the bounds of a [`Load`]; the cluster
     /// is being upgraded.
-    #[inline(never)]
     pub fn perform_together<'a>(
         &'a self,
+        namespace: &'a str,
+        create_namespace: bool,
+        operations: Vec<Operation>,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Vec<Result<Answer, Problem>>, Problem>> {
+        self.perform_in_turn(None, namespace, create_namespace, operations, deadline)
+    }
+
+    /// Like [`Self::perform_together`]. With a turn, the operations go to the log after those of the clients that have waited longer.
+    ///
+    /// # Errors
+    /// Those of [`Self::perform_together`].
+    #[inline(never)]
+    pub fn perform_in_turn<'a>(
+        &'a self,
+        turn: Option<&'a Turn>,
         namespace: &'a str,
         create_namespace: bool,
         operations: Vec<Operation>,
@@ -68,7 +84,7 @@ impl AuthorizedBroker {
             let (plan, refusals) = self.plan(namespace, operations).await;
             let answers = match self.without_writing(&plan, is_fresh, deadline).await? {
                 Some(answers) => answers,
-                None => self.write(plan, create_namespace, deadline).await?,
+                None => self.write(plan, turn, create_namespace, deadline).await?,
             };
             let mut answers = answers.into_iter();
             let answer = |refusal: Option<Problem>| refusal.map(Err).or_else(|| answers.next());
@@ -188,9 +204,13 @@ impl AuthorizedBroker {
     async fn write(
         &self,
         mut plan: Plan<'_>,
+        turn: Option<&Turn>,
         create_namespace: bool,
         deadline: Instant,
     ) -> Result<Answers, Problem> {
+        if let Some(turn) = turn {
+            turn.wait_for_earlier(deadline).await?;
+        }
         if Lane::of_all(&plan.commands) == Lane::Publish {
             self.admission().check_publish()?;
         }
@@ -213,6 +233,7 @@ impl AuthorizedBroker {
             commands.len(),
             Reader::new(self, namespace),
             bodies,
+            turn.map(|turn| turn.ticket),
         ));
         removals.iter_mut().for_each(|line| line.begin());
         let submitted = self

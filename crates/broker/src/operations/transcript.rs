@@ -10,6 +10,7 @@ use super::found::FoundMessages;
 use super::reads::Reader;
 use super::types::{Action, Answer, GroupAction, Operation};
 use crate::bodies::Bodies;
+use crate::hub::lines::Ticket;
 use crate::hub::witness::Witness;
 use crate::runtime::lock;
 
@@ -44,6 +45,7 @@ pub(super) struct Transcript {
     reads: bool,
     /// The source of messages that are taken, as opposed to browsed.
     bodies: Arc<Bodies>,
+    ticket: Option<Ticket>,
     noted: Mutex<(Reader, Noted)>,
 }
 
@@ -63,12 +65,14 @@ impl Transcript {
         commands: usize,
         reader: Reader,
         bodies: Arc<Bodies>,
+        ticket: Option<Ticket>,
     ) -> Self {
         Self {
             reads: steps.iter().any(Step::reads),
             steps,
             commands,
             bodies,
+            ticket,
             noted: Mutex::new((reader, Noted::default())),
         }
     }
@@ -114,6 +118,10 @@ impl Witness for Transcript {
 
     fn reads(&self) -> bool {
         self.reads
+    }
+
+    fn ticket(&self) -> Option<Ticket> {
+        self.ticket
     }
 
     fn between(&self, state: &State, done: usize) {

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use ticketrail_core::{Right, TimedOffset};
 use ticketrail_proto::error::Problem;
 use tokio::sync::Notify;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout_at};
 
 use super::types::Wanted;
 use crate::access::{Caller, Resource};
@@ -15,6 +15,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::hub::lines::{Awaited, LineName, Ticket};
 use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
+use crate::log::submit::not_proposed;
 use crate::runtime::sleep_until_some;
 
 /// The least time between two turns of a waiter while nothing has changed. A queue may show ready messages that it cannot give yet.
@@ -30,11 +31,12 @@ pub struct Waiter {
     repeat_at: Instant,
 }
 
-/// Accounts for one ready message while its holder tries to get it.
+/// Accounts for one ready message while its holder tries to get it. Pass it to [`AuthorizedBroker::perform_in_turn`].
 pub struct Turn {
     log: Arc<Log>,
-    ticket: Ticket,
+    pub(super) ticket: Ticket,
     line: Arc<LineName>,
+    wake: Arc<Notify>,
 }
 
 impl AuthorizedBroker {
@@ -98,8 +100,12 @@ impl Waiter {
                     && let Some(line) = self.log.hub.lines.take_turn(self.ticket)
                 {
                     self.repeat_at = Instant::now() + REPEAT_AFTER;
-                    let (log, ticket) = (Arc::clone(&self.log), self.ticket);
-                    return Ok(Turn { log, ticket, line });
+                    return Ok(Turn {
+                        log: Arc::clone(&self.log),
+                        ticket: self.ticket,
+                        line,
+                        wake: Arc::clone(&self.wake),
+                    });
                 }
                 tokio::select! {
                     biased;
@@ -123,6 +129,17 @@ impl Waiter {
             true => self.repeat_at,
             false => Instant::now(),
         })
+    }
+}
+
+impl Turn {
+    /// Waits until the turns of earlier waiters have sent their commands, or have ended.
+    pub(super) async fn wait_for_earlier(&self, deadline: Instant) -> Result<(), Problem> {
+        while !self.log.hub.lines.may_send(self.ticket) {
+            let woken = timeout_at(deadline, self.wake.notified()).await;
+            woken.map_err(|_| not_proposed())?;
+        }
+        Ok(())
     }
 }
 

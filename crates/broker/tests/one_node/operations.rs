@@ -315,3 +315,26 @@ async fn a_reader_by_offsets_passes_over_deleted_messages() {
         assert_eq!((&offsets[..], page.next_offset), (expected, Offset(5)));
     }
 }
+
+#[tokio::test]
+async fn waiters_get_elements_in_their_order_whichever_runs_first() {
+    let node = Node::start().await;
+    let mut waiters = node.waiters(5, &Wanted::Element("l".to_owned()));
+    node.perform([on("l", append(&["a", "b", "c", "d", "e"]))])
+        .await;
+    let (leaves, mut gives_up) = (waiters.remove(0), waiters.remove(0));
+    let unused = gives_up.turn().await.unwrap();
+    let take = async |waiter: &mut Waiter| {
+        let (turn, pop) = (waiter.turn().await.unwrap(), vec![on("l", pop(1))]);
+        let answers = node
+            .broker
+            .perform_in_turn(Some(&turn), "", false, pop, soon());
+        // The turn is kept, since the next one must not wait for its end.
+        (in_words(answers.await.unwrap().remove(0)).await, turn)
+    };
+    let mut last_first = join_all(waiters.iter_mut().rev().map(take));
+    assert!(futures::poll!(&mut last_first).is_pending());
+    drop((leaves, unused));
+    let (taken, _turns): (Vec<_>, Vec<_>) = last_first.await.into_iter().unzip();
+    assert_eq!(taken, ["[c]", "[b]", "[a]"]);
+}

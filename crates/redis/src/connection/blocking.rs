@@ -91,9 +91,12 @@ impl Connection {
         }
     }
 
-    async fn take_turn(&mut self, _turn: Turn, attempt: &Step) -> Result<Reply, Error> {
+    async fn take_turn(&mut self, turn: Turn, attempt: &Step) -> Result<Reply, Error> {
         self.socket.check_present().await?;
-        self.perform(attempt).await
+        self.link.turn = Some(turn);
+        let reply = self.perform(attempt).await;
+        self.link.turn = None;
+        reply
     }
 }
 

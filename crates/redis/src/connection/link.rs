@@ -8,7 +8,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{
     Action, AuthorizedBroker, Bound, CallBudgets, CallKind, Credentials, MessageShare, Operation,
-    Problem,
+    Problem, Turn,
 };
 use ticketrail_gateway::limits::{DEADLINE_DEFAULT, RETRY_AFTER};
 use ticketrail_gateway::listen::Connection;
@@ -33,6 +33,8 @@ pub(super) struct Link {
     pub(super) creates_namespace: bool,
     /// The method of the newest command, for the list of clients.
     pub(super) method: &'static str,
+    /// The turn of a blocked command, while it tries to get its message.
+    pub(super) turn: Option<Turn>,
     /// Whether the last call has waited in vain. The next does not wait then, or a long pipeline would take hours to fail.
     is_out_of_patience: AtomicBool,
 }
@@ -51,6 +53,7 @@ impl Link {
             namespace,
             creates_namespace: false,
             method: "redis",
+            turn: None,
             is_out_of_patience: AtomicBool::new(false),
         }
     }
@@ -158,8 +161,10 @@ impl Link {
         operations: &(dyn Fn() -> Vec<Operation> + Sync),
     ) -> Result<(AuthorizedBroker, Vec<Outcome>), Error> {
         let (namespace, creates) = (&self.namespace, self.creates_namespace);
+        let turn = self.turn.as_ref();
         let submit = |broker: AuthorizedBroker, deadline| async move {
-            let performing = broker.perform_together(namespace, creates, operations(), deadline);
+            let performing =
+                broker.perform_in_turn(turn, namespace, creates, operations(), deadline);
             let outcomes = performing.await?;
             Ok((broker, outcomes))
         };
