@@ -169,6 +169,7 @@ impl Log {
     async fn await_read_index(&self, deadline: Instant) -> Result<(), Problem> {
         loop {
             match tokio::time::timeout_at(deadline, self.replica.read_index()).await {
+                // This locks the state, so it also waits until another thread has passed the last entry on to the hub and the users.
                 Ok(Ok(())) if self.is_founded() => return Ok(()),
                 // The cluster is not bootstrapped yet, so not even the default namespace exists. Wait and retry.
                 Ok(Ok(())) => self.before_again(deadline).await?,
