@@ -12,8 +12,12 @@ const DEFAULT: u64 = 1_000_000;
 /// When the variable is no number.
 #[must_use]
 pub fn seed() -> u64 {
-    let parse = |given: String| given.parse().expect("TICKETRAIL_TEST_SEED is a number");
-    let seed = env::var(VARIABLE).map_or(DEFAULT, parse);
+    let seed = quietly();
     println!("to repeat this run: {VARIABLE}={seed}");
     seed
+}
+
+pub(crate) fn quietly() -> u64 {
+    let parse = |given: String| given.parse().expect("TICKETRAIL_TEST_SEED is a number");
+    env::var(VARIABLE).map_or(DEFAULT, parse)
 }

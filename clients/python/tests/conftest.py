@@ -68,6 +68,9 @@ class Node:
             ",".join(f"{id}={one.peer}@{one.endpoint}" for id, one in enumerate(self.members, 1)),
         ]
         environment = {name: value for name, value in os.environ.items() if not name.startswith("TICKETRAIL_")}
+        # Every second node runs the multi-threaded scheduler, whatever cores this machine has.
+        turn = int(os.environ.get("TICKETRAIL_TEST_SEED", "0")) + self.members.index(self)
+        environment["TICKETRAIL_WORKER_THREADS"] = os.environ.get("TICKETRAIL_WORKER_THREADS", "1" if turn % 2 else "4")
         with (self.folder / "log").open("ab") as output:
             self.process = subprocess.Popen(command, stdout=output, stderr=output, env=environment)
 

@@ -6,7 +6,6 @@
 //!
 //! | folder | subject |
 //! | --- | --- |
-//! | `runtime` | the threads that run tasks |
 //! | `logging` | the log of a node |
 //! | `environment` | the check for misspelt variables |
 //! | `serve` | `ticketrail serve` |
@@ -18,11 +17,11 @@
 mod backup;
 mod environment;
 mod logging;
-mod runtime;
 mod serve;
 
 use std::process::ExitCode;
 
+use ticketrail_server::runtime::{block_on, default_worker_threads};
 use ticketrail_verbs::show::Format;
 use ticketrail_verbs::{Server, args};
 
@@ -31,7 +30,6 @@ use ticketrail_verbs::{Server, args};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const SERVER: Server = Server {
-    serve: |args| Box::pin(serve::run(args)),
     backup: |context, args| Box::pin(backup::run(context, args)),
     restore: |show, args| Box::pin(backup::restore(show, args)),
     check_config: serve::check_config,
@@ -46,8 +44,13 @@ fn main() -> ExitCode {
         Err(failure) => return failure.report(Format::Json),
     };
     let format = arguments.global.output;
-    let result = runtime::block_on(ticketrail_verbs::run(arguments, SERVER));
-    let result = result.unwrap_or_else(|error| Err(error.into()));
+    let result = match arguments.serve() {
+        Some(args) => serve::run(args.clone()),
+        None => {
+            let verb = ticketrail_verbs::run(arguments, SERVER);
+            block_on(default_worker_threads(), verb).unwrap_or_else(|error| Err(error.into()))
+        }
+    };
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => failure.report(format),

@@ -16,7 +16,7 @@ use ticketrail_kafka::Kafka;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{
     ConfigError, KafkaConfig, Listeners, RawAmqp, RawConfig, RawConsole, RawKafka, RawLog,
-    RawMetrics, RawRedis, RawSqs, RawTls, RunError, ServerConfig, standard_error,
+    RawMetrics, RawRedis, RawSqs, RawTls, RunError, ServerConfig, runtime, standard_error,
 };
 use ticketrail_sqs::Sqs;
 use ticketrail_verbs::args::Serve;
@@ -27,10 +27,10 @@ use tokio::net::lookup_host;
 use crate::{environment, logging};
 
 /// Runs the node, then exits the process directly: the normal exit path prints output, which would hang if standard error is blocked.
-pub(crate) async fn run(args: Serve) -> Result {
+pub(crate) fn run(args: Serve) -> Result {
     standard_error::start()?;
     ticketrail_server::end_at_a_panic(signals::EXIT_AT_ONCE);
-    let (last_lines, exit_code) = match serve(args).await {
+    let (last_lines, exit_code) = match configure_and_serve(args) {
         Ok(()) => (Vec::new(), 0),
         Err(failure) => (failure.lines(), failure.exit_code()),
     };
@@ -38,10 +38,14 @@ pub(crate) async fn run(args: Serve) -> Result {
     std::process::exit(exit_code.into())
 }
 
-async fn serve(args: Serve) -> Result {
-    logging::rotation::watch()?;
+fn configure_and_serve(args: Serve) -> Result {
     let unread = environment::check()?;
     let config = config(args)?;
+    runtime::block_on(config.worker_threads, serve(config, unread))?
+}
+
+async fn serve(config: ServerConfig, unread: Vec<String>) -> Result {
+    logging::rotation::watch()?;
     logging::start(&config.log, config.node.0)?;
     if !unread.is_empty() {
         tracing::info!(?unread, "these variables are no settings of a node");
@@ -226,6 +230,7 @@ fn written(args: Serve) -> RawConfig {
         advertise: args.advertise,
         peer_advertise: args.peer_advertise,
         election_timeout_ms: args.election_timeout_ms,
+        worker_threads: args.worker_threads,
         tls: RawTls {
             certificate: args.tls_certificate,
             key: args.tls_key,

@@ -8,7 +8,7 @@
 //! | folder | subject |
 //! | --- | --- |
 //! | `limits` | the bounds of this crate |
-//! | `host` | memory, the data folder, standard error, panics |
+//! | `host` | memory, the threads that run tasks, the data folder, standard error, panics |
 //! | `config` | the settings, raw and validated |
 //! | `backup` | checking and restoring backups on this machine |
 //! | `tls` | reloading certificates, and storing the TLS policy |
@@ -38,6 +38,6 @@ pub use config::{
     setting_called,
 };
 pub use host::panics::end_at_a_panic;
-pub use host::standard_error;
+pub use host::{runtime, standard_error};
 pub use run::{DiskOf, Listeners, Machine, RunError, run, run_on, run_with, wall_ms};
 pub use ticketrail_storage::disk::create_private_folder;

@@ -64,6 +64,8 @@ pub(crate) const VOTERS_WAIT_MAX: Duration = Duration::from_secs(30);
 pub(crate) const PAST_WRITE_EVERY: Duration = Duration::from_millis(100);
 /// How long a node goes without a sign of a leader before it asks whether it still belongs to the cluster.
 pub(crate) const LEADER_SILENCE_MAX: Duration = Duration::from_secs(2);
+/// The most worker threads that the configuration may set.
+pub(crate) const WORKER_THREADS_HARD: usize = 1_024;
 /// The longest election timeout that the configuration may set.
 pub(crate) const ELECTION_TIMEOUT_HARD: Duration = Duration::from_secs(10);
 /// How long a stop waits by default for calls and streams to end.

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use futures::future::LocalBoxFuture;
 
-use crate::args::{Backup, Restore, Serve};
+use crate::args::{Backup, Restore};
 use crate::failure::Result;
 use crate::invocation::Context;
 use crate::show::Show;
@@ -13,8 +13,6 @@ use crate::show::Show;
 /// The functions that need a node's code: its configuration, or its files.
 #[derive(Debug, Clone, Copy)]
 pub struct Server {
-    /// `ticketrail serve`.
-    pub serve: fn(Serve) -> LocalBoxFuture<'static, Result>,
     /// `ticketrail backup`.
     pub backup: fn(&Context, Backup) -> LocalBoxFuture<'_, Result>,
     /// `ticketrail restore`.

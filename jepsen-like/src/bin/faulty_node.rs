@@ -14,8 +14,8 @@
 //! A file `diverges-at` that is there at the start names an entry of the log that this node applies otherwise
 //! than the others: a state that goes wrong in memory.
 //!
-//! `TICKETRAIL_METRICS_LISTEN`, `TICKETRAIL_TLS_CERTIFICATE`, `TICKETRAIL_TLS_CA`, `TICKETRAIL_ELECTION_TIMEOUT_MS` and
-//! `TICKETRAIL_TEST_SEGMENT_BYTES` count as they do for the program that is shipped.
+//! `TICKETRAIL_METRICS_LISTEN`, `TICKETRAIL_TLS_CERTIFICATE`, `TICKETRAIL_TLS_CA`, `TICKETRAIL_ELECTION_TIMEOUT_MS`,
+//! `TICKETRAIL_WORKER_THREADS` and `TICKETRAIL_TEST_SEGMENT_BYTES` count as they do for the program that is shipped.
 //!
 //! For tests only, and no part of what is installed.
 
@@ -30,7 +30,9 @@ use std::{env, fs, io, thread};
 
 use anyhow::{Context as _, bail};
 use ticketrail_grpc::Grpc;
-use ticketrail_server::{Listeners, Machine, RawConfig, end_at_a_panic, run_with, standard_error};
+use ticketrail_server::{
+    Listeners, Machine, RawConfig, ServerConfig, end_at_a_panic, run_with, runtime, standard_error,
+};
 use ticketrail_storage::disk::PowerCutDisk;
 use ticketrail_storage::{Disk, DiskFile, disk::DiskLock};
 use tokio::signal::unix::{SignalKind, signal};
@@ -45,7 +47,7 @@ fn main() -> ExitCode {
         return ExitCode::FAILURE;
     }
     end_at_a_panic(1);
-    let (last_lines, exit_code) = match serve() {
+    let (last_lines, exit_code) = match configure_and_serve() {
         Ok(()) => (Vec::new(), ExitCode::SUCCESS),
         Err(error) => (vec![format!("error: {error:#}")], ExitCode::FAILURE),
     };
@@ -53,8 +55,7 @@ fn main() -> ExitCode {
     exit_code
 }
 
-#[tokio::main]
-async fn serve() -> anyhow::Result<()> {
+fn configure_and_serve() -> anyhow::Result<()> {
     let filter =
         EnvFilter::try_from_default_env().unwrap_or_else(|_| EnvFilter::new("info,openraft=warn"));
     tracing_subscriber::fmt()
@@ -74,8 +75,15 @@ async fn serve() -> anyhow::Result<()> {
     let number = |name| env::var(name).ok().map(|text| text.parse()).transpose();
     config.election_timeout_ms =
         number("TICKETRAIL_ELECTION_TIMEOUT_MS")?.or(config.election_timeout_ms);
+    if let Ok(threads) = env::var("TICKETRAIL_WORKER_THREADS") {
+        config.worker_threads = Some(threads.parse()?);
+    }
     let mut config = config.validate()?;
     config.test_segment_bytes = number("TICKETRAIL_TEST_SEGMENT_BYTES")?;
+    runtime::block_on(config.worker_threads, serve(config))?
+}
+
+async fn serve(config: ServerConfig) -> anyhow::Result<()> {
     let faults = env::var_os("TICKETRAIL_FAULTS").context("TICKETRAIL_FAULTS names a folder")?;
     let faults = Faults::from(faults);
     tokio::spawn(faults.clone().plant_panics());

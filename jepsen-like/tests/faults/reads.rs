@@ -97,7 +97,7 @@ async fn a_leader_that_cannot_read_for_a_follower_that_lags_goes_on() {
 async fn cluster_of(nodes: u64) -> Cluster {
     let mut builder = Cluster::builder().program(Program::Faulty).nodes(nodes);
     for id in 1..=nodes {
-        builder = builder.environment(id, "TOKIO_WORKER_THREADS", 1);
+        builder = builder.environment(id, "TICKETRAIL_WORKER_THREADS", 1);
     }
     let builder = builder.config("[limits]\nmemory_bytes_max = 268435456");
     let cluster = builder.start().await;

@@ -37,6 +37,12 @@ def program() -> str:
     return os.path.abspath(found)
 
 
+def worker_threads(node_id: int) -> str:
+    """Every second node runs tokio's multi-threaded scheduler, as in tests/src/cluster/scheduler.rs."""
+    seed = int(os.environ.get("TICKETRAIL_TEST_SEED", "0"))
+    return os.environ.get("TICKETRAIL_WORKER_THREADS", "4" if (seed + node_id) % 2 else "1")
+
+
 def objects(cli: Callable[..., subprocess.CompletedProcess[str]], *arguments: str) -> list[Any]:
     """What the command line prints as JSON."""
     return [json.loads(line) for line in cli("--output=json", *arguments).stdout.splitlines()]
@@ -68,7 +74,8 @@ class Node(Server):
 
     def __init__(self, folder: Path, node_id: int, config: str, flags: Sequence[str], env: Mapping[str, str]) -> None:
         super().__init__(folder)
-        self.id, self.config, self.env = node_id, config, {**NODE_ENV, **env}
+        self.id, self.config = node_id, config
+        self.env = {**NODE_ENV, "TICKETRAIL_WORKER_THREADS": worker_threads(node_id), **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
         self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
         self.kafka_address = f"{HOST}:{self.kafka_port}"

@@ -11,7 +11,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::mesh::Mesh;
 use super::program::{self, Program};
-use super::{Cluster, FileSystem, Link, Node, NodeId, SmallDisk, ports};
+use super::{
+    Cluster, FileSystem, Link, Node, NodeId, SmallDisk, WORKER_THREADS_VARIABLE, ports,
+    worker_threads,
+};
 
 /// Clusters of one test program that run at the same time: this many fit two cores, since they mostly wait.
 const CLUSTERS_MAX: u32 = 4;
@@ -68,13 +71,15 @@ impl Template {
             SmallDisk::mount(&folder, bytes, kind).expect("a machine on which it is possible")
         });
         let address = || format!("{}:{}", (self.host)(id), ports::free());
+        let mut environment = self.environment.clone();
+        environment.insert(WORKER_THREADS_VARIABLE.to_owned(), worker_threads(id));
         Node {
             address: address(),
             peer_address: address(),
             folder,
             disk,
             program: Mutex::new(program),
-            environment: Mutex::new(self.environment.clone()),
+            environment: Mutex::new(environment),
             process: Mutex::default(),
         }
     }

@@ -69,6 +69,7 @@ mod real_input;
 mod redrive;
 mod released_data;
 mod released_programs;
+mod schedulers;
 mod search;
 mod settings;
 mod standard_error;

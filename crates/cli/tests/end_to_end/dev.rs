@@ -9,6 +9,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use ticketrail_tests::cluster::{WORKER_THREADS_VARIABLE, worker_threads};
 
 pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_ticketrail");
 const PATIENCE: Duration = Duration::from_secs(40);
@@ -50,6 +51,7 @@ impl Dev {
             // A busy machine then causes no elections, and a node fills less of the disk at its start.
             .env("TICKETRAIL_ELECTION_TIMEOUT_MS", "1500")
             .env("TICKETRAIL_TEST_SEGMENT_BYTES", (8 << 20).to_string())
+            .env(WORKER_THREADS_VARIABLE, worker_threads(1))
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()

@@ -44,6 +44,8 @@ pub struct RawConfig {
     /// Silence from the leader that triggers an election. Use at least ten times the longest round trip between nodes (default
     /// 450; 450 to 10,000).
     pub election_timeout_ms: Option<u64>,
+    /// [Threads](tuning.md#worker-threads) that serve clients and other nodes (default half the cores; 1 to 1,024).
+    pub worker_threads: Option<usize>,
     /// Certificates and private keys for [TLS](tls.md) are PEM text or file paths. The node reloads changes within 3 seconds.
     #[serde(default)]
     pub tls: RawTls,
@@ -208,6 +210,7 @@ impl RawConfig {
             advertise: self.advertise.or(file.advertise),
             peer_advertise: self.peer_advertise.or(file.peer_advertise),
             election_timeout_ms: self.election_timeout_ms.or(file.election_timeout_ms),
+            worker_threads: self.worker_threads.or(file.worker_threads),
             tls: self.tls.or(file.tls),
             amqp: RawAmqp {
                 listen: self.amqp.listen.or(file.amqp.listen),

@@ -15,11 +15,12 @@ use super::kafka::KafkaConfig;
 use super::overload::{OverloadLimits, overload_limits};
 use super::raw::{RawConfig, RawLimits, RawLog, RawMetrics};
 use super::redis::RedisConfig;
-use super::setting::setting;
+use super::setting::{Setting, setting};
 use super::snapshots::Snapshots;
 use super::sqs::SqsConfig;
 use super::tls::TlsConfig;
 use super::users::UsersConfig;
+use crate::host::runtime::default_worker_threads;
 use crate::limits;
 
 /// The default log filter. `openraft` is off, since it logs errors whenever a node stops. Our own code logs those that matter, with
@@ -55,6 +56,8 @@ pub struct ServerConfig {
     pub address: PeerAddress,
     /// How long this node waits for a silent leader before an election.
     pub election_timeout: Duration,
+    /// How many threads run the node's tasks.
+    pub worker_threads: usize,
     /// Overrides the log's segment size, so that tests write less. Users cannot set this: an entry must fit into one segment, so
     /// a node with smaller segments than its leader's could be sent an entry that it cannot store.
     pub test_segment_bytes: Option<u64>,
@@ -229,6 +232,12 @@ impl RawConfig {
                 ELECTION_TIMEOUT_DEFAULT,
                 ELECTION_TIMEOUT_DEFAULT..=limits::ELECTION_TIMEOUT_HARD,
             )?,
+            worker_threads: Setting {
+                name: "worker_threads",
+                value: self.worker_threads,
+            }
+            .within(1..=limits::WORKER_THREADS_HARD)?
+            .unwrap_or_else(default_worker_threads),
             test_segment_bytes: None,
             tls: self.tls.validate()?,
             users: self.users.validate()?,
@@ -507,6 +516,10 @@ mod tests {
             (
                 |w| w.election_timeout_ms = Some(449),
                 "`election_timeout_ms` must be 450..10000",
+            ),
+            (
+                |w| w.worker_threads = Some(0),
+                "`worker_threads` must be 1..1024",
             ),
             (
                 |w| w.amqp.listen = Some("a:5672,5673".into()),

@@ -3,6 +3,7 @@
 mod control_group;
 pub(crate) mod data_folder;
 pub(crate) mod panics;
+pub mod runtime;
 pub mod standard_error;
 
 use std::fs::{self, File};

@@ -94,6 +94,7 @@ impl Running {
             peer_listen = config.peer_listen,
             metrics_listen = config.metrics.listen,
             data_dir = %config.data_dir.display(),
+            worker_threads = tokio::runtime::Handle::current().metrics().num_workers(),
             "starting"
         );
         let (disk_of, mut log_config) = (machine.disk_of, LogConfig::new(me.cluster_id, me.node.0));

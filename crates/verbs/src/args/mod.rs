@@ -98,6 +98,17 @@ pub struct Arguments {
     pub(crate) verb: Verb,
 }
 
+impl Arguments {
+    /// The options of `serve`, if that is the verb. The program runs it, since the node's settings choose the runtime.
+    #[must_use]
+    pub fn serve(&self) -> Option<&Serve> {
+        match &self.verb {
+            Verb::Serve(args) => Some(args),
+            _ => None,
+        }
+    }
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
     Dev(Dev),

@@ -99,6 +99,9 @@ pub struct Serve {
     /// trip between them [default: 450]
     #[arg(long, env = "TICKETRAIL_ELECTION_TIMEOUT_MS", value_name = "MS")]
     pub election_timeout_ms: Option<u64>,
+    /// How many threads serve clients and other nodes [default: half the cores]
+    #[arg(long, env = "TICKETRAIL_WORKER_THREADS", value_name = "N")]
+    pub worker_threads: Option<usize>,
     /// For testing only: the size of the log's segments
     #[arg(long, env = "TICKETRAIL_TEST_SEGMENT_BYTES", hide = true)]
     pub test_segment_bytes: Option<u64>,

@@ -191,7 +191,7 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Ok::<_, Failure>(context)
     };
     match arguments.verb {
-        Verb::Serve(args) => (server.serve)(args).await,
+        Verb::Serve(_) => unreachable!("the program runs it: see `Arguments::serve`"),
         Verb::Dev(args) => dev::run(args, server).await,
         Verb::Completions { shell } => completions::run(shell),
         Verb::Publish(args) => publish::run(&in_namespace().await?, args).await,

@@ -4,7 +4,9 @@ use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
-use ticketrail_tests::cluster::{Program, ports, test_environment};
+use ticketrail_tests::cluster::{
+    Program, WORKER_THREADS_VARIABLE, ports, test_environment, worker_threads,
+};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
@@ -48,6 +50,7 @@ impl Dev {
             .args(more)
             .env_remove(super::ONE_PAGE)
             .envs(test_environment())
+            .env(WORKER_THREADS_VARIABLE, worker_threads(1))
             .current_dir(folder)
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
