@@ -518,7 +518,7 @@ impl Asking {
                 }),
             ),
         ];
-        // A setting that is not listed above is new in the next release.
+        // The others have the checklist's values.
         let is_released = |name: &str| {
             released
                 .iter()
@@ -528,9 +528,15 @@ impl Asking {
         new.retain(|setting| !is_released(&setting.name));
         // No work queue can be changed to these: `streams` asks for them.
         new.retain(|setting| setting.alone.kind() != QueueKind::Stream);
-        let new = new
-            .iter()
-            .map(|setting| (STATE_VERSION, setting.name.as_str(), setting.alone.clone()));
+        let new = new.iter().map(|setting| {
+            let since = match setting.name.as_str() {
+                "auto_delete" | "max_priority" | "rabbitmq_rules" | "keep_results"
+                | "delivery_delay" | "no_isolation" => 4,
+                // It is new in the next release.
+                _ => STATE_VERSION,
+            };
+            (since, setting.name.as_str(), setting.alone.clone())
+        });
         for (since, field, settings) in released.into_iter().chain(new) {
             let name = format!("{} {field}", self.name);
             let create = with!(CreateQueueRequest {
