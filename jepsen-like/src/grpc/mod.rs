@@ -43,7 +43,6 @@ pub(crate) const CALL_TIMEOUT: Duration = secs(2);
 /// What a node is told. It is shorter, so that the history has the node's own account of a call that took too long.
 pub(crate) const DEADLINE: Duration = millis(1_800);
 const RETRY_PAUSE: Duration = millis(20);
-const STATE_VERSION_OF_RELEASE_0_4_0: u32 = 4;
 
 pub(crate) struct Client {
     pub(crate) context: Arc<Context>,
@@ -125,15 +124,6 @@ impl Client {
     /// The view of any node, unless the run ends before one answers.
     pub(crate) async fn view(&mut self) -> Option<GetClusterResponse> {
         rpc_until_ok!(self, cluster.get_cluster, GetClusterRequest {})
-    }
-
-    /// Waits until the cluster knows results and schedules. With the nemesis `upgrade` it starts without them.
-    pub(crate) async fn await_upgrade(&mut self) {
-        let is_older =
-            |view: GetClusterResponse| view.state_machine_version < STATE_VERSION_OF_RELEASE_0_4_0;
-        while self.view().await.is_some_and(is_older) && self.is_running() {
-            self.pace(200).await;
-        }
     }
 
     pub(crate) async fn call<T, F>(&mut self, call: impl FnOnce(Clients) -> F) -> Call<T>

@@ -49,7 +49,6 @@ async fn create_queue(client: &mut Client) {
         deduplication_window: Some(duration(secs(86_400))),
         ..settings()
     };
-    client.await_upgrade().await;
     client.create_queue(QUEUE, settings).await;
 }
 

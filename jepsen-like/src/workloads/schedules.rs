@@ -41,7 +41,6 @@ pub(super) fn start(load: &mut Load) {
         });
     }
     load.producer(|mut client| async move {
-        client.await_upgrade().await;
         while client.pace(1_000).await {
             tally(&mut client).await;
         }
@@ -52,7 +51,6 @@ pub(super) fn start(load: &mut Load) {
 
 /// Creates some schedules, pauses one again and again, and stops all for the drain. Returns `None` if the run ends before.
 async fn own(mut client: Client, owner: usize) -> Option<()> {
-    client.await_upgrade().await;
     client.create_queue(QUEUE, settings()).await;
     let mut all = Vec::new();
     for number in 0..SCHEDULES_PER_OWNER {
@@ -172,7 +170,6 @@ fn tally_of(schedule: &Schedule) -> Tally {
 
 /// Records each message before it acknowledges that, so the history of a drained queue has them all. Lost answers need no retry.
 async fn consume(mut client: Client) {
-    client.await_upgrade().await;
     let request = ReceiveRequest {
         queue: QUEUE.to_owned(),
         max_messages: Some(500),
