@@ -7,14 +7,21 @@ import subprocess
 import tempfile
 import threading
 from collections.abc import Iterator, Mapping
-from typing import IO
+from typing import IO, ClassVar
 
 # A command that takes longer hangs. This is far above any budget: no run fails because a machine is slow.
 SECONDS_MAX = 3_600
 
 
+class Cancelled(Exception):
+    """The run has ended, so this command has no result."""
+
+
 class Command:
     """A running command. Its output is either read with `lines`, or kept until `wait`."""
+
+    _running: ClassVar[set["Command"]] = set()
+    _ended: ClassVar[bool] = False
 
     def __init__(self, line: str, env: Mapping[str, str] | None = None, *, in_background: bool = False) -> None:
         self.line = line
@@ -29,7 +36,17 @@ class Command:
             errors="replace",
             process_group=0,
         )
+        self._running.add(self)
         threading.Thread(target=self._watch, daemon=True).start()
+        if self._ended:
+            self.kill()
+
+    @classmethod
+    def end_all(cls) -> None:
+        """Ends the commands of all threads, including those that they start later."""
+        cls._ended = True
+        for command in list(cls._running):
+            command.kill()
 
     def lines(self, *, echo: bool = True) -> Iterator[str]:
         """What it prints, as it comes."""
@@ -47,6 +64,8 @@ class Command:
         for _ in self.lines():
             pass
         code = self._process.wait()
+        if self._ended:
+            raise Cancelled
         if self._kept:
             self._kept.seek(0)
             print(self._kept.read(), end="")
@@ -65,3 +84,4 @@ class Command:
             print(f"stopped after {SECONDS_MAX} s: {self.line[:100]}")
         # A process that it left behind would keep its output open.
         self.kill()
+        self._running.discard(self)

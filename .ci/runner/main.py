@@ -1,28 +1,29 @@
-"""Runs the suites of `.ci/run` or of `.ci/full`, and reports the time of each stage and the slowest tests."""
+"""`.ci/run` and `.ci/full`: chooses the suites, builds what they need, and runs them."""
 
 import argparse
-import contextlib
-import itertools
+import json
 import os
 import secrets
-import shlex
 import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import guarantees
+import journal
 import libtest
 from commands import Command
-from libtest import Result
+from execution import README_COMMAND, lacks, run_suite, run_tests
+from report import Report, Stage, show_status
 from suites import Suite, Test, assign, load
 
 SUITES = Path(".ci/suites.toml")
-README_COMMAND = "cargo test --workspace"
-# The test targets with `test = false`.
-OTHER_TARGETS = "--test processes --test faults"
-SLOWEST_SHOWN = 10
+# It includes the test targets with `test = false`.
+ALL_TARGETS = "--test '*'"
+# Each of these suites runs one test at a time, and keeps less than one core busy.
+SIDE_BY_SIDE_MAX = 2
 
 
 class Stop(Exception):
@@ -30,106 +31,93 @@ class Stop(Exception):
 
 
 class Run:
-    """What a run has found so far."""
+    """One run of some suites of a tier. Those that were `named` fail if this machine cannot run them."""
 
-    def __init__(self) -> None:
-        self.began = time.monotonic()
-        self.stages: list[tuple[str, float]] = []
-        self.results: list[Result] = []
-        self.failed: list[str] = []
-        self.flaky: list[Result] = []
-        self.ignored: list[str] = []
+    def __init__(self, tier: str, chosen: list[Suite], named: bool) -> None:
+        self.tier, self.chosen, self.named = tier, chosen, named
+        self.is_whole_gate = tier == "gate" and not named
+        self.seed = seed(tier)
+        self.tree = journal.working_tree() if tier == "full" else None
+        self.report = Report()
+        self.tests: dict[str, list[Test]] = {}
 
-    @contextlib.contextmanager
-    def stage(self, name: str) -> Iterator[None]:
-        began = time.monotonic()
-        print(f"\n== {name} (at {minutes(began - self.began)})")
+    def all_stages(self, background: ThreadPoolExecutor, side_by_side: ThreadPoolExecutor) -> None:
+        needs_tests = self.tier == "gate" or any(suite.tests or suite.again for suite in self.chosen)
+        needs_release = any(suite.release_nodes for suite in self.chosen) and "TICKETRAIL_BIN" not in os.environ
+        installing = Command(install(self.chosen), in_background=True)
         try:
-            yield
+            if self.is_whole_gate:
+                self.require("format", "cargo fmt --all --check && cargo fmt --manifest-path bench/Cargo.toml --check")
+            if needs_tests:
+                Command(".ci/dependencies restore").wait()
+                self.require("build of the README's tests", f"{README_COMMAND} --locked --no-run")
+            self.require("rest of the installation", installing)
         finally:
-            self.stages.append((name, time.monotonic() - began))
+            # It is not killed, since that could leave dpkg broken.
+            installing.wait()
+        beside = []
+        if any(suite.in_background for suite in self.chosen):
+            # Now, while no build writes them.
+            Command(".ci/dependencies lints").wait()
+            beside = [background.submit(self.suite, suite) for suite in self.chosen if suite.in_background]
+        if self.is_whole_gate:
+            # The nodes of the tests wait for their own syncs, not for what the builds left to be written.
+            os.sync()
+            with self.report.stage(README_COMMAND) as stage:
+                run_tests(stage, f"{README_COMMAND} --no-fail-fast", {}, counts_messages=True)
+        if needs_tests:
+            self.require("build of the other tests", f"{README_COMMAND} --no-run {ALL_TARGETS}")
+            self.find_tests()
+        if needs_release:
+            self.require("release build", "cargo build --release --locked")
+        if needs_tests or needs_release:
+            os.sync()
+        for suite in self.chosen:
+            if not (suite.in_background or suite.side_by_side):
+                self.suite(suite)
+        for running in beside + [side_by_side.submit(self.suite, suite) for suite in self.chosen if suite.side_by_side]:
+            running.result()
+        if self.is_whole_gate:
+            Command(".ci/dependencies save").wait()
 
-    def require(self, stage: str, command: Command) -> None:
-        with self.stage(stage):
-            if not command.wait():
-                raise Stop(stage)
+    def require(self, name: str, command: str | Command) -> None:
+        with self.report.stage(name) as stage:
+            if not (Command(command) if isinstance(command, str) else command).wait():
+                stage.failed.append(name)
+                raise Stop
 
-    def test(self, line: str, env: Mapping[str, str], counts_messages: bool) -> None:
-        """Runs a `cargo test`. A failed test gets one more run, alone, where that can hide no lost message."""
-        command = Command(line, env)
-        lines, kept = itertools.tee(command.lines())
-        results = libtest.results(lines, libtest.threads(env))
-        self.results += results
-        failures = [result for result in results if result.outcome == "FAILED"]
-        if not command.wait() and not libtest.only_tests_failed(list(kept), len(failures)):
-            self.failed.append(line[:100])
-        for failure in failures:
-            if failure.may_be_repeated(counts_messages) and Command(cargo_test([failure.test]), env).wait():
-                self.flaky.append(failure)
-            else:
-                self.failed.append(str(failure.test))
+    def find_tests(self) -> None:
+        def listed(arguments: str) -> set[Test]:
+            return libtest.listed(Command(f"{README_COMMAND} {arguments} --list").lines(echo=False))
 
-    def suite(self, suite: Suite, tests: list[Test]) -> None:
-        for need, check in suite.needs.items():
-            if subprocess.run(["bash", "-c", check], capture_output=True, check=False).returncode != 0:
-                self.ignored.append(f"{suite.name}, {len(tests)} tests: this machine lacks {need}")
+        with self.report.stage("list of the tests") as stage:
+            default = listed("--tests --")
+            of_readme = default - listed("--tests -- --ignored")
+            try:
+                self.tests = assign(load(SUITES), default | listed(f"{ALL_TARGETS} --"), of_readme)
+            except ValueError as mistakes:
+                stage.failed += [f"{SUITES}: {line}" for line in str(mistakes).splitlines()]
+                raise Stop from None
+            if self.is_whole_gate:
+                stage.failed += guarantees.check(of_readme.union(*(self.tests[suite.name] for suite in self.chosen)))
+
+    def suite(self, suite: Suite) -> None:
+        beside = ", beside others" if suite.in_background or suite.side_by_side else ""
+        with self.report.stage(f"suite {suite.name}{beside}") as stage:
+            if missing := lacks(suite):
+                (stage.failed if self.named else stage.ignored).append(f"{suite.name}: this machine lacks {missing[0]}")
                 return
-        env = dict(suite.env)
-        if suite.release_nodes and "TICKETRAIL_BIN" not in os.environ:
-            env["TICKETRAIL_BIN"] = str(
-                Path(os.environ.get("CARGO_TARGET_DIR", "target"), "release/ticketrail").resolve()
-            )
-        with self.stage(f"suite {suite.name}"):
-            for line in suite.setup:
-                if not Command(line, env).wait():
-                    self.failed.append(line)
-                    return
-            for _, of_target in itertools.groupby(tests, lambda test: test.target):
-                self.test(cargo_test(list(of_target)), env, suite.counts_messages)
-            self.failed += [line for line in suite.commands if not Command(line, env).wait()]
-
-    def report(self) -> None:
-        for result in self.flaky:
-            print(f"\n== the first failure of {result.test}\n{result.output}")
-        print("\n== stages")
-        for name, seconds in [*self.stages, ("all", time.monotonic() - self.began)]:
-            print(f"{minutes(seconds):>7}  {name}")
-        print("\n== slowest tests")
-        for result in sorted(self.results, key=lambda result: -result.seconds)[:SLOWEST_SHOWN]:
-            print(f"{minutes(result.seconds):>7}  {result.test}")
-        print()
-        for line in self.ignored:
-            print(f"IGNORED  {line}")
-        for result in self.flaky:
-            print(f"FLAKY    {result.test} failed, and then passed alone. That is a bug: fix its cause")
-        for line in self.failed:
-            print(f"FAILED   {line}")
-        passed = sum(result.outcome == "ok" for result in self.results)
-        print(f"{passed} tests passed, {len(self.flaky)} were flaky; {len(self.failed)} failures")
-
-
-def minutes(seconds: float) -> str:
-    return f"{int(seconds) // 60}:{int(seconds) % 60:02}"
-
-
-def cargo_test(tests: list[Test]) -> str:
-    """The command that runs these tests of one target."""
-    names = shlex.join(test.name for test in tests)
-    # Unit tests have the name of their crate as their target.
-    target = "--lib" if tests[0].target.startswith("ticketrail_") else f"--test {tests[0].target}"
-    return f"{README_COMMAND} {target} -- --include-ignored --exact {names}"
-
-
-def find_tests(suites: list[Suite]) -> dict[str, list[Test]]:
-    def listed(arguments: str) -> set[Test]:
-        return libtest.listed(Command(f"{README_COMMAND} {arguments} --list").lines(echo=False))
-
-    default = listed("--tests --")
-    try:
-        return assign(suites, default | listed(f"{OTHER_TARGETS} --"), default - listed("--tests -- --ignored"))
-    except ValueError as mistakes:
-        print(mistakes)
-        raise Stop(str(SUITES)) from None
+            run_suite(stage, suite, self.tests.get(suite.name, []))
+        if self.tree is None:
+            return
+        if "TICKETRAIL_BIN" in os.environ:
+            print(f"suite {suite.name} is not recorded: TICKETRAIL_BIN may be the program of another tree")
+        elif journal.working_tree() != self.tree:
+            print(f"suite {suite.name} is not recorded: files have changed during this run")
+        else:
+            ended, seconds = time.strftime("%Y-%m-%d %H:%M"), round(stage.seconds)
+            entry = journal.Entry(suite.name, self.tree, not stage.failed, ended, seconds, self.seed, stage.remarks())
+            journal.append(entry)
 
 
 def install(suites: list[Suite]) -> str:
@@ -155,76 +143,56 @@ def seed(tier: str) -> int:
     return int(tree[:10], 16)
 
 
-def run_tier(run: Run, chosen: list[Suite], suites: list[Suite], is_whole_gate: bool) -> None:
-    with contextlib.ExitStack() as background:
-
-        def start(line: str) -> Command:
-            command = Command(line, in_background=True)
-            background.callback(command.kill)
-            return command
-
-        # It is never killed, since that could leave dpkg broken.
-        installing = Command(install(chosen), in_background=True)
-        background.callback(installing.wait)
-        if is_whole_gate:
-            run.require(
-                "format", Command("cargo fmt --all --check && cargo fmt --manifest-path bench/Cargo.toml --check")
-            )
-        run.require("build of the README's tests", Command(f"{README_COMMAND} --locked --no-run"))
-        run.require("rest of the installation", installing)
-        beside = {suite.name: start("\n".join(suite.commands)) for suite in chosen if suite.in_background}
-        run.require("build of the other tests", Command(f"{README_COMMAND} --no-run {OTHER_TARGETS}"))
-        if any(suite.release_nodes for suite in chosen) and "TICKETRAIL_BIN" not in os.environ:
-            run.require("release build", Command("cargo build --release --locked"))
-        tests = find_tests(suites)
-        # The nodes of the tests wait for their own syncs, not for what the builds left to be written.
-        os.sync()
-        if is_whole_gate:
-            with run.stage(README_COMMAND):
-                run.test(f"{README_COMMAND} --no-fail-fast", {}, counts_messages=True)
-        for suite in chosen:
-            if not suite.in_background:
-                run.suite(suite, tests[suite.name])
-        for name, command in beside.items():
-            run.require(f"rest of suite {name}", command)
-
-
-def main() -> int:
-    tier, *arguments = sys.argv[1:]
-    suites = load(SUITES)
-    of_tier = {suite.name: suite for suite in suites if suite.tier == tier}
+def parse(tier: str, arguments: list[str], suites: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog=".ci/run" if tier == "gate" else ".ci/full",
         epilog="To repeat a run, set the TICKETRAIL_TEST_SEED that it printed.",
     )
     parser.add_argument("suite", nargs="*", help="run only these suites")
-    parser.add_argument("--list", action="store_true", help="list the suites")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--list", action="store_true", help="list the suites")
+    if tier == "full":
+        mode.add_argument("--matrix", action="store_true", help="list their names in JSON, for a workflow")
+        mode.add_argument("--status", action="store_true", help="show which have passed; exit with 1 unless all have")
+        mode.add_argument("--again", action="store_true", help="also run those that have passed on these files")
+    parser.set_defaults(matrix=False, status=False, again=tier == "gate")
     asked = parser.parse_args(arguments)
-    if asked.list:
-        for suite in of_tier.values():
-            print(f"{suite.name:<16}{suite.about}")
-        return 0
-    if unknown := [name for name in asked.suite if name not in of_tier]:
-        parser.error(f"there is no suite `{unknown[0]}`; choose from {', '.join(of_tier)}")
+    if unknown := [name for name in asked.suite if name not in suites]:
+        parser.error(f"there is no suite `{unknown[0]}`; choose from {', '.join(suites)}")
+    return asked
 
-    number = str(seed(tier))
-    print(f"to repeat this run: TICKETRAIL_TEST_SEED={number}")
-    os.environ.update(TICKETRAIL_TEST_SEED=number, PROPTEST_RNG_SEED=number, CARGO_TERM_COLOR="never")
+
+def main() -> int:
+    tier, *arguments = sys.argv[1:]
+    suites = {suite.name: suite for suite in load(SUITES) if suite.tier == tier}
+    asked = parse(tier, arguments, list(suites))
+    names = asked.suite or list(suites)
+    if asked.list or asked.matrix:
+        print(json.dumps(names) if asked.matrix else "\n".join(f"{name:<18}{suites[name].about}" for name in names))
+        return 0
+    if asked.status:
+        return 0 if show_status(names, journal.working_tree()) else 1
+    if not (asked.suite or asked.again) and (passed := journal.passed_on(journal.working_tree())):
+        print(f"already passed on these files (--again runs them, too): {', '.join(sorted(passed))}")
+        names = [name for name in names if name not in passed]
+
+    run = Run(tier, [suites[name] for name in names], named=bool(asked.suite))
+    print(f"to repeat this run: TICKETRAIL_TEST_SEED={run.seed}")
+    os.environ.update(TICKETRAIL_TEST_SEED=str(run.seed), PROPTEST_RNG_SEED=str(run.seed), CARGO_TERM_COLOR="never")
     # Nothing is built a second time in CI, and what a later build could use costs time.
     os.environ.setdefault("CARGO_INCREMENTAL", "0")
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    run = Run()
-    try:
-        chosen = [of_tier[name] for name in asked.suite or of_tier]
-        run_tier(run, chosen, suites, is_whole_gate=tier == "gate" and not asked.suite)
-        if asked.suite:
-            run.failed, run.ignored = run.failed + run.ignored, []
-    except Stop as stage:
-        run.failed.append(str(stage))
-    except KeyboardInterrupt:
-        run.failed.append("the run was interrupted")
-    run.report()
-    return 1 if run.failed else 0
+    with ThreadPoolExecutor() as background, ThreadPoolExecutor(SIDE_BY_SIDE_MAX) as side_by_side:
+        try:
+            run.all_stages(background, side_by_side)
+        except Stop:
+            pass
+        except KeyboardInterrupt:
+            run.report.stages.append(Stage("interruption", failed=["the run was interrupted"]))
+        finally:
+            Command.end_all()
+    run.report.show()
+    return 1 if run.report.failures() else 0
 
 
 if __name__ == "__main__":

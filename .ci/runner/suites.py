@@ -33,6 +33,7 @@ class Suite:
     setup: list[str] = field(default_factory=list)
     env: dict[str, str] = field(default_factory=dict)
     in_background: bool = False
+    side_by_side: bool = False
     release_nodes: bool = False
     counts_messages: bool = True
 

@@ -1,7 +1,13 @@
 """Tests of the runner's rules: `python3 -m unittest discover .ci/runner`."""
 
+import os
+import subprocess
+import sys
+import tempfile
 import unittest
+from pathlib import Path
 
+import guarantees
 import libtest
 from libtest import Result
 from suites import Suite, Test, assign
@@ -84,3 +90,68 @@ class Assigning(unittest.TestCase):
     def test_a_prefix_without_a_test_is_an_error(self):
         with self.assertRaisesRegex(ValueError, "`processes gone` selects no test"):
             assign([Suite("gate", "rest", "", tests=["processes ", "processes gone"])], [self.KILL], set())
+
+
+class Guarantees(unittest.TestCase):
+    def test_each_section_needs_a_test_that_the_gate_runs(self):
+        contract = "# Guarantees\n## Durable\n### Order\n## New\n"
+        page = "<!-- gate: begin -->\n| Durable | `kill -9` | `a` |\n| Order | a cut | `a`, `b` |\n<!-- gate: end -->"
+        order, new = guarantees.mistakes(contract, page, lambda name: name == "a")
+        self.assertIn("`Order` needs `b`", order)
+        self.assertIn("`New` has no test", new)
+
+
+class Resuming(unittest.TestCase):
+    """`.ci/full` in a repository with two suites, the second of which runs `$THEN`."""
+
+    SUITES = """
+        package_sets = {}
+        full.one = { about = "", commands = ["echo ran one"] }
+        full.two = { about = "", commands = ['echo ran two; eval "$THEN"'] }
+    """
+
+    def setUp(self):
+        self.home = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.checkout = self.home / "checkout"
+        (self.checkout / ".ci").mkdir(parents=True)
+        (self.checkout / ".ci/suites.toml").write_text(self.SUITES)
+        self.env = {"PATH": os.environ["PATH"], "HOME": str(self.home)}
+        commit = "git init -q && git add . && git -c user.name=test -c user.email=test@example.org commit -qm first"
+        subprocess.run(commit, shell=True, cwd=self.checkout, env=self.env, check=True, capture_output=True)
+
+    def full(self, *arguments, then="true", **env):
+        """Its exit code, and the suites that it ran."""
+        command = [sys.executable, "-B", Path(__file__).with_name("main.py"), "full", *arguments]
+        env = {**self.env, "THEN": then, **env}
+        ended = subprocess.run(command, cwd=self.checkout, env=env, text=True, stdout=subprocess.PIPE)
+        self.output = ended.stdout
+        return ended.returncode, [line[4:] for line in self.output.splitlines() if line.startswith("ran ")]
+
+    def test_a_run_goes_on_after_an_interruption_and_a_failure(self):
+        self.assertEqual(self.full(then="kill $PPID; sleep 60")[0], 1)
+        self.assertEqual(self.full(then="false"), (1, ["two"]))
+        self.assertEqual(self.full("--status"), (1, []))
+        self.assertRegex(self.output, r"one +passed.*\ntwo +failed")
+        self.assertEqual(self.full(), (0, ["two"]))
+        self.assertEqual(self.full("--status"), (0, []))
+        self.assertEqual(self.full("--again", then="false"), (1, ["one", "two"]))
+        self.assertEqual(self.full("--status"), (1, []))
+
+    def test_a_pass_counts_only_for_its_files(self):
+        self.full()
+        (self.checkout / "new").touch()
+        self.assertEqual(self.full(then="false"), (1, ["one", "two"]))
+        (self.checkout / "new").unlink()
+        self.assertEqual(self.full(), (0, []))
+
+    def test_another_program_or_a_change_during_the_run_is_not_recorded(self):
+        self.full("one", TICKETRAIL_BIN="other")
+        self.full("two", then="touch new")
+        (self.checkout / "new").unlink()
+        self.assertEqual(self.full(), (0, ["one", "two"]))
+
+    def test_a_flaky_outside_test_is_reported_and_recorded(self):
+        self.full(then="echo pika: test_close >>$TICKETRAIL_FLAKY_FILE")
+        self.assertIn("FLAKY    pika: test_close", self.output)
+        self.full("--status")
+        self.assertIn("FLAKY    pika: test_close", self.output)
