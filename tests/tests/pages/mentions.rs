@@ -23,8 +23,8 @@ const PAGES: [&str; 8] = [
 const EXTENSIONS: [&str; 9] = [
     ".rs", ".proto", ".md", ".toml", ".js", ".py", ".sh", ".yml", ".txt",
 ];
-/// A path with one of these is a pattern, a placeholder, or made by a build.
-const NOT_IN_THE_TREE: [&str; 3] = ["*", "VERSION", "target/"];
+/// A path with one of these is a pattern, a placeholder, made by a build, or in the user's home.
+const NOT_IN_THE_TREE: [&str; 4] = ["*", "VERSION", "target/", "~/"];
 
 /// The files of the project.
 #[derive(Default)]
@@ -48,7 +48,8 @@ impl Tree {
             let (path, file_name) = (entry.path(), entry.file_name());
             let is_hidden = file_name.to_string_lossy().starts_with('.')
                 && file_name != ".ci"
-                && file_name != ".cargo";
+                && file_name != ".cargo"
+                && file_name != ".github";
             if is_hidden || file_name == "target" {
                 continue;
             }
