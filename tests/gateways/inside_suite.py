@@ -25,5 +25,7 @@ def pytest_runtest_makereport(
 
 def _describe(item: pytest.Item, raised: pytest.ExceptionInfo[BaseException]) -> str:
     """The test's line and the exception, since an `assert 0 == 1` alone says little."""
-    lines = [frame.line for frame in traceback.extract_tb(raised.tb) if frame.filename == str(item.path) and frame.line]
+    # They differ for an inherited test.
+    files = (str(item.path), str(item.reportinfo()[0]))
+    lines = [frame.line for frame in traceback.extract_tb(raised.tb) if frame.filename in files and frame.line]
     return " -> ".join([*lines[-1:], raised.exconly()])
