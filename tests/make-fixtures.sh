@@ -2,7 +2,7 @@
 # Makes the fixtures of the newest release: its schema, its programs, its decisions, and data and backups that its own program writes.
 # A fixture that exists is never made again. CONTRIBUTING.md, "After a release", has the steps before this one.
 #
-#     tests/make-fixtures.sh 0.3.0 3aa5f479
+#     tests/make-fixtures.sh 0.4.0 a081cdae
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -19,7 +19,8 @@ folder=tests/fixtures/$version
 grep -qxF "version = \"$version\"" <<<"$(git show "$commit:Cargo.toml")" || fail "commit $commit does not have version $version"
 [ "$(sed -n 's/^ *name: "\(.*\)",$/\1/p' tests/src/release.rs | tail -n 1)" = "$version" ] ||
     fail "$version must be the last release in tests/src/release.rs"
-[ -f "$folder/shop.py" ] || fail "copy shop.py of the release before to $folder, and let it use what is new"
+[[ -f $folder/shop.py && -d $folder/protocols ]] ||
+    fail "copy shop.py and protocols/ of the release before to $folder, and let them use what is new; link to what stays the same"
 [ ! -f "$folder/commit" ] || [[ $commit == "$(cat "$folder/commit")"* ]] ||
     fail "release $version is commit $(cat "$folder/commit")"
 # The decisions are recorded in a test, by the core of this checkout.
@@ -44,7 +45,7 @@ keep "$folder/programs.tar.gz" git archive -9 --format=tar.gz "$commit" examples
 
 tests/released.sh "$version"
 TICKETRAIL_WRITE_FIXTURES=1 cargo test --workspace --test model -- decisions::
-TICKETRAIL_WRITE_FIXTURES=1 cargo test --workspace --test processes -- released_data::what_
+TICKETRAIL_WRITE_FIXTURES=1 cargo test --workspace --test processes -- released_data::what_ released_data::protocols --include-ignored
 # These only read what was made.
 cargo test --workspace --test processes -- released_data::the_ --include-ignored
 git status --short "$folder" crates/proto/fixtures

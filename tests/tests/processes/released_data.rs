@@ -6,6 +6,7 @@
 
 mod closed;
 pub(crate) mod logins;
+mod protocols;
 pub(crate) mod work;
 
 use std::fs;

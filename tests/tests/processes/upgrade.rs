@@ -4,7 +4,9 @@
 mod closing;
 pub(crate) mod features;
 mod letters;
+pub(crate) mod old_clients;
 pub(crate) mod old_program;
+mod protocols;
 mod secure;
 mod small_calls;
 mod topics;
@@ -100,6 +102,12 @@ async fn a_cluster_of_release_0_1_0_is_upgraded_straight_to_this_one() {
 #[ignore = "needs Python, and the program of that release: tests/released.sh 0.2.0"]
 async fn a_cluster_of_release_0_2_0_is_upgraded_straight_to_this_one() {
     upgrade_from(Release::named("0.2.0")).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs Python, kcat, and the program of that release: tests/released.sh 0.3.0"]
+async fn a_cluster_of_release_0_3_0_is_upgraded_straight_to_this_one() {
+    upgrade_from(Release::named("0.3.0")).await;
 }
 
 #[test]
