@@ -93,13 +93,15 @@ class Run:
         with self.report.stage("list of the tests") as stage:
             default = listed("--tests --")
             of_readme = default - listed("--tests -- --ignored")
+            suites = load(SUITES)
             try:
-                self.tests = assign(load(SUITES), default | listed(f"{ALL_TARGETS} --"), of_readme)
+                self.tests = assign(suites, default | listed(f"{ALL_TARGETS} --"), of_readme)
             except ValueError as mistakes:
                 stage.failed += [f"{SUITES}: {line}" for line in str(mistakes).splitlines()]
                 raise Stop from None
-            if self.is_whole_gate:
-                stage.failed += guarantees.check(of_readme.union(*(self.tests[suite.name] for suite in self.chosen)))
+            if any(suite.name == "lints" for suite in self.chosen):
+                of_gate = (self.tests[suite.name] for suite in suites if suite.tier == "gate")
+                stage.failed += guarantees.check(of_readme.union(*of_gate))
 
     def suite(self, suite: Suite) -> None:
         beside = ", beside others" if suite.in_background or suite.side_by_side else ""
@@ -118,6 +120,7 @@ class Run:
             ended, seconds = time.strftime("%Y-%m-%d %H:%M"), round(stage.seconds)
             entry = journal.Entry(suite.name, self.tree, not stage.failed, ended, seconds, self.seed, stage.remarks())
             journal.append(entry)
+            print(f"suite {suite.name} is recorded as {'passed' if entry.passed else 'failed'} on {self.tree[:12]}")
 
 
 def install(suites: list[Suite]) -> str:

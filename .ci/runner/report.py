@@ -59,7 +59,8 @@ class Report:
         print("", *(line for stage in self.stages for line in stage.remarks()), sep="\n")
         passed = sum(result.outcome == "ok" for result in results)
         flaky = sum(len(stage.flaky) for stage in self.stages)
-        print(f"{passed} Rust tests passed; {flaky} flaky tests, {self.failures()} failures")
+        counted = f"{passed} Rust tests passed; " if results else ""
+        print(f"{counted}{flaky} flaky tests, {self.failures()} failures")
 
 
 def minutes(seconds: float) -> str:
