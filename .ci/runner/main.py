@@ -20,8 +20,8 @@ from report import Report, Stage, show_status
 from suites import Suite, Test, assign, load
 
 SUITES = Path(".ci/suites.toml")
-# It includes the test targets with `test = false`.
-ALL_TARGETS = "--test '*'"
+# The test targets with `test = false`. The shell expands the braces.
+OTHER_TARGETS = "--test={completeness,faults,histories,model,processes,sim}"
 # Each of these suites runs one test at a time, and keeps less than one core busy.
 SIDE_BY_SIDE_MAX = 2
 
@@ -66,7 +66,7 @@ class Run:
             with self.report.stage(README_COMMAND) as stage:
                 run_tests(stage, f"{README_COMMAND} --no-fail-fast", {}, counts_messages=True)
         if needs_tests:
-            self.require("build of the other tests", f"{README_COMMAND} --no-run {ALL_TARGETS}")
+            self.require("build of the other tests", f"{README_COMMAND} --no-run {OTHER_TARGETS}")
             self.find_tests()
         if needs_release:
             self.require("release build", "cargo build --release --locked")
@@ -95,7 +95,7 @@ class Run:
             of_readme = default - listed("--tests -- --ignored")
             suites = load(SUITES)
             try:
-                self.tests = assign(suites, default | listed(f"{ALL_TARGETS} --"), of_readme)
+                self.tests = assign(suites, default | listed(f"{OTHER_TARGETS} --"), of_readme)
             except ValueError as mistakes:
                 stage.failed += [f"{SUITES}: {line}" for line in str(mistakes).splitlines()]
                 raise Stop from None
