@@ -353,7 +353,9 @@ impl<R: Runtime> Engine for Node<R> {
         Box::pin(async move {
             // An error means a timeout, or that Raft had already stopped.
             let _ = R::timeout(SHUTDOWN_MAX, raft.shutdown()).await;
-            let _ = R::timeout(SHUTDOWN_MAX, transfers.receiving.running.lock()).await;
+            // Rust 1.88 cannot prove a timeout `Send` if its output is the guard.
+            let received = async { drop(transfers.receiving.running.lock().await) };
+            let _ = R::timeout(SHUTDOWN_MAX, received).await;
             if let Some(mut worker) = worker {
                 worker.ask();
                 let _ = R::timeout(SHUTDOWN_MAX, worker.ended()).await;
