@@ -15,7 +15,8 @@ fn passes(arguments: &str) {
 
 #[test]
 fn a_short_run_breaks_no_promise() {
-    passes("--minutes 0.2 --nemesis power-cut,isolate-leader --unprivileged");
+    // Long enough for several rounds: after a single outage, a busy machine may not have reached the stream's retention.
+    passes("--minutes 0.6 --nemesis power-cut,isolate-leader --unprivileged");
 }
 
 #[test]
