@@ -166,3 +166,36 @@ pub const PURGED_LEASES: u32 = RELEASE_0_4_0;
 
 /// A stream has partitions, which Kafka's clients see.
 pub const PARTITIONS: u32 = RELEASE_0_4_0;
+
+/// A publish can be stored in those of its queues that have room, and can have several routing keys.
+pub const PARTIAL_PUBLISHES: u32 = RELEASE_0_5_0;
+
+/// A queue with a limit keeps a bounded number of dead letters that have no route.
+pub const BOUNDED_UNROUTED_LETTERS: u32 = RELEASE_0_5_0;
+
+/// A delivery limit counts the deliveries that RabbitMQ counts, and a change of it reaches running consumers.
+pub const COUNTED_RETURNS: u32 = RELEASE_0_5_0;
+
+/// A list takes a push at either end.
+pub const PUSHES_AT_BOTH_ENDS: u32 = RELEASE_0_5_0;
+
+/// Commands that are stored together can be refused together.
+pub const REFUSED_TOGETHER: u32 = RELEASE_0_5_0;
+
+/// A change of a queue's retention reaches the messages that it has.
+pub const QUEUE_RETENTION: u32 = RELEASE_0_5_0;
+
+/// The newest receipt of a message deletes it, even if it has become a dead letter.
+pub const LATE_DELETES: u32 = RELEASE_0_5_0;
+
+/// The state counts how often it was restored from a backup.
+pub const RESTORE_EPOCHS: u32 = RELEASE_0_5_0;
+
+/// A partition takes any sequence from a producer that it may have forgotten.
+pub const FORGOTTEN_PRODUCERS: u32 = RELEASE_0_5_0;
+
+/// A duplicate gives access to the original's status only to the same user, or for the same content.
+pub const OWN_DUPLICATES: u32 = RELEASE_0_5_0;
+
+/// A status tells that a result was dropped, and why.
+pub const DROPPED_RESULTS: u32 = RELEASE_0_5_0;
