@@ -14,7 +14,7 @@ OPTIONAL_PORTS = ("kafka", "redis", "sqs")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    about = "start Debian's build of the server whose protocol this is, and run the tests against it"
+    about = "start the server whose protocol this is, and run the tests against it"
     parser.addoption("--rabbitmq", "--redis", dest="original", action="store_true", help=about)
     parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
     for protocol in OPTIONAL_PORTS:

@@ -1,20 +1,24 @@
-"""Debian's RabbitMQ, which settles what a test should expect."""
+"""The RabbitMQ that settles what a test should expect. It is installed from conda-forge at its first start."""
 
 import os
 from http import HTTPStatus
+from pathlib import Path
 
 from support.process import HOST
+from support.programs import output
 from support.server import Server
 from support.waiting import PATIENCE_S, wait_for
 
-PROGRAM = "/usr/lib/rabbitmq/bin/rabbitmq-server"
+PACKAGE = "rabbitmq-server=4.2.5"
+ROOT = Path(__file__).resolve().parents[3]
+# One scheduler of each kind, none of which spins while it waits.
+SCHEDULERS = "+S 1 +SDcpu 1 +sbwt none +sbwtdcpu none +sbwtdio none"
 
 
 class RabbitMQ(Server):
     """A fresh node that shares no port, file or port mapper with a RabbitMQ that the machine may run."""
 
     def start(self) -> None:
-        assert os.path.exists(PROGRAM), "install the Debian package rabbitmq-server"
         (self.folder / "plugins").write_text("[rabbitmq_management].")
         (self.folder / "rabbitmq.conf").write_text(
             f"listeners.tcp.1 = {HOST}:{self.port}\n"
@@ -22,11 +26,12 @@ class RabbitMQ(Server):
             f"management.tcp.port = {self.management_port}\n"
             "collect_statistics_interval = 500\n"
         )
+        mapper_port = self.reserve_port()
         env = {
-            "PATH": os.environ["PATH"],
+            "PATH": output(ROOT / ".ci/with-conda", PACKAGE, "printenv", "PATH", cwd=ROOT).strip(),
             "HOME": str(self.folder),
             "ERL_EPMD_ADDRESS": HOST,
-            "ERL_EPMD_PORT": str(self.reserve_port()),
+            "ERL_EPMD_PORT": str(mapper_port),
             # With this, the script becomes the Erlang process, so that a kill leaves nothing behind.
             "RUNNING_UNDER_SYSTEMD": "true",
             "RABBITMQ_NODENAME": "tests@localhost",
@@ -37,10 +42,13 @@ class RabbitMQ(Server):
             "RABBITMQ_MNESIA_BASE": str(self.folder),
             "RABBITMQ_LOG_BASE": str(self.folder),
             "RABBITMQ_LOGS": "-",
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+S 1 +sbwt none -kernel inet_dist_use_interface {127,0,0,1}",
+            # These also reach the Erlang processes that RabbitMQ starts.
+            "ERL_FLAGS": SCHEDULERS + " -kernel inet_dist_use_interface {127,0,0,1}",
         }
-        self._spawn(["epmd"], env)
-        self.process = self._spawn([PROGRAM], env)
+        # RabbitMQ would start a port mapper that outlives it, unless one listens.
+        self.process = self._spawn(["epmd"], env)
+        wait_for(lambda: self._listens(mapper_port))
+        self.process = self._spawn(["rabbitmq-server"], env)
         wait_for(lambda: self._listens(self.port) and self._listens(self.management_port), within=5 * PATIENCE_S)
 
     def create_vhost(self, name: str) -> None:
