@@ -105,6 +105,7 @@ def test_more_channels_than_channel_max_get_530(raw):
 
 
 @pytest.mark.parametrize("greeting", [b"AMQP\x00\x01\x00\x00", b"GET / HT"])
+@pytest.mark.differs  # RabbitMQ resets the connection.
 def test_another_protocol_is_answered_with_the_supported_one(node, greeting):
     with RawClient(node) as raw:
         raw.send(greeting)
@@ -117,6 +118,7 @@ def test_a_message_may_arrive_byte_by_byte(raw, channel):
     assert get(channel, "jobs")[2] == b"torn"
 
 
+@pytest.mark.differs  # RabbitMQ resets the connection.
 def test_a_message_that_is_cut_off_is_not_stored(node, vhost, channel):
     whole = publish("jobs", b"torn")
     for end in [3, len(PUBLISH), len(PUBLISH + header(4)), len(whole) - 1]:

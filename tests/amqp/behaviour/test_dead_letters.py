@@ -126,6 +126,7 @@ def test_a_retry_loop_counts_its_rounds(channel):
     assert summary(properties, "first") == ["work", "rejected", "in"]
 
 
+@pytest.mark.differs  # RabbitMQ 4 begins a new history.
 def test_a_republished_letter_continues_its_history(channel):
     declare(channel, "a", "dlx")
     declare(channel, "b", "dlx")

@@ -58,6 +58,7 @@ def encoded(properties):
     return b"".join(properties.encode())
 
 
+@pytest.mark.differs  # RabbitMQ sorts the headers.
 def test_properties_and_headers_arrive_unchanged(channel):
     for sent in SAMPLES:
         channel.basic_publish("", "q", b"body", sent)

@@ -40,6 +40,7 @@ def test_a_silent_worker_keeps_its_connection_and_its_message(node, vhost, chann
     assert client.stats("jobs").acknowledged == 1
 
 
+@pytest.mark.differs  # RabbitMQ may delete the queue after it has requeued the message.
 def test_a_broken_connection_gives_back_its_message_and_its_queue(node, vhost, channel):
     channel.queue_declare("jobs")
     with RawClient(node) as worker:
