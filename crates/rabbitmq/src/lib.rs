@@ -36,7 +36,10 @@ pub use binding::headers_rule;
 pub use declaration::{Arguments, LABEL_PREFIX, Labels, Translation};
 pub use error::{Inequivalent, Refusal};
 pub use exchange::Exchange;
-pub use import::{Import, ImportError, ImportedHost, LeftOut};
+pub use import::{DeliveryLimitPolicy, Import, ImportError, ImportedHost, LeftOut};
 pub use pattern::{BadPattern, Pattern};
-pub use queue::{Queue, QueueType, parse_age};
+pub use queue::{ConsumerRules, Queue, QueueType, parse_age};
 pub use virtual_host::{namespace_of, virtual_host_of};
+
+/// The release of RabbitMQ whose behaviour is offered. Frameworks decide by it what they may use.
+pub const VERSION: &str = "4.2.5";

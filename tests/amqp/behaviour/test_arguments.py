@@ -91,6 +91,13 @@ def test_an_unknown_argument_is_kept_and_logged_once(declare, node, cli):
     assert wait_for(lambda: node.log().count("`x-colour`")) == 1
 
 
+def test_more_priorities_than_a_queue_has_are_named(declare, node, cli):
+    declare({"x-max-priority": 200})
+    wait_for(lambda: "`x-max-priority` is 200, but the priorities from 27 on are equal" in node.log())
+    file = '{"queues": [{"name": "fine", "arguments": {"x-max-priority": 255}}]}'
+    assert "left out: some priorities of queue `fine`" in cli("topology", "import", "-", input=file).stdout
+
+
 @pytest.mark.parametrize("ttl", [0, 50])
 def test_messages_expire(channel, declare, ttl):
     declare({"x-message-ttl": ttl}, b"")
@@ -99,7 +106,8 @@ def test_messages_expire(channel, declare, ttl):
 
 def test_an_unused_queue_expires(channel, declare):
     declare({"x-expires": 100})
-    with pytest.raises(UnroutableError):
+    # RabbitMQ nacks a message that meets the queue while it is deleted.
+    with pytest.raises((UnroutableError, NackError)):
         wait_for(lambda: channel.basic_publish("", "q", b"is no use", mandatory=True))
 
 
@@ -146,7 +154,7 @@ def test_the_next_single_active_consumer_takes_over(connection, channel, declare
 @pytest.mark.parametrize(
     ("arguments", "words"),
     [
-        (QUORUM, "max_deliveries = 20"),
+        (QUORUM, "max_deliveries = 21"),
         (STREAM, "forever"),
         ({**STREAM, "x-max-age": "7D"}, '"7d"'),
         ({**STREAM, "x-max-length-bytes": 2**20}, '"1MiB"'),

@@ -99,6 +99,24 @@ def test_programs_declare_as_before_and_their_messages_are_routed(cli, shop, cha
         channel.queue_declare("orders.fast", durable=True)
 
 
+@pytest.mark.parametrize(("version", "max_deliveries"), [("3.13.7", 0), ("4.2.5", 21)])
+def test_a_quorum_queue_keeps_the_default_limit_of_its_release(cli, client, channel, version, max_deliveries):
+    quorum = {"x-queue-type": "quorum"}
+    queues = [{"name": "jobs", "arguments": quorum}, {"name": "own", "arguments": quorum | {"x-delivery-limit": 2}}]
+    cli("topology", "import", "-", input=json.dumps({"rabbit_version": version, "queues": queues}))
+    channel.queue_declare("jobs", durable=True, arguments=quorum)
+    assert [client.get_queue(name).settings.max_deliveries for name in ("jobs", "own")] == [max_deliveries, 3]
+
+
+def test_a_policy_gives_a_consumer_timeout(cli, channel):
+    policy = {"pattern": "jobs", "definition": {"consumer-timeout": 50}}
+    cli("topology", "import", "-", input=json.dumps({"queues": [{"name": "jobs"}], "policies": [policy]}))
+    channel.basic_publish("", "jobs", b"")
+    get(channel, "jobs", auto_ack=False)
+    with refused(406, "timed out"):
+        wait_for(lambda: ready(channel, "jobs") < 0)
+
+
 def test_what_exists_is_named_and_not_changed(cli, shop, client):
     client.create_exchange("failed", "direct")
     cli("topology", "import", "-", input=shop)

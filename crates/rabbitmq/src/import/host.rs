@@ -13,8 +13,8 @@ use crate::binding::headers_rule;
 use crate::declaration::Translation;
 use crate::error::Refusal;
 use crate::exchange::Exchange;
-use crate::queue::arguments::TYPE;
-use crate::queue::{DEFAULT_TYPE_LABEL, Queue, QueueType};
+use crate::queue::arguments::{CONSUMER_TIMEOUT, DELIVERY_LIMIT, TYPE};
+use crate::queue::{CONSUMER_TIMEOUT_LABEL, DEFAULT_TYPE_LABEL, Queue, QueueType};
 
 const CYCLE: &str = "exchanges cannot form a cycle";
 
@@ -29,6 +29,8 @@ pub(super) struct Definitions {
 }
 
 struct Translator {
+    /// Quorum queues have a default delivery limit only since RabbitMQ 4.0.
+    is_before_4: bool,
     policies: Policies,
     queues: BTreeMap<String, v1::DeclaredQueue>,
     exchanges: BTreeMap<String, Translation<v1::ExchangeSettings>>,
@@ -38,8 +40,13 @@ struct Translator {
 }
 
 impl Definitions {
-    pub(super) fn translate(self, namespace: &str) -> Result<ImportedHost, ImportError> {
+    pub(super) fn translate(
+        self,
+        namespace: &str,
+        is_before_4: bool,
+    ) -> Result<ImportedHost, ImportError> {
         let mut host = Translator {
+            is_before_4,
             policies: Policies::new(self.policies)?,
             queues: BTreeMap::new(),
             exchanges: BTreeMap::new(),
@@ -129,13 +136,24 @@ impl Translator {
             Ok(Translation { settings, ..own })
         });
         let Some(Translation {
-            settings,
+            mut settings,
             mut labels,
             ..
         }) = self.accept("queue", &raw.name, translated)
         else {
             return Ok(());
         };
+        if self.is_before_4 && !with_policies.arguments.contains_key(DELIVERY_LIMIT) {
+            settings.max_deliveries = None;
+        }
+        if let Some(ms) = with_policies.arguments.get(CONSUMER_TIMEOUT)
+            && Some(ms) != declared.arguments.get(CONSUMER_TIMEOUT)
+        {
+            labels.insert(CONSUMER_TIMEOUT_LABEL.to_owned(), ms.to_string());
+        }
+        if let Some(why) = with_policies.missing_priorities() {
+            self.leave_out(format!("some priorities of queue `{}`", raw.name), why);
+        }
         if default_type != QueueType::Classic {
             labels.insert(
                 DEFAULT_TYPE_LABEL.to_owned(),

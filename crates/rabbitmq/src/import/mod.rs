@@ -1,5 +1,6 @@
 //! Translates an export of RabbitMQ's definitions into topologies, and lists what has no counterpart.
 
+mod delivery_limit;
 mod file;
 mod host;
 mod policy;
@@ -10,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use ticketrail_api::v1;
 
+pub use self::delivery_limit::DeliveryLimitPolicy;
 use self::file::{RawFile, RawParameter, RawPolicy};
 use self::host::Definitions;
 use crate::queue::QueueType;
@@ -89,6 +91,7 @@ impl Import {
             let why = "policies become settings of the imported queues only; change others with `ticketrail queue update`";
             left_out.push(LeftOut::new("policies for later queues", why));
         }
+        let is_before_4 = is_before_4(&file);
         let hosts = by_virtual_host(file, namespace);
         if hosts.is_empty() && left_out.is_empty() {
             return Err(ImportError::Empty);
@@ -98,7 +101,7 @@ impl Import {
         }
         let hosts = hosts
             .into_iter()
-            .map(|(name, host)| host.translate(namespace_of(&name)));
+            .map(|(name, host)| host.translate(namespace_of(&name), is_before_4));
         Ok(Self {
             hosts: hosts.collect::<Result<_, _>>()?,
             left_out,
@@ -120,6 +123,21 @@ impl ImportError {
     fn policy(name: &str, why: impl ToString) -> Self {
         Self::Policy(name.to_owned(), why.to_string())
     }
+}
+
+/// Whether a release of RabbitMQ before 4.0 has written the file.
+fn is_before_4(file: &RawFile) -> bool {
+    let major = |key: &str| -> Option<u32> {
+        file.rest
+            .get(key)?
+            .as_str()?
+            .split('.')
+            .next()?
+            .parse()
+            .ok()
+    };
+    let major = major("rabbitmq_version").or(major("rabbit_version"));
+    major.is_some_and(|major| major < 4)
 }
 
 fn by_virtual_host(file: RawFile, namespace: &str) -> BTreeMap<String, Definitions> {

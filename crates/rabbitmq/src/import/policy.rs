@@ -11,7 +11,7 @@ use crate::exchange::ALTERNATE;
 use crate::pattern::Pattern;
 use crate::queue::QueueType;
 use crate::queue::arguments::{
-    DEAD_LETTER_EXCHANGE, DEAD_LETTER_KEY, EFFECTIVE, OVERFLOW, STORAGE_HINTS,
+    CONSUMER_TIMEOUT, DEAD_LETTER_EXCHANGE, DEAD_LETTER_KEY, EFFECTIVE, OVERFLOW, STORAGE_HINTS,
 };
 
 /// The policies of a virtual host, the highest priority first.
@@ -154,7 +154,7 @@ impl Policies {
     }
 }
 
-fn covers(apply_to: ApplyTo, kind: Option<QueueType>) -> bool {
+pub(super) fn covers(apply_to: ApplyTo, kind: Option<QueueType>) -> bool {
     match apply_to {
         ApplyTo::All => true,
         ApplyTo::Exchanges => kind.is_none(),
@@ -171,6 +171,7 @@ fn suits(key: &str, kind: QueueType) -> bool {
         "delivery-limit" | "dead-letter-strategy" => kind == QueueType::Quorum,
         "stream-max-segment-size-bytes" | "initial-cluster-size" => kind == QueueType::Stream,
         "queue-mode" | "queue-master-locator" => kind == QueueType::Classic,
+        "consumer-timeout" => true,
         _ if key.starts_with("ha-") => kind == QueueType::Classic,
         _ => argument_of(key).is_none_or(|name| kind.takes(name)),
     }
@@ -179,6 +180,7 @@ fn suits(key: &str, kind: QueueType) -> bool {
 fn argument_of(key: &str) -> Option<&'static str> {
     EFFECTIVE
         .into_iter()
+        .chain([CONSUMER_TIMEOUT])
         .find(|name| name.strip_prefix("x-") == Some(key))
 }
 
@@ -187,7 +189,7 @@ fn is_reject_publish_dlx(key: &str, value: &Value) -> bool {
 }
 
 /// The lower of two limits, if both are numbers. A negative one means no limit.
-fn lower(one: Option<&Value>, other: &Value) -> Option<Value> {
+pub(super) fn lower(one: Option<&Value>, other: &Value) -> Option<Value> {
     let both = [one?.as_i64()?, other.as_i64()?].into_iter();
     both.min_by_key(|limit| limit.cast_unsigned())
         .map(Value::from)

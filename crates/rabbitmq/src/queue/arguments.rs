@@ -19,6 +19,8 @@ pub(crate) const DEAD_LETTER_KEY: &str = "x-dead-letter-routing-key";
 pub(crate) const DELIVERY_LIMIT: &str = "x-delivery-limit";
 pub(crate) const MAX_PRIORITY: &str = "x-max-priority";
 pub(crate) const SINGLE_ACTIVE: &str = "x-single-active-consumer";
+/// It is no setting: the AMQP port enforces it. As in RabbitMQ, declarations are not compared by it.
+pub(crate) const CONSUMER_TIMEOUT: &str = "x-consumer-timeout";
 
 /// The arguments that become settings.
 pub(crate) const EFFECTIVE: [&str; 11] = [
@@ -52,7 +54,9 @@ pub(crate) const STORAGE_HINTS: [&str; 10] = [
 /// AMQP's priority 0 is Ticketrail's default priority.
 const PRIORITY_BASE: u64 = 4;
 const PRIORITY_MAX: u64 = 31;
-const QUORUM_DELIVERIES_DEFAULT: u32 = 20;
+/// The highest of AMQP's priorities that is above all lower ones.
+pub(crate) const PRIORITY_DISTINCT_MAX: u64 = PRIORITY_MAX - PRIORITY_BASE;
+const QUORUM_DELIVERY_LIMIT_DEFAULT: i64 = 20;
 const DAY_MS: u64 = 86_400_000;
 const DURATION_MS_MAX: u64 = 100 * 365 * DAY_MS;
 
@@ -215,15 +219,19 @@ fn dead_letter(arguments: &Arguments) -> Result<Option<DeadLetterTarget>, Refusa
     }
 }
 
-/// RabbitMQ's limit counts the deliveries after the first one.
 fn max_deliveries(arguments: &Arguments, kind: QueueType) -> Result<Option<u32>, Refusal> {
-    Ok(
-        match read(arguments, DELIVERY_LIMIT, "an integer", Value::as_i64)? {
-            None => (kind == QueueType::Quorum).then_some(QUORUM_DELIVERIES_DEFAULT),
-            Some(..0) => None,
-            Some(limit) => Some(u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1)),
-        },
-    )
+    let default = (kind == QueueType::Quorum).then_some(QUORUM_DELIVERY_LIMIT_DEFAULT);
+    let limit = read(arguments, DELIVERY_LIMIT, "an integer", Value::as_i64)?;
+    Ok(limit.or(default).and_then(deliveries_within))
+}
+
+/// RabbitMQ's limit counts the deliveries after the first one. A negative one is no limit.
+pub(crate) fn deliveries_within(limit: i64) -> Option<u32> {
+    (limit >= 0).then(|| u32::try_from(limit).unwrap_or(u32::MAX).saturating_add(1))
+}
+
+pub(crate) fn consumer_timeout_ms(arguments: &Arguments) -> Result<Option<u64>, Refusal> {
+    number(arguments, CONSUMER_TIMEOUT, 1..=u64::MAX)
 }
 
 fn overflow(arguments: &Arguments, settings: &QueueSettings) -> Result<OverflowPolicy, Refusal> {

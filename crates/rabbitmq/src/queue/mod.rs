@@ -2,10 +2,14 @@
 
 pub(crate) mod arguments;
 
+use std::time::Duration;
+
+use serde_json::Value;
 use ticketrail_api::v1::{self, QueueKind, QueueSettings};
 
 use self::arguments::{
-    EFFECTIVE, MAX_PRIORITY, OVERFLOW, STORAGE_HINTS, TYPE, from_settings, to_settings,
+    CONSUMER_TIMEOUT, EFFECTIVE, MAX_PRIORITY, OVERFLOW, PRIORITY_DISTINCT_MAX, STORAGE_HINTS,
+    TYPE, consumer_timeout_ms, from_settings, to_settings,
 };
 pub use self::arguments::{QueueType, parse_age};
 use crate::declaration::{self, Arguments, Labels, Translation, check_same};
@@ -13,6 +17,35 @@ use crate::error::{Inequivalent, Refusal};
 
 /// The default queue type of the virtual host from which a queue was imported. Its programs may leave that type out.
 pub(crate) const DEFAULT_TYPE_LABEL: &str = "tr.amqp.default_queue_type";
+/// The `x-consumer-timeout` of an imported queue, in ms, if a policy has set or lowered it.
+pub(crate) const CONSUMER_TIMEOUT_LABEL: &str = "tr.amqp.consumer_timeout_ms";
+
+/// What the declaration of a queue asks of its consumers, beside its settings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ConsumerRules {
+    /// The type of the queue. `None` if AMQP did not declare it.
+    pub queue_type: Option<QueueType>,
+    /// How long a delivery may stay unsettled.
+    pub timeout: Option<Duration>,
+}
+
+impl ConsumerRules {
+    /// The rules of the queue with these labels.
+    #[must_use]
+    pub fn of(labels: &Labels) -> Self {
+        let Some((_, _, arguments)) = declaration::from_labels(labels) else {
+            return Self::default();
+        };
+        let of_policy = labels
+            .get(CONSUMER_TIMEOUT_LABEL)
+            .and_then(|ms| ms.parse().ok());
+        let timeout_ms = of_policy.or(consumer_timeout_ms(&arguments).ok().flatten());
+        Self {
+            queue_type: Some(named_type(&arguments).unwrap_or_default()),
+            timeout: timeout_ms.map(Duration::from_millis),
+        }
+    }
+}
 
 /// A queue as a client of RabbitMQ declares it.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -71,12 +104,26 @@ impl Queue {
             };
             return Err(Refusal::invalid(flag, "a stream cannot have this flag"));
         }
-        let is_known = |name: &str| name == TYPE || compared().any(|known| known == name);
+        consumer_timeout_ms(&self.arguments)?;
+        let is_known = |name: &str| {
+            [TYPE, CONSUMER_TIMEOUT].contains(&name) || compared().any(|known| known == name)
+        };
         let ignored = self.arguments.keys().filter(|name| !is_known(name));
         Ok(Translation {
             settings,
             labels: declaration::to_labels(self.is_durable(), self.auto_delete, &self.arguments),
             ignored: ignored.cloned().collect(),
+        })
+    }
+
+    /// A warning, if the declaration asks for more priorities than a queue has.
+    #[must_use]
+    pub fn missing_priorities(&self) -> Option<String> {
+        let asked = self.arguments.get(MAX_PRIORITY).and_then(Value::as_u64)?;
+        (asked > PRIORITY_DISTINCT_MAX).then(|| {
+            format!(
+                "`{MAX_PRIORITY}` is {asked}, but the priorities from {PRIORITY_DISTINCT_MAX} on are equal; use 0 to {PRIORITY_DISTINCT_MAX}"
+            )
         })
     }
 
