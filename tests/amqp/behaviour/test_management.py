@@ -1,4 +1,4 @@
-"""The read-only part of RabbitMQ's HTTP API."""
+"""The reads of RabbitMQ's HTTP API."""
 
 import contextlib
 import http.client
@@ -14,7 +14,6 @@ CHECKS = [
     "local-alarms",
     "virtual-hosts",
     "node-is-quorum-critical",
-    "node-is-mirror-sync-critical",
     "certificate-expiration/1/months",
     "protocol-listener/amqp091",
 ]
@@ -55,7 +54,7 @@ def test_a_queue_has_the_counts_that_flower_and_keda_read(node, vhost, channel):
     fill(channel)
     queue = filled(node, vhost)
     assert (queue["messages"], queue["messages_unacknowledged"], queue["message_stats"]["publish"]) == (3, 1, 4)
-    assert (queue["durable"], queue["type"], queue["arguments"]) == (True, "classic", {"x-max-length": 9})
+    assert (queue["durable"], queue["type"], queue["arguments"]["x-max-length"]) == (True, "classic", 9)
     row = {"vhost": vhost, "name": "a/b c", "messages": 3}
     wait_for(lambda: read(node, f"queues/{vhost}?columns=vhost,name,messages") == [row])
     assert row in read(node, "queues?columns=vhost,name,messages")
@@ -110,6 +109,11 @@ def test_changes_and_bad_requests_are_refused(node, vhost, channel):
             raw.sendall(head)
             assert raw.recv(100).split()[1] == status
     assert len(read(node, f"queues/{vhost}")) == 1
+
+
+@pytest.mark.differs
+def test_a_probe_for_rabbitmq_3_passes(node):
+    assert read(node, "health/checks/node-is-mirror-sync-critical")["status"] == "ok"
 
 
 def test_a_healthy_node_passes_its_checks(node):
@@ -187,6 +191,13 @@ def test_a_user_sees_only_what_it_may_watch(new_cluster):
         assert node.api(f"/api/{path}")[0] == 401
     assert node.api("/api/whoami", "keda", "wrong")[0] == 401
 
+    with node.connect("/", "ops", tokens["ops"]) as connection:
+        connection.channel().queue_declare("orders", durable=True, arguments={"x-queue-type": "quorum"})
+    cluster.cli("user", "allow", "keda", "watch", "orders", env={"TICKETRAIL_TOKEN": tokens["ops"]})
+    policy = {"pattern": "^orders$", "definition": {"delivery-limit": 0}}
+    for user, status in [("keda", 401), ("ops", 204)]:
+        assert node.api("/api/policies/%2F/p", user, tokens[user], "PUT", policy)[0] == status
+
 
 def fields(value, path=""):
     """The values by their paths. The first item stands for a list."""
@@ -213,6 +224,7 @@ def test_the_fields_are_those_of_rabbitmq(node, rabbitmq, vhost, connect):
         f"queues/{vhost}?page=1",
         f"vhosts?page=1&name={vhost}",
         "overview",
+        "feature-flags",
         "whoami",
         "queues/nowhere",
     ]

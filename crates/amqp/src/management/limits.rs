@@ -5,6 +5,8 @@ use std::time::Duration;
 /// The size of a request's line and headers, and the time for sending them. An idle connection ends after that time, too.
 pub(super) const HEAD_BYTES_MAX: usize = 16 << 10;
 pub(super) const HEAD_WAIT_MAX: Duration = Duration::from_secs(60);
+/// The size of a request's body.
+pub(super) const BODY_BYTES_MAX: usize = 4 << 10;
 /// A connection takes no more requests after this time, and has the grace period to read its last answer.
 pub(super) const CONNECTION_TIME_MAX: Duration = Duration::from_secs(300);
 pub(super) const CONNECTION_GRACE: Duration = Duration::from_secs(60);

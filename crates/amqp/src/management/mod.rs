@@ -1,4 +1,4 @@
-//! The read-only part of RabbitMQ's HTTP API that monitors, autoscalers and health probes use. Start at `routes.rs`.
+//! The part of RabbitMQ's HTTP API that monitors, autoscalers, health probes and frameworks use. Start at `routes.rs`.
 //!
 //! A field that has no counterpart here, such as the memory of an Erlang process, is left out.
 
@@ -8,6 +8,7 @@ mod health;
 mod limits;
 mod listing;
 mod overview;
+mod policies;
 mod query;
 mod queues;
 mod request;
@@ -33,7 +34,7 @@ use self::request::Api;
 
 const PROTOCOL: &str = "amqp-management";
 
-/// RabbitMQ's HTTP API, to read.
+/// A part of RabbitMQ's HTTP API.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Management;
@@ -80,8 +81,9 @@ async fn serve_connection(api: Arc<Api>, accepted: Accepted) {
     );
     let service = service_fn(move |request: http::Request<hyper::body::Incoming>| {
         let (api, connection) = (Arc::clone(&api), Arc::clone(&connection));
-        let (head, _) = request.into_parts();
-        async move { Ok::<_, Infallible>(routes::answer(&api, &connection, &head).await) }.boxed()
+        let (head, body) = request.into_parts();
+        async move { Ok::<_, Infallible>(routes::answer(&api, &connection, &head, body).await) }
+            .boxed()
     });
     let served = http1::Builder::new()
         .timer(TokioTimer::new())

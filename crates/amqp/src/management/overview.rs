@@ -1,9 +1,9 @@
-//! `/api/overview`, `/api/vhosts` and `/api/whoami`.
+//! `/api/overview`, `/api/feature-flags`, `/api/vhosts` and `/api/whoami`.
 
 use serde_json::{Value, json};
 use ticketrail_broker::Problem;
 use ticketrail_proto::v1::ExchangeType;
-use ticketrail_rabbitmq::{namespace_of, virtual_host_of};
+use ticketrail_rabbitmq::{VERSION, namespace_of, virtual_host_of};
 
 use super::answer::{self, Answer};
 use super::counts::Counts;
@@ -11,7 +11,14 @@ use super::health::protocol_name;
 use super::listing::Listing;
 use super::request::{Request, unless_deleted};
 
-const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The feature flags of RabbitMQ that tell a program what it may use.
+const FEATURES: [&str; 3] = ["implicit_default_bindings", "quorum_queue", "stream_queue"];
+
+pub(super) fn feature_flags() -> Answer {
+    let flags =
+        FEATURES.map(|name| json!({ "name": name, "state": "enabled", "stability": "required" }));
+    answer::ok(&Value::from_iter(flags))
+}
 
 impl Request<'_> {
     pub(super) async fn overview(&self) -> Result<Answer, Problem> {
@@ -36,7 +43,7 @@ impl Request<'_> {
         });
         Ok(answer::ok(&self.query.columns_of(json!({
             "product_name": "Ticketrail",
-            "product_version": VERSION,
+            "product_version": env!("CARGO_PKG_VERSION"),
             "rabbitmq_version": VERSION,
             "management_version": VERSION,
             "cluster_name": format!("{:032x}", gateway.cluster_id),

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use ticketrail_broker::{Name, Problem};
 use ticketrail_proto::v1;
-use ticketrail_rabbitmq::{Queue, namespace_of, virtual_host_of};
+use ticketrail_rabbitmq::{Queue, QueueType, namespace_of, virtual_host_of};
 use tokio::time::Instant;
 
 use super::answer::{self, Answer};
@@ -47,7 +47,7 @@ impl Request<'_> {
     fn describe_queue(&self, queue: &v1::Queue) -> Value {
         let declared = Queue::of(queue);
         let counts = self.api.history.counts(queue, Instant::now());
-        counts.with_lengths(json!({
+        let mut described = counts.with_lengths(json!({
             "name": queue.name,
             "vhost": virtual_host_of(&queue.namespace),
             "type": declared.queue_type().word(),
@@ -63,6 +63,12 @@ impl Request<'_> {
             "consumers": counts.consumers,
             "message_bytes": queue.stats.unwrap_or_default().bytes,
             "message_stats": counts.message_stats(),
-        }))
+        }));
+        if declared.queue_type() == QueueType::Quorum {
+            let max = queue.settings.as_ref().and_then(|one| one.max_deliveries);
+            let limit = max.and_then(|max| max.checked_sub(1));
+            described["delivery_limit"] = limit.map_or("unlimited".into(), Value::from);
+        }
+        described
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use http::header::{AUTHORIZATION, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
+use hyper::body::Incoming;
 use percent_encoding::percent_decode_str;
 use ticketrail_broker::{CallKind, Credentials, Problem};
 use ticketrail_gateway::access::{Need, Presented};
@@ -13,13 +14,16 @@ use ticketrail_gateway::{Call, Route};
 use tokio::time::timeout_at;
 
 use super::answer::{self, Answer};
+use super::overview::feature_flags;
 use super::query::Query;
 use super::request::{Api, Request};
 
 /// The first part of each path below `/api`.
-pub(super) const RESOURCES: [&str; 7] = [
+pub(super) const RESOURCES: [&str; 9] = [
     "queues",
     "overview",
+    "feature-flags",
+    "policies",
     "whoami",
     "vhosts",
     "aliveness-test",
@@ -32,17 +36,25 @@ pub(super) fn method(resource: &str) -> String {
     format!("{}/{resource}", super::PROTOCOL)
 }
 
-pub(super) async fn answer(api: &Api, connection: &Connection, head: &Parts) -> Answer {
-    if !matches!(head.method, Method::GET | Method::HEAD) {
-        let reason =
-            "this API is read-only: make changes over AMQP or with the `ticketrail` command";
-        return answer::error(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason);
-    }
+pub(super) async fn answer(
+    api: &Api,
+    connection: &Connection,
+    head: &Parts,
+    body: Incoming,
+) -> Answer {
     let parts = head.uri.path().trim_matches('/').split('/');
     let parts: Vec<_> = parts
         .map(|part| percent_decode_str(part).decode_utf8_lossy())
         .collect();
     let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
+    let (kind, host_of_policy) = match (&head.method, &parts[..]) {
+        (&Method::GET | &Method::HEAD, _) => (CallKind::Read, None),
+        (&Method::PUT, &["api", "policies", host, _]) => (CallKind::Topology, Some(host)),
+        _ => {
+            let reason = "this API changes only delivery limits: make other changes over AMQP or with the `ticketrail` command";
+            return answer::error(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason);
+        }
+    };
     let (resource, path) = match parts[..] {
         ["api", resource, ..] if RESOURCES.contains(&resource) => (resource, &parts[1..]),
         _ => return unknown_path(),
@@ -52,7 +64,7 @@ pub(super) async fn answer(api: &Api, connection: &Connection, head: &Parts) -> 
         client.introduce(|| header(USER_AGENT).unwrap_or_default());
     }
     let method = method(resource);
-    let mut call = Call::new(&method, CallKind::Read, Credentials::None);
+    let mut call = Call::new(&method, kind, Credentials::None);
     call.presented = Presented::Header(header(AUTHORIZATION));
     if resource.starts_with("health") {
         // A probe must get its answer from a node that has no majority, too.
@@ -66,7 +78,10 @@ pub(super) async fn answer(api: &Api, connection: &Connection, head: &Parts) -> 
             query: Query::parse(head.uri.query().unwrap_or_default()),
             deadline: call.deadline,
         };
-        dispatch(&request, path).await
+        match host_of_policy {
+            Some(host) => request.put_policy(host, body).await,
+            None => dispatch(&request, path).await,
+        }
     });
     let too_late = |_| {
         Err(Problem::overloaded(
@@ -85,6 +100,9 @@ async fn dispatch(request: &Request<'_>, path: &[&str]) -> Result<Answer, Proble
         ["queues", host] => request.queues(Some(host)).await,
         ["queues", host, name] => request.queue(host, name).await,
         ["overview"] => request.overview().await,
+        ["feature-flags"] => Ok(feature_flags()),
+        // Policies become settings, so none is kept.
+        ["policies"] | ["policies", _] => Ok(answer::ok(&serde_json::json!([]))),
         ["whoami"] => Ok(request.who_am_i()),
         ["vhosts"] => request.virtual_hosts().await,
         ["vhosts", host] => request.virtual_host(host).await,

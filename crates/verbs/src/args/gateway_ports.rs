@@ -32,7 +32,7 @@ pub(crate) static PROTOCOLS: [Protocol; 5] = [
     Protocol {
         flag: "amqp-management",
         title: "RabbitMQ's HTTP API",
-        serves: "the read-only part of RabbitMQ's HTTP API",
+        serves: "a part of RabbitMQ's HTTP API",
         scheme: Some("http"),
         usual_port: 15_672,
         setting: ("amqp", "management_listen"),
