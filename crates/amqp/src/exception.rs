@@ -105,6 +105,14 @@ impl Exception {
         !(400..500).contains(&(self.code as u16))
     }
 
+    /// Whether the node closes the connection without any mistake of the client.
+    pub(crate) fn is_dismissal(&self) -> bool {
+        matches!(
+            self.code,
+            Code::ConnectionForced | Code::ResourceError | Code::InternalError
+        )
+    }
+
     pub(crate) fn channel_close(&self) -> Method {
         let (class_id, method_id) = self.cause.unwrap_or_default();
         Method::ChannelClose(ChannelClose {

@@ -1,4 +1,4 @@
-//! AMQP 0-9-1, as RabbitMQ's clients speak it, and the read-only part of RabbitMQ's HTTP API.
+//! AMQP 0-9-1, as RabbitMQ's clients speak it, and a part of RabbitMQ's HTTP API.
 //!
 //! `cli` gives [`Amqp`] and [`Management`] their ports. This crate never opens a socket, and keeps nothing that must outlive a connection.
 //! The crate `rabbitmq` says what declarations mean here.

@@ -15,11 +15,13 @@ pub(crate) const HEARTBEAT_SECONDS: u16 = 60;
 
 /// How long a client may take for each step of opening a connection.
 pub(crate) const HANDSHAKE_WAIT_MAX: Duration = Duration::from_secs(10);
+/// Where heartbeats are enforced, a connection ends after more than this many halves of its heartbeat without a byte, as in RabbitMQ.
+pub(crate) const SILENT_HALVES_MAX: u32 = 4;
 /// How long a login waits for a busy node. It ends before clients give up, so that they show the cause.
 pub(crate) const LOGIN_WAIT_MAX: Duration = Duration::from_secs(3);
 /// How long a request waits for a leader or for capacity.
 pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long a declaration waits for the end of an exclusive queue whose owner may be dead, and how often it looks.
+/// How long a request waits for the end of a session that is in its way and may be dead, and how often it looks.
 pub(crate) const DEAD_OWNER_WAIT_MAX: Duration = Duration::from_secs(5);
 pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long the node waits for the answer to its `connection.close`.
@@ -53,5 +55,7 @@ pub(crate) const PREFETCH_SHARING_EVERY: Duration = Duration::from_millis(25);
 /// After this many requeues of redelivered messages in a second, a channel's requeues are delayed: each round is written to the log.
 pub(crate) const REQUEUES_PER_SECOND: u32 = 100;
 pub(crate) const REQUEUE_DELAY: Duration = Duration::from_millis(10);
+/// The longest that a message which is requeued again and again lets the other messages of a quorum queue pass.
+pub(crate) const REQUEUE_DELAY_MAX: Duration = Duration::from_secs(10);
 
 const _: () = assert!(FRAME_BYTES_MIN <= FRAME_BYTES_MAX);

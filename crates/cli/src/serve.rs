@@ -81,7 +81,10 @@ async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
     };
     let mut listeners = Listeners::bind(config, grpc).await?;
     let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
-    open(&mut listeners, &amqp.listen, Amqp::default).await?;
+    open(&mut listeners, &amqp.listen, || {
+        Amqp::new(amqp.enforce_heartbeats)
+    })
+    .await?;
     open(&mut listeners, &amqp.management_listen, Management::default).await?;
     let settings = RedisSettings {
         namespace: redis.namespace.clone(),
@@ -241,6 +244,7 @@ fn written(args: Serve) -> RawConfig {
         amqp: RawAmqp {
             listen: args.amqp_listen,
             management_listen: args.amqp_management_listen,
+            enforce_heartbeats: args.amqp_enforce_heartbeats,
         },
         redis: RawRedis {
             listen: args.redis_listen,

@@ -149,6 +149,10 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
             "users.anonymous_names",
             format!("{:?}", config.users.anonymous_names),
         ),
+        (
+            "amqp.enforce_heartbeats",
+            config.amqp.enforce_heartbeats.to_string(),
+        ),
         ("redis.namespace", config.redis.namespace.clone()),
         ("redis.allow_flush", config.redis.allow_flush.to_string()),
         ("sqs.namespace", config.sqs.namespace.clone()),

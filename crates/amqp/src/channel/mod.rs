@@ -63,6 +63,9 @@ pub(crate) async fn serve<'a>(
         Ok(close) => (close, Ok(())),
         Err(exception) => (None, Err(exception)),
     };
+    if served.as_ref().is_err_and(Exception::is_dismissal) {
+        shared.dismiss();
+    }
     // A publish that fails only now was sent before the request that failed.
     if let Err(exception) = channel.finish().await.and(served) {
         if exception.closes_connection() {
@@ -173,6 +176,9 @@ impl<'a> Channel<'a> {
             result = result.and(Err(exception));
         }
         self.settlements.clear();
+        if let Some(transaction) = &mut self.transaction {
+            transaction.roll_back(&mut self.consuming);
+        }
         if !self.shared.output.is_broken() {
             self.consuming.close();
         }

@@ -101,6 +101,7 @@ pub(super) async fn open(
         transactions,
         backlog: Gauge::default(),
         unsettled: Gauge::default(),
+        dismissed: false.into(),
     };
     shared
         .output
@@ -178,7 +179,8 @@ fn start(gateway: &Gateway) -> Method {
         ),
         ("platform", text("Rust")),
         ("product", text("Ticketrail")),
-        ("version", text(env!("CARGO_PKG_VERSION"))),
+        ("product_version", text(env!("CARGO_PKG_VERSION"))),
+        ("version", text(ticketrail_rabbitmq::VERSION)),
     ];
     let properties = properties.map(|(name, value)| (ShortString::truncated(name), value));
     Method::ConnectionStart(ConnectionStart {

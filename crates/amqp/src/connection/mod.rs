@@ -1,6 +1,7 @@
 //! A connection is one task. It reads frames, lets its channels work, and writes what they have to say.
 //!
-//! It sends heartbeats, but does not expect any: a worker may be busy for hours. The gateway notices a dead machine by TCP.
+//! It sends heartbeats, but by default expects none: a worker may be busy for hours. The gateway notices a dead machine by TCP, unless a
+//! proxy answers in its place.
 
 mod channels;
 mod handshake;
@@ -35,11 +36,15 @@ use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortStrin
 pub struct Amqp {
     transactions: Budget,
     unfinished: Budget,
+    enforces_heartbeats: bool,
 }
 
-impl Default for Amqp {
-    fn default() -> Self {
+impl Amqp {
+    /// With `enforces_heartbeats`, a connection ends when its client has been silent for two heartbeats.
+    #[must_use]
+    pub fn new(enforces_heartbeats: bool) -> Self {
         Self {
+            enforces_heartbeats,
             transactions: Budget::new(limits::TRANSACTIONS_BYTES_MAX),
             unfinished: Budget::new(limits::UNFINISHED_BYTES_MAX),
         }
@@ -62,13 +67,13 @@ impl Protocol for Amqp {
     }
 
     fn serve(&self, gateway: Arc<Gateway>, mut incoming: Incoming) -> BoxFuture<'static, ()> {
-        let budgets = self.clone();
+        let amqp = self.clone();
         Box::pin(async move {
             while let Some(accepted) = incoming.next().await {
                 gateway.streams.spawn(serve(
                     Socket::new(accepted),
                     Arc::clone(&gateway),
-                    budgets.clone(),
+                    amqp.clone(),
                 ));
             }
         })
@@ -90,9 +95,9 @@ fn turn_away(why: &str) -> Vec<u8> {
     bytes.into()
 }
 
-async fn serve(mut socket: Socket, gateway: Arc<Gateway>, budgets: Amqp) {
+async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     let opened = tokio::select! {
-        opened = handshake::open(&mut socket, &gateway, budgets.transactions).boxed() => opened,
+        opened = handshake::open(&mut socket, &gateway, amqp.transactions).boxed() => opened,
         () = gateway.stopping.drains() => Err(gateway.shutting_down().into()),
     };
     let opened = match opened {
@@ -104,11 +109,14 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, budgets: Amqp) {
                 .await;
         }
     };
+    if amqp.enforces_heartbeats && !opened.heartbeat.is_zero() {
+        socket.expect_heartbeats(opened.heartbeat);
+    }
     let shared = &opened.shared;
     let mut connection = Connection {
         shared,
         socket: &mut socket,
-        channels: Channels::new(shared, budgets.unfinished),
+        channels: Channels::new(shared, amqp.unfinished),
         blocked: gateway.admission().blocked(),
         is_anonymous: opened.caller.is_anonymous(),
         was_told_blocked: false,
@@ -252,8 +260,10 @@ impl Connection<'_> {
     /// all of that has worked.
     async fn finish(mut self, mut end: End) -> End {
         let shared = self.shared;
-        if matches!(end, End::Broken) {
-            shared.output.mark_broken();
+        match &end {
+            End::Broken => shared.output.mark_broken(),
+            End::Failed(exception) if exception.is_dismissal() => shared.dismiss(),
+            End::Failed(_) | End::Closed => {}
         }
         self.channels.close();
         let mut failure = None;

@@ -3,14 +3,15 @@
 use std::future::poll_fn;
 use std::pin::pin;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use bytes::BytesMut;
 use ticketrail_gateway::listen::Accepted;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::time::timeout;
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
 
 use crate::exception::Exception;
-use crate::limits::{GOODBYE_WAIT_MAX, READ_BYTES_MAX, READ_BYTES_MIN};
+use crate::limits::{GOODBYE_WAIT_MAX, READ_BYTES_MAX, READ_BYTES_MIN, SILENT_HALVES_MAX};
 use crate::notices;
 use crate::shared::Output;
 use crate::wire::method::ConnectionCloseOk;
@@ -37,6 +38,10 @@ pub(super) struct Socket {
     pub(super) frame_size: FrameSize,
     input: BytesMut,
     read_bytes: usize,
+    /// Ticks twice in each heartbeat, if the client must send heartbeats.
+    halves: Option<Interval>,
+    /// The ticks since the last read. A node that stood still, or did not read, counts that time as one tick.
+    silent_halves: u32,
 }
 
 impl Socket {
@@ -46,7 +51,16 @@ impl Socket {
             frame_size: FrameSize::MAX,
             input: BytesMut::new(),
             read_bytes: READ_BYTES_MIN,
+            halves: None,
+            silent_halves: 0,
         }
+    }
+
+    /// From now on, a client that stays silent counts as gone.
+    pub(super) fn expect_heartbeats(&mut self, heartbeat: Duration) {
+        let half = heartbeat / 2;
+        let halves = self.halves.insert(interval_at(Instant::now() + half, half));
+        halves.set_missed_tick_behavior(MissedTickBehavior::Delay);
     }
 
     /// The next frame, and its size.
@@ -59,12 +73,30 @@ impl Socket {
             if self.input.capacity() - before < self.read_bytes / 2 {
                 self.input.reserve(self.read_bytes);
             }
-            let Ok(read @ 1..) = ready!(pin!(self.stream.read_buf(&mut self.input)).poll(cx))
-            else {
-                return Poll::Ready(Err(End::Broken));
+            let read = pin!(self.stream.read_buf(&mut self.input)).poll(cx);
+            let read = match read {
+                Poll::Ready(Ok(read @ 1..)) => read,
+                Poll::Ready(_) => return Poll::Ready(Err(End::Broken)),
+                Poll::Pending => return self.poll_silence(cx).map(|()| Err(End::Broken)),
             };
+            self.silent_halves = 0;
             self.read_bytes = (4 * read).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
         }
+    }
+
+    fn poll_silence(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        let Some(halves) = &mut self.halves else {
+            return Poll::Pending;
+        };
+        while self.silent_halves <= SILENT_HALVES_MAX {
+            ready!(halves.poll_tick(cx));
+            self.silent_halves += 1;
+        }
+        tracing::warn!(
+            client = self.stream.connection().from.map(tracing::field::display),
+            "an AMQP client has missed its heartbeats, so its connection ends (`amqp.enforce_heartbeats`)"
+        );
+        Poll::Ready(())
     }
 
     pub(super) async fn write(&mut self, output: &Output) -> Result<(), End> {

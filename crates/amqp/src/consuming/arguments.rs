@@ -1,6 +1,6 @@
 //! The arguments of `basic.consume`.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use ticketrail_core::limits::CONSUMER_PRIORITY_MAX;
 
@@ -12,6 +12,8 @@ use crate::wire::{Table, Value};
 pub(super) struct Arguments {
     pub(super) priority: i32,
     pub(super) start: Start,
+    /// Takes the place of the queue's `x-consumer-timeout`.
+    pub(super) timeout: Option<Duration>,
 }
 
 /// Where a consumer begins to read a stream.
@@ -47,6 +49,13 @@ impl Arguments {
                         ));
                     }
                     arguments.priority = asked.clamp(-max, max) as i32;
+                }
+                "x-consumer-timeout" => {
+                    let ms = integer(&value).filter(|ms| *ms > 0);
+                    let ms = ms.ok_or_else(|| {
+                        invalid("it must be a whole number of milliseconds, from 1")
+                    })?;
+                    arguments.timeout = Some(Duration::from_millis(ms.unsigned_abs()));
                 }
                 "x-stream-offset" if !is_stream => {
                     return Err(invalid("the queue is not a stream"));

@@ -1,8 +1,11 @@
 //! The delivery tags of a channel. They run over all its consumers and gets, while the broker numbers each consumer's deliveries.
 
 use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
+use tokio::time::{Instant, Sleep, sleep_until};
 
 use super::Key;
 use crate::exception::{Code, Exception};
@@ -16,6 +19,9 @@ pub(crate) struct Unsettled<'a> {
     /// Empty for a message of a stream.
     pub(super) receipt: Bytes,
     pub(super) redelivered: bool,
+    pub(super) delivery_count: u32,
+    /// When its consumer's timeout ends.
+    pub(super) deadline: Option<Instant>,
     pub(super) _counted: Counted<'a>,
 }
 
@@ -23,10 +29,18 @@ pub(crate) struct Unsettled<'a> {
 pub(crate) struct Ledger<'a> {
     pub(super) last_tag: u64,
     unsettled: BTreeMap<u64, Unsettled<'a>>,
+    /// The subscription of each delivery that has a deadline, by that and its tag.
+    deadlines: BTreeMap<(Instant, u64), Key>,
+    /// Is set to the first deadline, or to an earlier one that has gone.
+    timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl<'a> Ledger<'a> {
     pub(crate) fn insert(&mut self, delivery: Unsettled<'a>) {
+        if let Some(deadline) = delivery.deadline {
+            self.deadlines
+                .insert((deadline, delivery.tag), delivery.subscription);
+        }
         self.unsettled.insert(delivery.tag, delivery);
     }
 
@@ -46,6 +60,12 @@ impl<'a> Ledger<'a> {
             }
             last => last,
         };
+        let mut each = |delivery: Unsettled<'a>| {
+            if let Some(deadline) = delivery.deadline {
+                self.deadlines.remove(&(deadline, delivery.tag));
+            }
+            each(delivery);
+        };
         while multiple
             && let Some(first) = self.unsettled.first_entry()
             && (tag == 0 || *first.key() < tag)
@@ -54,5 +74,33 @@ impl<'a> Ledger<'a> {
         }
         last.into_iter().for_each(each);
         Ok(())
+    }
+
+    /// All deliveries, the oldest first.
+    pub(super) fn into_deliveries(self) -> impl Iterator<Item = Unsettled<'a>> {
+        self.unsettled.into_values()
+    }
+
+    /// Lets the deliveries of a subscription that has ended stay unsettled for any time.
+    pub(super) fn forget_deadlines(&mut self, ended: Key) {
+        self.deadlines.retain(|_, key| *key != ended);
+    }
+
+    /// The subscription of a delivery whose deadline has passed. The channel ends then, so all deadlines are forgotten.
+    pub(super) fn poll_overdue(&mut self, cx: &mut Context<'_>) -> Poll<Key> {
+        while let Some((&(first, _), &key)) = self.deadlines.first_key_value() {
+            if first <= Instant::now() {
+                self.deadlines.clear();
+                return Poll::Ready(key);
+            }
+            let timer = self
+                .timer
+                .get_or_insert_with(|| Box::pin(sleep_until(first)));
+            if timer.is_elapsed() || first < timer.deadline() {
+                timer.as_mut().reset(first);
+            }
+            ready!(timer.as_mut().poll(cx));
+        }
+        Poll::Pending
     }
 }

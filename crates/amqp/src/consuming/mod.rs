@@ -4,6 +4,7 @@ mod arguments;
 mod ledger;
 mod open;
 mod prefetch;
+mod requeue;
 mod stream;
 mod subscription;
 mod woken;
@@ -25,7 +26,7 @@ use self::prefetch::Prefetch;
 use self::subscription::{Event, Phase, Subscription};
 pub(crate) use self::subscription::{Name, Verdict};
 use self::woken::Woken;
-use crate::exception::Exception;
+use crate::exception::{Code, Exception};
 use crate::limits::REQUEUES_PER_SECOND;
 use crate::message::{self, Outgoing};
 use crate::shared::Shared;
@@ -43,6 +44,14 @@ enum Get {
     Waiting,
     /// The message waits for the count that goes with it.
     Got(Box<v1::Delivery>),
+}
+
+/// What a delivery is settled by. A message of a stream has the default.
+#[derive(Default)]
+struct Lease {
+    delivery_id: u64,
+    receipt: Bytes,
+    delivery_count: u32,
 }
 
 pub(crate) struct Consuming<'a> {
@@ -64,6 +73,8 @@ pub(crate) struct Consuming<'a> {
     replies: Option<(Key, ShortString)>,
     /// The start of the current second, and the requeues of redelivered messages since then.
     requeues: (Instant, u32),
+    /// Whether the node has ended a subscription with an error, as it does when a permission is revoked.
+    is_dismissed: bool,
 }
 
 impl<'a> Consuming<'a> {
@@ -82,6 +93,7 @@ impl<'a> Consuming<'a> {
             get: Get::default(),
             replies: None,
             requeues: (Instant::now(), 0),
+            is_dismissed: false,
         }
     }
 
@@ -112,7 +124,7 @@ impl<'a> Consuming<'a> {
             verdict = Verdict::RequeueLater;
         }
         if let Some(subscription) = self.change(delivery.subscription) {
-            subscription.settle(delivery.delivery_id, verdict);
+            subscription.settle(delivery, verdict);
         }
     }
 
@@ -125,7 +137,7 @@ impl<'a> Consuming<'a> {
         let (kind, delay) = self
             .subscriptions
             .get(&delivery.subscription)?
-            .settlement(verdict);
+            .settlement(delivery, verdict);
         (!delivery.receipt.is_empty()).then(|| v1::SettleItem {
             receipt: delivery.receipt.clone(),
             kind,
@@ -164,13 +176,7 @@ impl<'a> Consuming<'a> {
             .any(|one| one.phase == Phase::Cancelling)
     }
 
-    /// Begins to end all sessions, which requeues what is unsettled.
-    pub(crate) fn close(&mut self) {
-        self.ledger = Ledger::default();
-        self.change_each(Subscription::close);
-    }
-
-    /// Lets the subscriptions work. An error ends only the subscription that had it.
+    /// Lets the subscriptions work. Each error is reported once.
     pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Result<(), Exception> {
         if self.subscriptions.is_empty() {
             return Ok(());
@@ -191,7 +197,20 @@ impl<'a> Consuming<'a> {
         for key in self.woken.take(cx) {
             result = result.and(self.poll_one(key, cx));
         }
-        result
+        result.and_then(|()| self.check_timeouts(cx))
+    }
+
+    fn check_timeouts(&mut self, cx: &mut Context<'_>) -> Result<(), Exception> {
+        let Poll::Ready(key) = self.ledger.poll_overdue(cx) else {
+            return Ok(());
+        };
+        let timeout = self.subscriptions.get(&key).and_then(|one| one.timeout);
+        let text = format!(
+            "delivery acknowledgement on channel {} timed out. Timeout value used: {} ms; settle sooner, or raise `x-consumer-timeout`",
+            self.channel,
+            timeout.unwrap_or_default().as_millis()
+        );
+        Err(Exception::new(Code::PreconditionFailed, text))
     }
 
     fn poll_one(&mut self, key: Key, cx: &Context<'_>) -> Result<(), Exception> {
@@ -212,10 +231,15 @@ impl<'a> Consuming<'a> {
                 };
                 break;
             };
-            let has_limit = subscription.has_delivery_limit;
+            let is_counted = matches!(event, Event::Leased(_) | Event::Fetched(_))
+                && subscription.counts_requeues();
             let leased = |mut delivery: v1::Delivery| {
-                let lease = (delivery.delivery_id, mem::take(&mut delivery.receipt));
-                (lease, message::delivered(delivery, has_limit))
+                let lease = Lease {
+                    delivery_id: delivery.delivery_id,
+                    receipt: mem::take(&mut delivery.receipt),
+                    delivery_count: delivery.delivery_count,
+                };
+                (lease, message::delivered(delivery, is_counted))
             };
             match event {
                 Event::Leased(mut one) if matches!(subscription.name, Name::Getter { .. }) => {
@@ -225,7 +249,7 @@ impl<'a> Consuming<'a> {
                     self.deliver(key, deliveries.into_iter().map(leased), 0)
                 }
                 Event::Read(messages) => {
-                    let unleased = |message| ((0, Bytes::new()), message);
+                    let unleased = |message| (Lease::default(), message);
                     self.deliver(key, messages.into_iter().map(unleased), 0);
                 }
                 Event::Fetched(ready) => match mem::take(&mut self.get) {
@@ -241,17 +265,20 @@ impl<'a> Consuming<'a> {
         Ok(())
     }
 
-    /// Sends messages, each of which comes with its delivery id and receipt. `ready` is the count for a get.
+    /// Sends messages. `ready` is the count for a get.
     fn deliver(
         &mut self,
         key: Key,
-        messages: impl IntoIterator<Item = ((u64, Bytes), Outgoing)>,
+        messages: impl IntoIterator<Item = (Lease, Outgoing)>,
         ready: u64,
     ) {
         let Some(subscription) = self.subscriptions.get_mut(&key) else {
             return;
         };
-        for ((delivery_id, receipt), message) in messages {
+        let deadline = subscription
+            .timeout
+            .and_then(|timeout| Instant::now().checked_add(timeout));
+        for (lease, message) in messages {
             self.ledger.last_tag += 1;
             let delivery_tag = self.ledger.last_tag;
             let Outgoing {
@@ -266,9 +293,11 @@ impl<'a> Consuming<'a> {
                 self.ledger.insert(Unsettled {
                     tag: delivery_tag,
                     subscription: key,
-                    delivery_id,
-                    receipt,
+                    delivery_id: lease.delivery_id,
+                    receipt: lease.receipt,
                     redelivered,
+                    delivery_count: lease.delivery_count,
+                    deadline,
                     _counted: self.shared.unsettled.add(1),
                 });
             }
@@ -297,6 +326,7 @@ impl<'a> Consuming<'a> {
     fn end(&mut self, key: Key, problem: Option<Problem>) -> Result<(), Exception> {
         self.free_name(key);
         self.busy.remove(&key);
+        self.ledger.forget_deadlines(key);
         let (Some(ended), Some(problem)) = (self.subscriptions.remove(&key), problem) else {
             return Ok(());
         };
@@ -311,7 +341,10 @@ impl<'a> Consuming<'a> {
             }
             // The connection reports a stop, once all of its channels are done.
             (Reason::QueueNotFound | Reason::ShuttingDown, _) => {}
-            _ => return Err(problem.into()),
+            _ => {
+                self.is_dismissed = true;
+                return Err(problem.into());
+            }
         }
         Ok(())
     }

@@ -4,7 +4,9 @@ use ticketrail_broker::{CallKind, ConsumerOptions};
 use ticketrail_core::SessionMode;
 use ticketrail_core::limits::{LEASE_MS_MAX, PREFETCH_MAX};
 use ticketrail_gateway::Admitted;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::{public, v1};
+use ticketrail_rabbitmq::QueueType;
 
 use super::arguments::Arguments;
 use super::stream::StreamReader;
@@ -39,7 +41,7 @@ impl Consuming<'_> {
         }
         let admitted = shared.admit("basic.consume", CallKind::Consume).await?;
         let is_for_replies = queue == DIRECT_REPLY_TO;
-        let (queue, info) = match is_for_replies {
+        let (queue, mut info) = match is_for_replies {
             true => {
                 self.check_reply_consumer(no_ack)?;
                 (
@@ -53,6 +55,7 @@ impl Consuming<'_> {
             ),
         };
         let arguments = Arguments::read(&consume.arguments, info.is_stream)?;
+        info.rules.timeout = arguments.timeout.or(info.rules.timeout);
         let (prefetch, credit) = match no_ack {
             true => (NO_ACK_PREFETCH, NO_ACK_PREFETCH),
             false => self.prefetch_of_new_consumer(info.is_stream)?,
@@ -78,7 +81,17 @@ impl Consuming<'_> {
                 sole: consume.exclusive,
                 ..CONSUMER
             };
-            attach(shared, &admitted, &info, open, mode).await?
+            let attaching = || attach(shared, &admitted, &info, open.clone(), mode);
+            let topology = &shared.topology;
+            match topology
+                .despite_dead_consumers(&admitted.broker, &queue, attaching)
+                .await
+            {
+                Err(problem) if problem.reason() == Reason::QueueInUse => {
+                    return Err(topology.in_exclusive_use(&queue));
+                }
+                attached => attached?,
+            }
         };
         let key = self.add(
             Name::Consumer(tag.clone()),
@@ -179,7 +192,8 @@ impl Consuming<'_> {
             source,
             phase: Phase::Active,
             no_ack,
-            has_delivery_limit: queue.has_delivery_limit,
+            is_quorum: queue.rules.queue_type == Some(QueueType::Quorum),
+            timeout: queue.rules.timeout,
             prefetch,
             credit,
             unsettled: 0,
@@ -230,7 +244,7 @@ async fn attach(
     queue: &QueueInfo,
     open: v1::ConsumeOpen,
     mode: SessionMode,
-) -> Result<Source, Exception> {
+) -> Result<Source, Problem> {
     let open = v1::ConsumeOpen {
         namespace: shared.topology.namespace().to_owned(),
         // The leases of a bound session are renewed, and the longest ones least often.

@@ -5,12 +5,14 @@ use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use ticketrail_broker::{Buffered, Consumer, ConsumerEnd, ConsumerEvent, Share, Step};
 use ticketrail_core::limits::SETTLE_RANGES_MAX;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 
+use super::Unsettled;
 use super::stream::StreamReader;
 use super::woken::Signal;
 use crate::limits::REQUEUE_DELAY;
@@ -26,8 +28,10 @@ pub(crate) enum Verdict {
     Requeue,
     /// A requeue by a client that loops on its messages.
     RequeueLater,
-    /// A requeue that never counts against a delivery limit.
+    /// A requeue that is no part of a transaction.
     Recover,
+    /// A requeue that counts and never waits, because the client has closed its channel.
+    Abandon,
 }
 
 /// How the client refers to a subscription.
@@ -68,7 +72,9 @@ pub(super) struct Subscription {
     pub(super) source: Source,
     pub(super) phase: Phase,
     pub(super) no_ack: bool,
-    pub(super) has_delivery_limit: bool,
+    pub(super) is_quorum: bool,
+    /// How long a delivery may stay unsettled.
+    pub(super) timeout: Option<Duration>,
     /// The consumer's own limit, and its present part of the channel's limit.
     pub(super) prefetch: u32,
     pub(super) credit: u32,
@@ -96,29 +102,29 @@ impl Subscription {
     }
 
     /// The broker's kind of settlement for a verdict, and its delay.
-    pub(super) fn settlement(&self, verdict: Verdict) -> (i32, Option<prost_types::Duration>) {
-        use v1::SettleKind::{Ack, Nack, Reject, Release};
-        let requeue = if self.has_delivery_limit {
-            Nack
-        } else {
-            Release
-        };
+    pub(super) fn settlement(
+        &self,
+        delivery: &Unsettled<'_>,
+        verdict: Verdict,
+    ) -> (i32, Option<prost_types::Duration>) {
+        use v1::SettleKind::{Ack, Nack, Reject};
         let (kind, delay) = match verdict {
-            Verdict::Ack => (Ack, None),
-            Verdict::Discard => (Reject, None),
-            Verdict::Recover => (Release, None),
-            Verdict::Requeue => (requeue, Some(prost_types::Duration::default())),
-            Verdict::RequeueLater => (requeue, Some(public::duration_to_proto(REQUEUE_DELAY))),
+            Verdict::Ack => return (Ack.into(), None),
+            Verdict::Discard => return (Reject.into(), None),
+            Verdict::Requeue | Verdict::Recover => self.requeue(delivery, Duration::ZERO),
+            Verdict::RequeueLater => self.requeue(delivery, REQUEUE_DELAY),
+            Verdict::Abandon => (Nack, Duration::ZERO),
         };
-        (kind.into(), delay)
+        (kind.into(), Some(public::duration_to_proto(delay)))
     }
 
-    pub(super) fn settle(&mut self, delivery_id: u64, verdict: Verdict) {
+    pub(super) fn settle(&mut self, delivery: &Unsettled<'_>, verdict: Verdict) {
         self.unsettled -= 1;
         if matches!(self.source, Source::Stream(_)) {
             return;
         }
-        let (kind, delay) = self.settlement(verdict);
+        let (kind, delay) = self.settlement(delivery, verdict);
+        let delivery_id = delivery.delivery_id;
         match self.settlements.last_mut() {
             Some(last)
                 if (last.last_delivery_id + 1, last.kind, last.delay)

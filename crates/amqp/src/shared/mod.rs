@@ -5,7 +5,7 @@ mod login;
 mod output;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 use ticketrail_broker::{Budget, CallKind};
 use ticketrail_gateway::listen::Connection;
@@ -32,6 +32,7 @@ pub(crate) struct Shared {
     pub(crate) backlog: Gauge,
     /// The deliveries that the client has not settled.
     pub(crate) unsettled: Gauge,
+    pub(crate) dismissed: AtomicBool,
 }
 
 /// What a client's library expects.
@@ -51,6 +52,16 @@ impl Shared {
         // Programs keep pools of idle channels, and a worker must be able to publish its result while the node stops.
         call.slot.take_if(|_| kind == CallKind::PublishStream);
         Ok(self.gateway.admit(&self.connection, &call).await?)
+    }
+
+    /// Notes that the node ends the connection for a reason of its own, such as its stop or a revoked login.
+    pub(crate) fn dismiss(&self) {
+        self.dismissed.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the deliveries that are unsettled at the end are no failures of the client.
+    pub(crate) fn is_dismissed(&self) -> bool {
+        self.dismissed.load(Ordering::Relaxed) || self.gateway.stopping.is_refusing()
     }
 
     /// Counts a call as open until it is dropped.

@@ -4,6 +4,7 @@
 
 mod arguments;
 mod bindings;
+mod dead_sessions;
 mod exchanges;
 mod exclusive;
 mod queues;

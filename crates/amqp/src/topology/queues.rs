@@ -4,13 +4,12 @@ use ticketrail_broker::{AuthorizedBroker, FoundQueue, Name, ServerName, Valid};
 use ticketrail_core::{Right, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::{QueueKind, QueueSettings, QueueStats};
-use ticketrail_rabbitmq::{Queue, Translation};
-use tokio::time::{Instant, sleep};
+use ticketrail_rabbitmq::{ConsumerRules, Queue, Translation};
 
 use super::arguments::{arguments, note_ignored};
 use super::{Topology, check_unreserved, idempotently};
 use crate::exception::{Code, Exception, patiently};
-use crate::limits::{DEAD_OWNER_WAIT_MAX, OWNER_LOOK_EVERY};
+use crate::notices;
 use crate::wire::ShortString;
 use crate::wire::method::{QueueDeclare, QueueDeclareOk, QueueDelete, QueueDeleteOk, QueuePurgeOk};
 
@@ -23,7 +22,7 @@ const QUEUE: &str = "queue";
 #[derive(Default)]
 pub(crate) struct QueueInfo {
     pub(crate) is_stream: bool,
-    pub(crate) has_delivery_limit: bool,
+    pub(crate) rules: ConsumerRules,
     /// The session of this connection that owns the queue, if it is exclusive.
     pub(crate) owner: Option<SessionId>,
 }
@@ -52,9 +51,18 @@ impl Topology {
         let found = self.existing_queue(broker, name, Right::Consume).await?;
         Ok(QueueInfo {
             is_stream: found.settings.kind() == QueueKind::Stream,
-            has_delivery_limit: found.settings.max_deliveries() > 0,
+            rules: ConsumerRules::of(&found.labels),
             owner: found.owner,
         })
+    }
+
+    /// The refusal of a consumer that cannot share its queue. Spring looks for RabbitMQ's words.
+    pub(crate) fn in_exclusive_use(&self, name: &str) -> Exception {
+        let text = format!(
+            "{} in exclusive use: it has another consumer, and that or this one is `exclusive`",
+            self.subject(QUEUE, name)
+        );
+        Problem::new(Reason::QueueInUse, text).into()
     }
 
     /// A name for the queue behind a channel's [`DIRECT_REPLY_TO`].
@@ -115,7 +123,7 @@ impl Topology {
     ) -> Result<QueueDeleteOk, Exception> {
         self.require_any_right(broker, name, Right::Configure)
             .await?;
-        let Some(found) = self.find_queue(broker, name).await? else {
+        let Some(found) = self.find_after_dead_owner(broker, name).await? else {
             return Ok(QueueDeleteOk::default());
         };
         self.check_access(name, &found)?;
@@ -129,8 +137,10 @@ impl Topology {
         // RabbitMQ leaves unacknowledged messages out of its answer, and of `if_empty`.
         let in_flight = found.stats.in_flight;
         let queue = self.valid_queue(name)?.into();
-        let deleted = patiently(|deadline| {
-            broker.delete_queue_if(queue, request.if_empty, request.if_unused, true, deadline)
+        let deleted = self.despite_dead_consumers(broker, name, || {
+            patiently(move |deadline| {
+                broker.delete_queue_if(queue, request.if_empty, request.if_unused, true, deadline)
+            })
         });
         let problem = match deleted.await {
             Ok(deleted) => {
@@ -158,7 +168,11 @@ impl Topology {
         needs: Right,
     ) -> Result<FoundQueue, Exception> {
         self.require_any_right(broker, name, needs).await?;
-        let found = self.find_queue(broker, name).await?;
+        // No client returns to a queue that a node has named, but servers probe such queues for each reply.
+        let found = match name.starts_with("amq.") {
+            true => self.find_queue(broker, name).await?,
+            false => self.find_after_dead_owner(broker, name).await?,
+        };
         let found = found.ok_or_else(|| self.no_queue(name))?;
         self.check_access(name, &found).map(|()| found)
     }
@@ -208,6 +222,10 @@ impl Topology {
         };
         let translation = wanted.translate()?;
         note_ignored("queue.declare", &translation.ignored);
+        wanted
+            .missing_priorities()
+            .into_iter()
+            .for_each(notices::once);
         // Another round is needed only if the queue comes or goes in between.
         loop {
             let Some(found) = self.find_after_dead_owner(broker, name).await? else {
@@ -228,35 +246,19 @@ impl Topology {
             }
             let fits = wanted.check_fits(&found.settings, &found.earlier_settings, &found.labels);
             fits.map_err(|difference| self.inequivalent(&difference, QUEUE, name))?;
+            let timeout = ConsumerRules::of(&translation.labels).timeout;
+            if timeout.is_some() && timeout != ConsumerRules::of(&found.labels).timeout {
+                notices::once(
+                    "`x-consumer-timeout` has no effect on a queue that exists, as in RabbitMQ; give it to basic.consume",
+                );
+            }
             if self.renew(broker, name, &found).await? {
                 return Ok(found.stats);
             }
         }
     }
 
-    /// Finds a queue, but first lets it end if its owner is dead. A client often reconnects before the cluster has noticed that.
-    async fn find_after_dead_owner(
-        &self,
-        broker: &AuthorizedBroker,
-        name: &str,
-    ) -> Result<Option<FoundQueue>, Problem> {
-        let mut found = self.find_queue(broker, name).await?;
-        let since = Instant::now();
-        // Even a running node needs a moment to report that a connection broke.
-        let may_be_dead = |found: &FoundQueue| {
-            self.is_foreign(found) && found.owner_seen_at < Some(since + OWNER_LOOK_EVERY)
-        };
-        while found.as_ref().is_some_and(may_be_dead) && since.elapsed() < DEAD_OWNER_WAIT_MAX {
-            sleep(OWNER_LOOK_EVERY).await;
-            self.exclusive
-                .contact_nodes(broker, &self.namespace, name)
-                .await;
-            found = self.find_queue(broker, name).await?;
-        }
-        Ok(found)
-    }
-
-    async fn find_queue(
+    pub(super) async fn find_queue(
         &self,
         broker: &AuthorizedBroker,
         name: &str,
@@ -301,11 +303,11 @@ impl Topology {
             || idempotently(|deadline| broker.renew_queue(queue, is_owner, deadline)).await?)
     }
 
-    fn valid_queue<'a>(&'a self, name: &'a str) -> Result<Name<'a>, Problem> {
+    pub(super) fn valid_queue<'a>(&'a self, name: &'a str) -> Result<Name<'a>, Problem> {
         Name::new(&self.namespace, name, QUEUE)
     }
 
-    fn is_foreign(&self, queue: &FoundQueue) -> bool {
+    pub(super) fn is_foreign(&self, queue: &FoundQueue) -> bool {
         queue
             .owner
             .is_some_and(|owner| !self.exclusive.contains(owner))

@@ -88,13 +88,15 @@ pub enum ConsumerEnd {
     Failed(Problem),
 }
 
-/// How much a consumer holds, and how much waits for it.
+/// How much a consumer holds, how much waits for it, and whether its failures are limited.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ConsumerLoad {
     /// The messages that are leased to the consumer.
     pub held: u64,
     /// The ready messages that it could get with more credit.
     pub ready: u64,
+    /// Whether its queue limits the deliveries of a message.
+    pub has_delivery_limit: bool,
 }
 
 /// An open consumer. It has no task: it works while [`Self::next`] or [`Self::step`] is awaited. Dropping it without
@@ -224,6 +226,7 @@ impl Consumer {
                 } else {
                     0
                 },
+                has_delivery_limit: queue.settings.deliveries_max() > 0,
             })
         })
     }

@@ -126,6 +126,30 @@ impl AuthorizedBroker {
         Ok(found)
     }
 
+    /// Whether a queue has consumers in this node's state, and none of their processes is known to have run `since` then. With
+    /// `only_sole`, only a sole consumer counts. The caller must have [found](Self::find_queue) the queue.
+    #[must_use]
+    pub fn has_only_silent_consumers(
+        &self,
+        queue: Name<'_>,
+        only_sole: bool,
+        since: Instant,
+    ) -> bool {
+        let (namespace, name) = queue.parts();
+        let look = |state: &State| {
+            let mut consumers = state
+                .sessions_of(state.queue(namespace, name)?.id)
+                .filter(|session| !session.mode.passive)
+                .peekable();
+            let counts = consumers.peek()?.mode.sole || !only_sole;
+            Some(
+                counts
+                    && consumers.all(|one| !one.connected || self.seen_at(one.owner) < Some(since)),
+            )
+        };
+        self.replica().with_state(look).unwrap_or(false)
+    }
+
     /// Counts a use of a queue, which postpones its expiry. Returns `false` if that finds the queue gone.
     /// A caller that may only watch the queue changes nothing, unless its connection `is_owner` of it.
     ///

@@ -10,8 +10,10 @@ use super::validated::{ConfigError, addresses};
 pub struct RawAmqp {
     /// Addresses for AMQP 0-9-1: `host:port,...`. With `[tls]`, each also serves `amqps://` (default off).
     pub listen: Option<String>,
-    /// Addresses for the read-only part of RabbitMQ's HTTP API (default off).
+    /// Addresses for a part of RabbitMQ's HTTP API (default off).
     pub management_listen: Option<String>,
+    /// Ends a connection whose client has been silent for two of its heartbeats. Set it behind a proxy, which hides a dead machine (default `false`).
+    pub enforce_heartbeats: Option<bool>,
 }
 
 /// Section `[amqp]`, validated. An empty list leaves its port closed.
@@ -21,6 +23,8 @@ pub struct AmqpConfig {
     pub listen: Vec<String>,
     /// Where RabbitMQ's HTTP API is served, each as `host:port`.
     pub management_listen: Vec<String>,
+    /// Whether missed heartbeats end a connection.
+    pub enforce_heartbeats: bool,
 }
 
 impl RawAmqp {
@@ -31,6 +35,7 @@ impl RawAmqp {
                 "amqp.management_listen",
                 self.management_listen.as_deref(),
             )?,
+            enforce_heartbeats: self.enforce_heartbeats.unwrap_or(false),
         })
     }
 }
@@ -43,7 +48,7 @@ mod tests {
     fn a_port_is_closed_until_it_has_addresses() {
         let written = RawAmqp {
             listen: Some("127.0.0.1:5672, [::1]:5672".to_owned()),
-            management_listen: None,
+            ..RawAmqp::default()
         };
         let config = written.validate().unwrap();
         assert_eq!(config.listen, ["127.0.0.1:5672", "[::1]:5672"]);

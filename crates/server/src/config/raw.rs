@@ -215,6 +215,10 @@ impl RawConfig {
             amqp: RawAmqp {
                 listen: self.amqp.listen.or(file.amqp.listen),
                 management_listen: self.amqp.management_listen.or(file.amqp.management_listen),
+                enforce_heartbeats: self
+                    .amqp
+                    .enforce_heartbeats
+                    .or(file.amqp.enforce_heartbeats),
             },
             redis: self.redis.or(file.redis),
             sqs: self.sqs.or(file.sqs),

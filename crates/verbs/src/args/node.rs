@@ -142,9 +142,12 @@ pub struct Serve {
     /// The addresses to serve RabbitMQ's clients on (AMQP 0-9-1), separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_AMQP_LISTEN", value_name = "LIST")]
     pub amqp_listen: Option<String>,
-    /// The addresses to serve the read-only part of RabbitMQ's HTTP API on [default: off]
+    /// The addresses to serve a part of RabbitMQ's HTTP API on [default: off]
     #[arg(long, env = "TICKETRAIL_AMQP_MANAGEMENT_LISTEN", value_name = "LIST")]
     pub amqp_management_listen: Option<String>,
+    /// End an AMQP connection whose client has been silent for two of its heartbeats
+    #[arg(long, env = "TICKETRAIL_AMQP_ENFORCE_HEARTBEATS", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub amqp_enforce_heartbeats: Option<bool>,
     /// The addresses to serve Redis's lists and streams on, separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_REDIS_LISTEN", value_name = "LIST")]
     pub redis_listen: Option<String>,
