@@ -86,7 +86,7 @@ impl State {
     /// The exchange and the routing key with which a letter leaves `queue`.
     fn route_of_letter(&self, queue: &Queue, target: &DeadLetter, letter: &Letter) -> Route {
         let history = queue.history(&self.context.messages, letter.at.offset);
-        let history = history.filter(|_| queue.settings.rabbitmq_rules);
+        let history = history.filter(|_| queue.settings.rules().letters_keep_their_key);
         let arrived_by = history.and_then(|history| Route::after(&history.deaths));
         let own_key = arrived_by.map_or(&letter.routing_key, |route| &route.routing_key);
         Route {

@@ -79,7 +79,7 @@ fn check_role(settings: &QueueSettings, setting: Setting, role: Role) -> Result<
 /// Checks the bounds from the table, and then any rule that the table cannot express.
 fn check_value(settings: &QueueSettings, setting: Setting) -> Result<(), Rejection> {
     let path = setting.descriptor().path;
-    if let Some(bounds) = setting.bounds(settings.rabbitmq_rules)
+    if let Some(bounds) = setting.bounds(settings.rules().has_wide_bounds)
         && let Some(number) = settings.number(setting)
     {
         check(bounds.range().contains(&number), path, bounds.must)?;
@@ -87,7 +87,9 @@ fn check_value(settings: &QueueSettings, setting: Setting) -> Result<(), Rejecti
     match setting {
         Setting::RetryBackoff => settings.retry_backoff.map_or(Ok(()), check_backoff),
         Setting::DeadLetter => settings.dead_letter.as_ref().map_or(Ok(()), |target| {
-            if settings.rabbitmq_rules && target.exchange.is_empty() && target.routing_key.is_none()
+            if settings.rules().letters_keep_their_key
+                && target.exchange.is_empty()
+                && target.routing_key.is_none()
             {
                 return Ok(());
             }

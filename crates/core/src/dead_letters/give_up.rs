@@ -205,7 +205,7 @@ impl State {
         let queue = self
             .queues
             .get(&id)
-            .filter(|queue| queue.settings.rabbitmq_rules);
+            .filter(|queue| queue.settings.rules().letters_keep_their_key);
         let name = queue.and_then(|queue| queue.settings.dead_letter.as_ref()?.to_queue());
         let route = name.map(|name| Route {
             exchange: String::new(),

@@ -33,7 +33,7 @@ impl Load {
 /// A queue's usage, for checks against its size limits.
 #[derive(Clone, Copy)]
 pub(crate) struct Held {
-    /// Under `rabbitmq_rules`, without the leased and delayed messages.
+    /// Without the leased and delayed messages, if limits count only ready ones.
     all: Load,
     /// The part of the load that is parked.
     parked: Load,
@@ -83,7 +83,7 @@ impl Queue {
 
     pub(crate) fn held(&self, store: &MessageStore) -> Held {
         let mut all = self.load(store);
-        if self.settings.rabbitmq_rules {
+        if self.settings.rules().limits_count_only_ready {
             all = all.minus(Load {
                 messages: self.unready_count(),
                 bytes: self.unready_bytes.as_deref().copied().unwrap_or(0),
@@ -107,7 +107,7 @@ impl Queue {
             held.parked = held.parked.minus(load);
         } else if ready.is_some_and(|(found, _)| found == at) {
             held.ready = held.ready.saturating_sub(1);
-        } else if self.settings.rabbitmq_rules {
+        } else if self.settings.rules().limits_count_only_ready {
             return held;
         }
         held.all = held.all.minus(load);
@@ -116,7 +116,7 @@ impl Queue {
 
     /// Whether a queue with the usage `held` accepts a publish of size `coming`.
     pub(crate) fn has_capacity(&self, held: Held, coming: Load, is_delayed: bool) -> bool {
-        if is_delayed && self.settings.rabbitmq_rules {
+        if is_delayed && self.settings.rules().limits_count_only_ready {
             return true;
         }
         // Delayed messages need enough ready ones to displace: only ready messages are evicted, and never the last one.
@@ -147,7 +147,7 @@ impl Queue {
     /// The part of `held` that counts against the limits.
     fn counted(&self, held: Held) -> Load {
         match self.settings.overflow {
-            Overflow::RejectPublish if !self.settings.rabbitmq_rules => held.all,
+            Overflow::RejectPublish if !self.settings.rules().limits_count_only_ready => held.all,
             _ => held.unparked(),
         }
     }
@@ -159,7 +159,7 @@ impl Queue {
             Overflow::DropHead => true,
             // Letters for an exchange are parked for a moment. In a short queue, a burst would otherwise be refused.
             Overflow::DeadLetterHead => {
-                self.settings.rabbitmq_rules
+                self.settings.rules().bounds_parked_apart
                     && held.parked.messages < PARKED_WHILE_EVICTING_MAX
                     && held.parked.bytes < u128::from(PARKED_BYTES_WHILE_EVICTING_MAX)
                     || self.settings.allows(held.parked.plus(ONE))
@@ -182,7 +182,7 @@ impl Queue {
     /// Whether a parked message can be made ready again. False if that would overfill a queue that does not count its parked messages.
     pub(crate) fn takes_back(&self, store: &MessageStore, parked: Offset) -> bool {
         let (settings, load) = (&self.settings, self.load_of(store, parked));
-        settings.overflow == Overflow::RejectPublish && !settings.rabbitmq_rules
+        settings.overflow == Overflow::RejectPublish && !settings.rules().limits_count_only_ready
             || settings.allows(self.held(store).unparked().plus(load))
     }
 
@@ -191,7 +191,7 @@ impl Queue {
         let settings = &self.settings;
         let holds_too_much = settings.has_limit()
             && settings.overflow != Overflow::RejectPublish
-            && (settings.rabbitmq_rules || self.group.ready.len() > 1)
+            && (settings.rules().limits_count_only_ready || self.group.ready.len() > 1)
             && !settings.allows(self.held(store).unparked());
         holds_too_much.then(|| self.group.ready.lowest()).flatten()
     }

@@ -9,7 +9,7 @@ use crate::queue::Queue;
 
 impl QueueSettings {
     pub(crate) fn limits_ready_bytes(&self) -> bool {
-        self.rabbitmq_rules && self.max_bytes.is_some()
+        self.rules().limits_count_only_ready && self.max_bytes.is_some()
     }
 }
 

@@ -1,6 +1,7 @@
 //! The settings of a queue. `table.rs` lists them; this file has the types of their values, and the defaults for unset settings.
 
 mod descriptor;
+mod rules;
 mod table;
 
 use alloc::{string::String, vec::Vec};
@@ -71,14 +72,14 @@ impl Setting {
         newer.filter_map(|setting| Some((*setting, setting.descriptor().form.bounds()?)))
     }
 
-    /// The bounds of a scalar, in a queue with or without `rabbitmq_rules`.
+    /// The bounds of a scalar. They are wide in a queue with `rabbitmq_rules`.
     #[must_use]
-    pub fn bounds(self, rabbitmq_rules: bool) -> Option<Bounds> {
+    pub fn bounds(self, are_wide: bool) -> Option<Bounds> {
         match self {
-            Self::MessageTtl | Self::IdleExpiry if rabbitmq_rules => {
+            Self::MessageTtl | Self::IdleExpiry if are_wide => {
                 Some(within(1, limits::LONG_TTL_MS_MAX, "be 1 ms to 100 years"))
             }
-            Self::MaxMessages | Self::MaxBytes if rabbitmq_rules => {
+            Self::MaxMessages | Self::MaxBytes if are_wide => {
                 Some(within(0, u64::MAX, "be at least 0"))
             }
             _ => self.descriptor().form.bounds(),
@@ -115,7 +116,7 @@ impl QueueSettings {
     #[must_use]
     pub fn deliveries_max(&self) -> u32 {
         let default = match self.dead_letter {
-            Some(_) if !self.rabbitmq_rules => limits::MAX_DELIVERIES_DEFAULT,
+            Some(_) if !self.rules().retries_without_end => limits::MAX_DELIVERIES_DEFAULT,
             _ => 0,
         };
         self.max_deliveries.unwrap_or(default)
@@ -124,17 +125,18 @@ impl QueueSettings {
     /// The backoff in force.
     #[must_use]
     pub fn backoff(&self) -> RetryBackoff {
-        self.retry_backoff.unwrap_or(match self.rabbitmq_rules {
-            true => RetryBackoff::NO_WAIT,
-            false => RetryBackoff::DEFAULT,
-        })
+        self.retry_backoff
+            .unwrap_or(match self.rules().retries_without_end {
+                true => RetryBackoff::NO_WAIT,
+                false => RetryBackoff::DEFAULT,
+            })
     }
 
     /// The priority by which the queue orders a message that arrives with `priority`.
     pub(crate) fn clamp_priority(&self, priority: u8) -> u8 {
         match self.max_priority {
             Some(max) => priority.min(max as u8).max(limits::PRIORITY_DEFAULT),
-            None if self.rabbitmq_rules => limits::PRIORITY_DEFAULT,
+            None if self.rules().ignores_priorities => limits::PRIORITY_DEFAULT,
             None => priority,
         }
     }
@@ -177,7 +179,7 @@ impl QueueSettings {
         match setting {
             Setting::MaxDeliveries => match wanted.max_deliveries {
                 Some(max) => self.deliveries_max() == max,
-                None if self.rabbitmq_rules => true,
+                None if self.rules().retries_without_end => true,
                 None => matches!(
                     self.max_deliveries,
                     None | Some(limits::MAX_DELIVERIES_DEFAULT)
