@@ -129,6 +129,7 @@ pub use overload::{
     MessageShare, PublishBudget, RefusalCounts, Share,
 };
 pub use partitions::*;
+pub use publishing::extra_routing::ROUTING_HEADERS;
 pub use publishing::publish::{Producer, PublishBatch, Published};
 pub use publishing::publisher::{Pause, Publisher, PublisherEvent};
 pub use publishing::transact::{Transacted, Transaction};

@@ -252,6 +252,7 @@ fn publish(queue: u64, count: u32, priority: u8) -> Command {
             bytes: u64::from(count) * 120,
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         keys: Vec::new(),
         deduplication_ids: Vec::new(),

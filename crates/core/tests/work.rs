@@ -124,6 +124,7 @@ fn publish(shape: Shape, published: u64) -> Command {
             bytes: u64::from(shape.batch) * 1_024,
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: None,
         request: None,

@@ -78,9 +78,10 @@ impl Queue {
     /// Whether something that is ready goes for what comes.
     fn pushes_out(&self) -> bool {
         let parked = self.load(|m| m.is_parked());
+        let waiting = self.load(|m| m.is_parked() && !m.is_unrouted());
         let are_few = self.settings.rabbitmq_rules
-            && parked.messages < limits::PARKED_WHILE_EVICTING_MAX.into()
-            && parked.bytes < limits::PARKED_BYTES_WHILE_EVICTING_MAX.into();
+            && waiting.messages < limits::PARKED_WHILE_EVICTING_MAX.into()
+            && waiting.bytes < limits::PARKED_BYTES_WHILE_EVICTING_MAX.into();
         match self.settings.overflow {
             Overflow::RejectPublish => false,
             Overflow::DropHead => true,

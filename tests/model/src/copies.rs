@@ -15,7 +15,9 @@ pub(super) struct Copies {
     /// Exchanges and queues that they may pass still, each as often as something leads there.
     left: usize,
     /// The message before is of the same run and went the same way.
-    is_counted: bool,
+    pub(super) is_counted: bool,
+    /// Why the rest of this run goes nowhere.
+    failed: Option<Rejection>,
 }
 
 impl Copies {
@@ -24,12 +26,13 @@ impl Copies {
             place,
             left: limits::ROUTE_HOPS_MAX,
             is_counted: false,
+            failed: None,
         }
     }
 
     /// The next message is the first one of a run.
     pub(super) fn begin_run(&mut self) {
-        self.is_counted = false;
+        (self.is_counted, self.failed) = (false, None);
     }
 }
 
@@ -46,22 +49,26 @@ impl Model {
             exchange: run.exchange.clone(),
             routing_key: run.routing_key.clone(),
         };
+        let extra = run.options.routing.as_deref();
         if run.exchange.is_empty() {
             // A key is a queue's name, and a misspelt one must not be confirmed; version 1 did so.
             let is_filler = run.routing_key.is_empty() || !self.is_careful();
-            return match self.target(namespace, &run.routing_key) {
-                Some(queue) => Ok(vec![queue.id]),
-                None if run.mandatory || !is_filler => Err(unroutable()),
-                None => Ok(Vec::new()),
+            let queues = self.named_by(namespace, &run.routing_key, extra);
+            return match queues.is_empty() && (run.mandatory || !is_filler) {
+                true => Err(unroutable()),
+                false => Ok(queues.into_iter().collect()),
             };
         }
         let exchange = self.need_exchange(namespace, &run.exchange)?;
+        if let Some(rejection) = &copies.failed {
+            return Err(rejection.clone());
+        }
         let item = u32::try_from(k).expect("a thousand");
         let headers = DrawnHeaders.headers(copies.place, item);
-        let route = self.route(exchange, &run.routing_key, &headers);
+        let route = self.route_with(exchange, &run.routing_key, extra, &headers);
         let steps = match copies.is_counted {
             true => 0,
-            false => 1 + route.steps.len(),
+            false => 1 + extra.map_or(0, |extra| extra.more_keys.len()) + route.steps.len(),
         };
         if steps > copies.left {
             copies.left = 0;
@@ -69,6 +76,13 @@ impl Model {
             return Err(Rejection::TooManyCopies { limit });
         }
         copies.left -= steps;
+        if let Some(queue) = route.lacks {
+            copies.left = 0;
+            let namespace = namespace.to_owned();
+            let rejection = Rejection::QueueNotFound { namespace, queue };
+            copies.failed = Some(rejection.clone());
+            return Err(rejection);
+        }
         if route.steps.iter().any(|step| step.rule.is_none()) {
             self.reached("sent on to an alternate exchange");
         }

@@ -56,7 +56,8 @@ impl Model {
         let comes = |m: &super::Message| match m.phase {
             Phase::Delayed { .. } | Phase::Scheduled { .. } => true,
             Phase::Parked { .. } => {
-                has_job || queue.settings.dead_letter.is_some() && !m.holds_key()
+                has_job
+                    || queue.settings.dead_letter.is_some() && !m.holds_key() && !m.is_unrouted()
             }
             Phase::Ready | Phase::Leased { .. } => has_job,
         };

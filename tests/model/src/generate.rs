@@ -17,6 +17,7 @@ mod producers;
 mod queues;
 mod rabbitmq;
 mod redis;
+pub(crate) mod run_options;
 mod schedules;
 mod sqs;
 mod statuses;

@@ -1,8 +1,10 @@
 //! Failed deliveries: back with a delay, or given up into the dead-letter queue.
 
 use ticketrail_core::event::{Event, GivenUp};
+use ticketrail_core::row::Expendable;
 use ticketrail_core::{
     DeathReason, FailureKind, Fence, Happened, Offset, OnReject, Overflow, QueueId, RetryBackoff,
+    limits,
 };
 
 use super::failures::Said;
@@ -160,6 +162,43 @@ impl Model {
                 reason,
                 fate,
             });
+        }
+        let queue = &self.queues[&id];
+        let by_queue = matches!(reason, DeathReason::Expired | DeathReason::MaxLength);
+        let is_bounded = queue.settings.rabbitmq_rules && queue.settings.has_limit();
+        if fate == GivenUp::Parked && self.version >= 5 && by_queue && is_bounded {
+            let name = queue
+                .settings
+                .dead_letter
+                .as_ref()
+                .and_then(|to| to.to_queue());
+            let is_missing = name.is_some_and(|name| self.target(&queue.namespace, name).is_none());
+            self.queue_mut(id).message_mut(offset).expendable = Expendable::IfUnrouted;
+            self.mark_letter(id, offset, is_missing);
+        }
+    }
+
+    /// A parked letter was found to have a route, or none. Of those without one, a queue with a limit keeps only the newest.
+    pub(super) fn mark_letter(&mut self, id: QueueId, offset: Offset, is_unrouted: bool) {
+        let message = self.queue_mut(id).message_mut(offset);
+        let is_new = is_unrouted && message.expendable == Expendable::IfUnrouted;
+        message.expendable = match (message.expendable, is_unrouted) {
+            (Expendable::No, _) => Expendable::No,
+            (_, true) => Expendable::Yes,
+            (_, false) => Expendable::IfUnrouted,
+        };
+        let queue = &self.queues[&id];
+        let unrouted = Vec::from_iter(queue.messages.iter().filter(|m| m.is_unrouted()));
+        if is_new && queue.settings.has_limit() && unrouted.len() > limits::UNROUTED_LETTERS_MAX {
+            let oldest = unrouted[0].offset;
+            self.reached("oldest letter without a route dropped");
+            self.events.push(Event::GivenUp {
+                queue: id,
+                count: 1,
+                reason: self.why_parked(id, oldest),
+                fate: GivenUp::Dropped,
+            });
+            self.drop_message(id, oldest);
         }
     }
 

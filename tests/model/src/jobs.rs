@@ -441,6 +441,8 @@ pub(super) fn unread(at: MessageAt) -> Letter {
         at,
         routing_key: String::new(),
         headers: Vec::new(),
+        routing: None,
+        ttl_ms: None,
     }
 }
 

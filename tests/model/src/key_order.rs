@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ticketrail_core::command::{AsConsumer, Command, Entry, Holder};
+use ticketrail_core::command::{AsConsumer, Command, DELAY_QUEUE_PREFIX, Entry, Holder};
 use ticketrail_core::{
     Event, Fence, Grant, KeyHash, Located, MessageId, MessageState, Offset, Outcome, Peeked,
     QueueId, SessionId, State, join_group, split_group,
@@ -76,6 +76,17 @@ impl KeyOrder {
                     self.changed_delays
                         .insert((c.namespace.clone(), c.queue.clone()));
                 }
+                // What leaves a delay queue has no history that says so, and takes its place only now.
+                (Command::ForwardDeadLetters(c), _) => {
+                    for letter in &c.letters {
+                        let source = state.queue_by_id(letter.at.queue);
+                        if source.is_none_or(|queue| queue.name.starts_with(DELAY_QUEUE_PREFIX))
+                            && let Some(keyed) = self.messages.get_mut(&letter.at.message)
+                        {
+                            keyed.is_delayed = true;
+                        }
+                    }
+                }
                 (Command::AsConsumer(c), Outcome::Held { messages, .. }) => {
                     queues.extend(self.see_held(state, c, messages));
                 }
@@ -111,16 +122,17 @@ impl KeyOrder {
             return;
         }
         let runs = publish.runs.iter();
-        let timings: Vec<_> = runs
-            .flat_map(|run| vec![run.timing; run.count as usize])
-            .collect();
+        let runs: Vec<_> = runs.flat_map(|run| vec![run; run.count as usize]).collect();
         for range in accepted.iter().filter(|range| !range.duplicate) {
             let items = range.first_item..range.first_item + range.count;
             for (item, id) in items.zip(range.first_message_id.0..) {
-                let timing = timings[item as usize];
+                let run = runs[item as usize];
+                let waits_at_exchange = run.options.routing.iter().any(|extra| extra.delay_ms > 0);
                 let keyed = publish.key(item).map(|key| Keyed {
                     key,
-                    is_delayed: timing.delay_ms > 0 || timing.deliver_at.is_some(),
+                    is_delayed: run.timing.delay_ms > 0
+                        || run.timing.deliver_at.is_some()
+                        || waits_at_exchange,
                     replaces: publish.takes.is_some(),
                     corrects: publish.takes.is_some()
                         && split_group(&publish.runs[0].routing_key).1.is_some(),

@@ -110,6 +110,7 @@ impl Model {
         let holds = has_failed && queue.settings.on_key_failure == OnKeyFailure::Hold;
         let message = queue.message_mut(offset);
         message.phase = Phase::Parked { reason, at };
+        message.expendable = Default::default();
         message.until_done = None;
         let (Some(key), Some(place)) = (message.key, message.place) else {
             return;

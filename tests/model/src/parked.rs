@@ -3,6 +3,7 @@
 use ticketrail_core::command::{ForwardDeadLetters, Letter, MessageAt};
 use ticketrail_core::event::{Event, GivenUp};
 use ticketrail_core::outcome::Outcome;
+use ticketrail_core::row::Expendable;
 use ticketrail_core::{
     DeadLetter, Death, DeathReason, History, JobId, Offset, QueueId, Route, WallTime, limits,
     split_group,
@@ -141,14 +142,26 @@ impl Model {
 
     /// Puts a message of another queue at the end of one, where it lasts as long as others. Or back into its group.
     pub(super) fn arrive(&mut self, id: QueueId, message: Message) {
+        self.arrive_timed(id, message, 0, None);
+    }
+
+    fn arrive_timed(&mut self, id: QueueId, message: Message, delay_ms: u64, ttl_ms: Option<u64>) {
         if let Some(place) = self.old_place(id, &message) {
             return self.return_to_group(id, place, message);
         }
-        let expires_at = self.end_of(id, None, None);
+        let ready_at = self
+            .after_delay(delay_ms)
+            .filter(|_| self.is_delay_queue(id));
+        let expires_at = self.end_of(
+            id,
+            ready_at,
+            ttl_ms.map(|ms| ms.min(limits::LONG_TTL_MS_MAX)),
+        );
         self.append(
             id,
             Message {
                 expires_at,
+                phase: ready_at.map_or(message.phase, |at| Phase::Scheduled { at }),
                 bytes: message.corrected.map_or(message.bytes, |(_, bytes)| bytes),
                 corrected: None,
                 ..message
@@ -190,24 +203,61 @@ impl Model {
             exchange: target.exchange.clone(),
             routing_key: Some(key.clone()),
         };
-        let mut reached = self.reached_by(&queue.namespace, &to, letter);
+        let is_due = self.is_delay_queue(id);
+        let extra = letter.routing.clone().filter(|_| self.version >= 5);
+        let mut extra = *extra.unwrap_or_default();
+        if target.routing_key.is_some() || has_new_key {
+            extra.more_keys.clear();
+        }
+        if is_due {
+            (extra.delayed_by, extra.delay_ms) = (Vec::new(), 0);
+        }
+        let mut reached = match self.exchange(&queue.namespace, &to.exchange) {
+            _ if to.exchange.is_empty() => self.named_by(&queue.namespace, &key, Some(&extra)),
+            None => Default::default(),
+            Some(exchange) => {
+                match self.route_with(exchange, &key, Some(&extra), &letter.headers) {
+                    route if route.lacks.is_some() => return false,
+                    route => route.queues,
+                }
+            }
+        };
         reached.retain(|target| queue.group.is_none_or(|group| group.stream != *target));
-        if reached.is_empty() {
+        if reached.is_empty() && !is_due {
+            self.mark_letter(id, offset, true);
             return false;
         }
-        let mut targets = reached.clone();
-        targets.retain(|target| !self.goes_round(id, message, *target));
-        let has_capacity = |target: &QueueId| self.takes_letter(*target, id);
-        if !targets.iter().all(has_capacity) {
+        let mut open = reached.clone();
+        open.retain(|target| is_due || !self.goes_round(id, message, *target));
+        let (targets, full): (Vec<_>, Vec<_>) = open
+            .iter()
+            .copied()
+            .partition(|target| self.takes_letter(*target, id));
+        let skips = self.version >= 5 && queue.settings.rabbitmq_rules && !targets.is_empty();
+        if !full.is_empty() && !skips {
             self.reached("dead letters that an exchange has no capacity for");
+            self.mark_letter(id, offset, false);
             return false;
         }
         let Phase::Parked { reason, .. } = message.phase else {
             unreachable!("it is parked");
         };
         self.renew_wait(id, offset);
-        if targets.len() < reached.len() {
+        if open.len() < reached.len() {
             self.reached("not sent round through an exchange");
+        }
+        for target in full {
+            self.reached("dead letter skips a full queue");
+            self.events.push(Event::GivenUp {
+                queue: target,
+                count: 1,
+                reason: DeathReason::MaxLength,
+                fate: GivenUp::Dropped,
+            });
+        }
+        if is_due {
+            self.leave_delay_queue(letter, &targets);
+            return true;
         }
         let fate = match targets.is_empty() {
             true => GivenUp::Dropped,
@@ -236,15 +286,39 @@ impl Model {
             message.leave_by(&to.exchange, &key);
         }
         self.queue_mut(id).tally.dead_lettered_out += 1;
-        let targets = Vec::from_iter(targets);
         self.record_move(id, &message, &targets, Some(reason));
         for target in targets {
             self.trace_move(id, &message, target, Some(reason));
-            self.arrive(target, message.clone());
+            self.arrive_timed(target, message.clone(), extra.delay_ms, None);
             self.queue_mut(target).tally.dead_lettered_in += 1;
             self.came_at_last(target);
         }
         true
+    }
+
+    /// The time of a message in a delay queue has come.
+    fn leave_delay_queue(&mut self, letter: &Letter, targets: &[QueueId]) {
+        let (id, offset) = (letter.at.queue, letter.at.offset);
+        if targets.is_empty() {
+            return self.drop_message(id, offset);
+        }
+        self.reached("routed after its delay");
+        let mut message = self.queue_mut(id).take(offset);
+        message.phase = Phase::Ready;
+        if !message.history.deaths.is_empty() {
+            message.history.round.push(id);
+        }
+        self.queue_mut(id).tally.moved += 1;
+        self.record_move(id, &message, targets, None);
+        for target in targets.iter().copied() {
+            self.trace_move(id, &message, target, None);
+            let ttl_ms = letter
+                .ttl_ms
+                .filter(|_| self.queues[&target].is_work_queue());
+            self.arrive_timed(target, message.clone(), 0, ttl_ms);
+            self.queue_mut(target).tally.redriven_in += 1;
+            self.came_at_last(target);
+        }
     }
 }
 
@@ -271,6 +345,11 @@ impl Message {
         if let Some(death) = self.history.deaths.last_mut() {
             death.left_by.clone_from(&death.arrived_by);
         }
+    }
+
+    /// Whether it is parked, has no route, and may be dropped.
+    pub(super) fn is_unrouted(&self) -> bool {
+        self.is_parked() && self.expendable == Expendable::Yes
     }
 
     pub(super) fn is_parked(&self) -> bool {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::command::{Publish, PublishRun, Taken, Timing};
+use ticketrail_core::command::{Allowance, Publish, PublishRun, RunOptions, Taken, Timing};
 use ticketrail_core::outcome::{AcceptedRange, Outcome, RefusedItem, Rejection};
 use ticketrail_core::{
     BodyRef, DeduplicationHash, Happened, History, KeyHash, MessageId, Offset, Position, QueueId,
@@ -44,6 +44,10 @@ struct Trial {
     /// The message that an operator replaces, and its queue.
     replaced: Option<(QueueId, Message)>,
     room: Option<Room>,
+    /// Accepted messages that skip a full queue.
+    skipped: Vec<RefusedItem>,
+    /// The refusal of the first queue that was full for messages of this run which go the same way.
+    first_full: Option<Rejection>,
 }
 
 /// A message as its publish has it.
@@ -58,6 +62,7 @@ struct Stored {
     deduplication_id: Option<DeduplicationHash>,
     /// A message of its run has a key or an id.
     is_judged_alone: bool,
+    options: RunOptions,
 }
 
 /// A publish of which nothing is stored yet.
@@ -146,6 +151,13 @@ impl Model {
             return Err(invalid("runs.priority"));
         }
         check_timings(&c.runs, self.version)?;
+        if !c
+            .runs
+            .iter()
+            .all(|run| are_valid(&run.options, self.version))
+        {
+            return Err(invalid("runs.options"));
+        }
         if c.takes.is_some() && (!c.atomic || c.producer.is_some()) {
             return Err(invalid("takes"));
         }
@@ -203,11 +215,14 @@ impl Model {
             left_out: Vec::new(),
             replaced,
             room,
+            skipped: Vec::new(),
+            first_full: None,
         };
         let stored = self.stored(c);
         let mut verdicts = Vec::new();
         for run in &c.runs {
             trial.copies.begin_run();
+            trial.first_full = None;
             for _ in 0..run.count {
                 let k = verdicts.len();
                 verdicts.push(self.judge(c, run, k, &stored[k], &mut trial));
@@ -245,7 +260,12 @@ impl Model {
         }
         self.use_queues(c, &verdicts, &trial.left_out);
         self.count_unroutable(c, &verdicts);
-        let answer = self.keep(position, c.publisher, verdicts, &stored);
+        let mut answer = self.keep(position, c.publisher, verdicts, &stored);
+        if !trial.skipped.is_empty() {
+            self.reached("stored in the queues that have room");
+        }
+        answer.1.extend(trial.skipped);
+        answer.1.sort_by_key(|refused| refused.item);
         for (k, queue) in trial.left_out {
             let hash = stored[k].deduplication_id.expect("it was left out for one");
             self.record_duplicate(queue, hash, c.publisher);
@@ -309,9 +329,23 @@ impl Model {
         }
         let queues = self.queues_for(&c.namespace, run, k, &mut trial.copies);
         let queues = queues.and_then(|queues| {
-            let (queues, known) = self.leave_out(queues, stored, trial)?;
-            let is_known = c.atomic || run.count == 1;
-            self.check_capacity(&queues, stored, (c.atomic, is_known), trial)?;
+            let (mut queues, known) = self.leave_out(queues, stored, trial)?;
+            if queues.is_empty() && !known.is_empty() {
+                return Ok((queues, known));
+            }
+            let stop = trial.room.as_ref().and_then(|room| room.refusal.clone());
+            stop.filter(|_| run.options.stops_at_quota)
+                .map_or(Ok(()), Err)?;
+            let together = (c.atomic, c.atomic || run.count == 1);
+            if stored.is_judged_alone || !(run.exchange.is_empty() || trial.copies.is_counted) {
+                trial.first_full = None;
+            }
+            let skipped = self.skip_full(&mut queues, stored, together, trial)?;
+            self.check_capacity(&queues, stored, together, trial)?;
+            let item = u32::try_from(k).expect("a thousand");
+            trial
+                .skipped
+                .extend(skipped.map(|rejection| RefusedItem { item, rejection }));
             Ok((queues, known))
         });
         let (queues, known) = match queues {
@@ -369,6 +403,52 @@ impl Model {
         Ok((queues, known))
     }
 
+    /// Takes the full queues from those of a message that may skip them, and returns the refusal of one. It fails if all are full.
+    fn skip_full(
+        &self,
+        queues: &mut Vec<QueueId>,
+        stored: &Stored,
+        together: (bool, bool),
+        trial: &mut Trial,
+    ) -> Result<Option<Rejection>, Rejection> {
+        let refusal = |id: &QueueId| self.check_queue(*id, stored, together, trial).err();
+        let first = queues.iter().find_map(refusal);
+        let Some(first) = first.filter(|_| stored.options.skips_full_queues) else {
+            return Ok(None);
+        };
+        queues.retain(|id| refusal(id).is_none());
+        let first = trial.first_full.get_or_insert(first).clone();
+        match queues.is_empty() {
+            true => Err(first),
+            false => Ok(Some(first)),
+        }
+    }
+
+    /// Refuses a message where a queue has no capacity left behind what is accepted already.
+    fn check_queue(
+        &self,
+        id: QueueId,
+        stored: &Stored,
+        (atomic, is_known): (bool, bool),
+        trial: &Trial,
+    ) -> Result<(), Rejection> {
+        let message = Load::one(stored.bytes, self.ready_in(id, stored).is_none());
+        let others = trial.coming.get(&id).copied().unwrap_or_default();
+        let replaced = trial.replaced.as_ref().filter(|(queue, _)| *queue == id);
+        if !self.has_limits()
+            || replaced
+                .is_some_and(|(_, old)| self.queues[&id].is_no_fuller(old, others.and(message)))
+        {
+            return Ok(());
+        }
+        // Of neighbours that stand alone only the size together is known.
+        let least = match atomic {
+            true => others.and(message),
+            false => message,
+        };
+        self.queues[&id].refuse_full(others, message, is_known.then_some(least))
+    }
+
     /// Refuses a message where one of its queues, or its namespace, has no capacity left behind what is accepted already.
     fn check_capacity(
         &self,
@@ -377,28 +457,22 @@ impl Model {
         (atomic, is_known): (bool, bool),
         trial: &mut Trial,
     ) -> Result<(), Rejection> {
+        for id in queues {
+            self.check_queue(*id, stored, (atomic, is_known), trial)?;
+        }
         let coming = &mut trial.coming;
         let load_in = |id| Load::one(stored.bytes, self.ready_in(id, stored).is_none());
-        for id in queues.iter().filter(|_| self.has_limits()) {
-            let message = load_in(*id);
-            let others = coming.get(id).copied().unwrap_or_default();
-            if let Some((queue, old)) = &trial.replaced
-                && queue == id
-                && self.queues[id].is_no_fuller(old, others.and(message))
-            {
-                continue;
-            }
-            // Of neighbours that stand alone only the size together is known.
-            let least = match atomic {
-                true => others.and(message),
-                false => message,
-            };
-            let least = is_known.then_some(least);
-            self.queues[id].refuse_full(others, message, least)?;
-        }
+        let mut targets = queues.iter().map(|id| &self.queues[id]);
+        let are_temporary = targets.all(|q| q.settings.auto_delete || q.exclusive.is_some());
+        let halves = match stored.options.allowance {
+            Allowance::None => 0,
+            Allowance::HalfIfTemporary => are_temporary.into(),
+            Allowance::Half => 1,
+            Allowance::Whole => 2,
+        };
         if let Some(room) = &mut trial.room {
             let bytes = u128::from(stored.bytes) * queues.len() as u128;
-            room.take(bytes, (atomic, is_known))?;
+            room.take((bytes, halves), (atomic, is_known))?;
         }
         for id in queues {
             let others = coming.entry(*id).or_default();
@@ -454,6 +528,7 @@ impl Model {
                         key: key(k),
                         deduplication_id: id(k),
                         is_judged_alone,
+                        options: run.options.clone(),
                     }),
             );
         }
@@ -481,6 +556,7 @@ impl Model {
             failures: None,
             set_aside: None,
             is_failing: false,
+            expendable: Default::default(),
             expires_at: None,
             fence: None,
             granted_at: None,
@@ -507,7 +583,13 @@ impl Model {
                         ..self.new_message(id, BodyRef { position, item }, stored.bytes)
                     };
                     for queue in &queues {
-                        let ready_at = self.ready_in(*queue, stored);
+                        let ready_at = match &stored.options.routing {
+                            Some(extra) if self.is_delay_queue(*queue) => {
+                                self.reached("waits in a delay queue");
+                                self.after_delay(extra.delay_ms)
+                            }
+                            _ => self.ready_in(*queue, stored),
+                        };
                         let expires_at = self.end_of(*queue, ready_at, stored.ttl_ms);
                         let (message, offset) = (message.clone(), self.queues[queue].end());
                         if stored.is_up_to_queue && ready_at.is_some() {
@@ -586,6 +668,14 @@ fn check_timings(runs: &[PublishRun], version: u32) -> Result<(), Rejection> {
         return Err(invalid("runs.timing.delay_ms"));
     }
     Ok(())
+}
+
+fn are_valid(options: &RunOptions, version: u32) -> bool {
+    let extra = options.routing.clone().unwrap_or_default();
+    (version >= 5 || *options == RunOptions::default())
+        && extra.more_keys.len() <= limits::EXTRA_ROUTES_MAX
+        && extra.delayed_by.len() <= limits::EXTRA_ROUTES_MAX
+        && extra.delay_ms <= limits::DELAY_MS_MAX
 }
 
 fn refuse_all(verdicts: Vec<Verdict>) -> Outcome {

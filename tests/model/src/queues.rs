@@ -145,6 +145,7 @@ impl Model {
         self.namespaces.retain(|n| *n != c.namespace);
         self.namespaces_made.remove(&c.namespace);
         self.quotas.remove(&c.namespace);
+        self.used_at_quota.remove(&c.namespace);
         Ok(Outcome::Done)
     }
 

@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::SetQuota;
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{Offset, QueueId, Quota, QuotaUse};
+use ticketrail_core::{Offset, QueueId, Quota, QuotaUse, limits};
 
 use super::Answer;
 use super::state::{Model, Queue};
@@ -12,27 +12,39 @@ use super::state::{Model, Queue};
 pub(super) struct Room {
     namespace: String,
     limit: u64,
-    bytes: u128,
+    used: u128,
+    freed: u128,
+    /// The higher one of the limit and the usage when that was set.
+    base: u128,
     taken: u128,
+    /// Why it has refused a message first.
+    pub(super) refusal: Option<Rejection>,
 }
 
 impl Room {
-    /// Takes the bytes of all copies of a message, or refuses it.
+    /// Takes the bytes of all copies of a message that has so many halves of the allowance, or refuses it.
     pub(super) fn take(
         &mut self,
-        bytes: u128,
+        (bytes, halves): (u128, u128),
         (atomic, is_known): (bool, bool),
     ) -> Result<(), Rejection> {
-        if self.taken + bytes <= self.bytes {
+        let allowance = u128::from(self.limit.min(limits::QUOTA_ALLOWANCE_BYTES_MAX));
+        let most = match halves {
+            0 => self.limit.into(),
+            _ => self.base + allowance * halves / 2,
+        };
+        if bytes == 0 || self.taken + bytes <= most.saturating_sub(self.used) + self.freed {
             self.taken += bytes;
             return Ok(());
         }
         let at_once = if atomic { self.taken + bytes } else { bytes };
-        Err(Rejection::QuotaFull {
+        let rejection = Rejection::QuotaFull {
             namespace: self.namespace.clone(),
             limit: self.limit,
             never_fits: is_known && at_once > u128::from(self.limit),
-        })
+        };
+        self.refusal.get_or_insert(rejection.clone());
+        Err(rejection)
     }
 }
 
@@ -55,6 +67,10 @@ impl Model {
         };
         if quota != Quota::default() {
             self.quotas.insert(c.namespace.clone(), quota);
+        }
+        if c.max_bytes.is_some() && self.version >= 5 {
+            let used = self.quota(&c.namespace).map_or(0, |(_, used)| used.bytes);
+            self.used_at_quota.insert(c.namespace.clone(), used);
         }
         Ok(Outcome::Done)
     }
@@ -118,8 +134,14 @@ impl Model {
         (quota.max_bytes > 0).then(|| Room {
             namespace: namespace.to_owned(),
             limit: quota.max_bytes,
-            bytes: u128::from(quota.max_bytes.saturating_sub(used.bytes)) + freed.sum::<u128>(),
+            used: used.bytes.into(),
+            freed: freed.sum(),
+            base: quota
+                .max_bytes
+                .max(*self.used_at_quota.get(namespace).unwrap_or(&0))
+                .into(),
             taken: 0,
+            refusal: None,
         })
     }
 }

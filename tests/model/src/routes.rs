@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use ticketrail_core::command::{DELAY_QUEUE_PREFIX, ExtraRouting, delay_queue_of};
 use ticketrail_core::exchange::{Headers, RouteStep};
-use ticketrail_core::{BindingRule, Destination, ExchangeType, QueueId};
+use ticketrail_core::{BindingRule, Destination, ExchangeType, QueueId, WallTime, limits};
 
 use super::state::{Exchange, Model};
 
@@ -18,6 +19,10 @@ pub(super) struct Route {
     pub(super) saw_headers: bool,
     /// Each binding that sent it on, and each way to an alternate exchange.
     pub(super) steps: Vec<RouteStep>,
+    /// The exchanges that would delay it.
+    delaying: Vec<String>,
+    /// It has reached one whose delay queue, which is named here, is missing.
+    pub(super) lacks: Option<String>,
 }
 
 impl Model {
@@ -28,11 +33,75 @@ impl Model {
         route
     }
 
+    /// The ways of all keys of a message together.
+    pub(super) fn route_with(
+        &self,
+        from: &Exchange,
+        key: &str,
+        extra: Option<&ExtraRouting>,
+        headers: &Headers,
+    ) -> Route {
+        let extra = extra.cloned().unwrap_or_default();
+        let mut route = Route {
+            delaying: extra.delayed_by,
+            ..Route::default()
+        };
+        let mut passed = Vec::new();
+        for key in [key.to_owned()].iter().chain(&extra.more_keys) {
+            self.go_through(from, key, headers, &mut route);
+            passed.append(&mut route.exchanges);
+        }
+        let here = self
+            .exchanges
+            .iter()
+            .filter(|e| e.namespace == from.namespace);
+        for exchange in
+            here.filter(|e| passed.contains(&e.name) && route.delaying.contains(&e.name))
+        {
+            let name = delay_queue_of(&exchange.name);
+            match self
+                .target(&from.namespace, &name)
+                .filter(|queue| queue.is_work_queue())
+            {
+                Some(queue) => _ = route.queues.insert(queue.id),
+                None => _ = route.lacks.get_or_insert(name),
+            }
+        }
+        route
+    }
+
+    /// The queues that the keys of a message name on the default exchange.
+    pub(super) fn named_by(
+        &self,
+        namespace: &str,
+        key: &str,
+        extra: Option<&ExtraRouting>,
+    ) -> BTreeSet<QueueId> {
+        let more = extra.iter().flat_map(|extra| &extra.more_keys);
+        let keys = more.map(String::as_str).chain([key]);
+        let queues = keys.filter_map(|key| self.target(namespace, key));
+        queues.map(|queue| queue.id).collect()
+    }
+
+    /// Whether messages wait in this queue until an exchange routes them.
+    pub(super) fn is_delay_queue(&self, id: QueueId) -> bool {
+        let queue = &self.queues[&id];
+        self.version >= 5 && queue.is_work_queue() && queue.name.starts_with(DELAY_QUEUE_PREFIX)
+    }
+
+    /// When a message that comes to a delay queue is ready; none if it is at once.
+    pub(super) fn after_delay(&self, delay_ms: u64) -> Option<WallTime> {
+        (delay_ms > 0).then(|| self.wall_now.plus_ms(delay_ms.min(limits::DELAY_MS_MAX)))
+    }
+
     fn go_through(&self, exchange: &Exchange, key: &str, headers: &Headers, route: &mut Route) {
         if route.exchanges.contains(&exchange.name) {
             return;
         }
         route.exchanges.push(exchange.name.clone());
+        if route.delaying.contains(&exchange.name) {
+            return;
+        }
         route.saw_headers |= exchange.settings.kind == ExchangeType::Headers;
         let mut steps = Vec::new();
         for binding in &exchange.bindings {

@@ -34,7 +34,7 @@ pub type Played = Result<(Coverage, Script), Difference>;
 pub type Scene = fn() -> Played;
 
 /// All scenes, by name.
-pub const SCENES: [(&str, Scene); 52] = [
+pub const SCENES: &[(&str, Scene)] = &[
     ("recalled in a transaction", recalled_in_a_transaction),
     ("cuts and trims within batches", partitions::within_batches),
     ("more pieces than one row holds", partitions::many_pieces),
@@ -141,6 +141,9 @@ pub const SCENES: [(&str, Scene); 52] = [
         rabbitmq::letters_left_behind,
     ),
     ("a dead letter that keeps its new key", rabbitmq::second_hop),
+    ("a full queue among others", rabbitmq::full_subscriber),
+    ("many letters without a route", rabbitmq::unrouted_letters),
+    ("an exchange that routes later", rabbitmq::delayed_exchange),
     ("an exchange with very many sources", rabbitmq::many_sources),
     ("empty lists", redis::empty_lists),
     ("a named consumer that leaves in parts", redis::long_leave),

@@ -82,6 +82,8 @@ pub struct Model {
     pub(super) audit: Vec<AuditRow>,
     /// Of the namespaces that have a limit.
     pub(super) quotas: BTreeMap<String, Quota>,
+    /// The bytes that each namespace used when its `max_bytes` was set.
+    pub(super) used_at_quota: BTreeMap<String, u64>,
     pub(super) last_user: u64,
     pub(super) last_job: u64,
     pub(super) last_queue: u64,
@@ -237,6 +239,8 @@ pub struct Message {
     pub set_aside: Option<Failures>,
     /// It failed at least twice in this queue, and is not given up.
     pub is_failing: bool,
+    /// Whether it may be dropped while it is parked.
+    pub expendable: ticketrail_core::row::Expendable,
     /// When it expires, if it is ready then.
     pub expires_at: Option<WallTime>,
     /// The number that settles its last lease, also when that is over; version 1 forgot it then.

@@ -4,10 +4,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use ticketrail_core::command::{Letter, MessageAt};
+use ticketrail_core::command::{DELAY_QUEUE_PREFIX, Letter, MessageAt};
 use ticketrail_core::{DeadLetter, ExchangeType, MessageState, Offset, Peeked, QueueId, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::decode_message;
+use ticketrail_proto::v1;
 use ticketrail_raft::Replica;
 use tokio::task::yield_now;
 use tokio::time::Instant;
@@ -15,6 +16,8 @@ use tokio::time::Instant;
 use super::filter::MessageFilter;
 use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
 use crate::input::limits::HEADER_VALUE_BYTES_MAX;
+use crate::input::timing::timing;
+use crate::publishing::extra_routing;
 
 /// How many messages are examined per lock of the state. No entry is applied meanwhile.
 pub(crate) const LOOK_MESSAGES: usize = 256;
@@ -27,7 +30,7 @@ pub(crate) const READ_BYTES_MAX: usize = 16 << 20;
 /// A reader yields to other tasks after this many bytes.
 pub(crate) const TURN_BYTES: usize = 256 << 10;
 /// How many of a namespace's exchanges are checked to see if any routes by headers. With more exchanges, headers are assumed to be needed.
-const EXCHANGES_LOOKED_MAX: usize = 1_000;
+pub(crate) const EXCHANGES_LOOKED_MAX: usize = 1_000;
 
 /// A bounded scan of a queue for the messages that match a filter.
 pub(crate) struct Reader<'a> {
@@ -71,6 +74,8 @@ pub(crate) struct RoutingParts {
     /// Whether the message's original routing key is needed.
     pub(crate) routing_key: bool,
     pub(crate) headers: bool,
+    /// Whether headers may add routing keys or a delay.
+    pub(crate) extra: bool,
 }
 
 impl<'a> Reader<'a> {
@@ -201,6 +206,12 @@ impl<'a> Reader<'a> {
         if asked.routing_key {
             letter.routing_key = stored.published_to().1;
         }
+        if asked.extra
+            && let Ok(message) = decode_message(stored.message.clone())
+        {
+            let add = |state: &State| add_extra(&mut letter, found, &message, state);
+            self.replica.with_state(add);
+        }
         if asked.headers {
             letter.headers = browser.headers(found.body);
             // Letters go into the log at each try. No binding has such a long value, so only the header's presence matters.
@@ -256,12 +267,36 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Adds what the message's own headers and time to live mean on its way to its queue's dead-letter exchange.
+fn add_extra(letter: &mut Letter, found: &Peeked, message: &v1::Message, state: &State) {
+    let Some(queue) = state.queue_by_id(letter.at.queue) else {
+        return;
+    };
+    let Some(target) = &queue.settings.dead_letter else {
+        return;
+    };
+    let came_by = found.deaths.last().and_then(|last| last.left_by.as_ref());
+    let new_key = target.routing_key.as_ref();
+    let key = new_key.or(came_by.map(|route| &route.routing_key));
+    let key = key.unwrap_or(&letter.routing_key);
+    let keeps_keys = new_key.is_none() && *key == letter.routing_key;
+    let route = (target.exchange.as_str(), key.as_str());
+    letter.routing = extra_routing::of_letter(state, queue.namespace, route, keeps_keys, message);
+    // A dead letter has lost its time to live, also if it was delayed afterwards.
+    if queue.name.starts_with(DELAY_QUEUE_PREFIX) && found.deaths.len() <= 1 {
+        let timing = timing(message.properties.as_ref());
+        letter.ttl_ms = timing.ok().and_then(|timing| timing.ttl_ms);
+    }
+}
+
 /// A letter without routing key or headers, for when no exchange needs them.
 pub(crate) fn letter(at: MessageAt) -> Letter {
     Letter {
         at,
         routing_key: String::new(),
         headers: Vec::new(),
+        routing: None,
+        ttl_ms: None,
     }
 }
 
@@ -312,6 +347,7 @@ impl RoutingParts {
         Self {
             routing_key: target.routing_key.is_none(),
             headers: headers || exchanges.next().is_some(),
+            extra: false,
         }
     }
 }

@@ -4,8 +4,11 @@
 use std::mem;
 use std::time::Duration;
 
-use ticketrail_core::command::{ForwardDeadLetters, Letter};
+use ticketrail_core::command::{DELAY_QUEUE_PREFIX, ForwardDeadLetters, Letter};
 use ticketrail_core::limits::MOVED_PER_COMMAND_MAX;
+use ticketrail_core::row::LabelsOf;
+use ticketrail_core::version::RUN_OPTIONS;
+use ticketrail_core::view::ExchangeView;
 use ticketrail_core::{
     Command, DeadLetter, MessageState, Offset, Outcome, QueueId, State, split_group,
 };
@@ -15,8 +18,11 @@ use super::job::{STEP_BYTES_MAX, STEP_TIME_MAX, bytes_of};
 use super::tried::Tried;
 use crate::bodies::Bodies;
 use crate::contents::filter::MessageFilter;
-use crate::contents::reader::{CALL_LOOKS, Found, PeekFilter, Reader, RoutingParts, TURN_WAIT_MAX};
+use crate::contents::reader::{
+    CALL_LOOKS, EXCHANGES_LOOKED_MAX, Found, PeekFilter, Reader, RoutingParts, TURN_WAIT_MAX,
+};
 use crate::log::Log;
+use crate::publishing::extra_routing::{create_delay_queues, is_delaying};
 
 /// The first retry delay for letters that stay parked. It doubles with each retry.
 const AGAIN_MIN: Duration = Duration::from_secs(1);
@@ -134,7 +140,7 @@ impl Forwarding {
         let asked = log
             .replica
             .with_state(|state| asked_by_target(state, queue));
-        let Some(asked) = asked else {
+        let Some((asked, is_bounded)) = asked else {
             self.tried.add_all();
             return true;
         };
@@ -143,10 +149,13 @@ impl Forwarding {
             return !has_more;
         }
         let offsets: Vec<Offset> = letters.iter().map(|letter| letter.at.offset).collect();
-        let command = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
         let deadline = Instant::now() + STEP_TIME_MAX;
+        prepare_delays(log, queue, &letters, deadline).await;
+        let command = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
+        // A queue that bounds its letters without a route must learn of each one.
+        let are_alike = asked == RoutingParts::default() && !is_bounded;
         match log.submit(&command, deadline).await {
-            Ok((_, Outcome::Moved { moved, .. })) => self.note(moved, &offsets, asked),
+            Ok((_, Outcome::Moved { moved, .. })) => self.note(moved, &offsets, are_alike),
             Ok(_) => self.tried.add_all(),
             Err(problem) => {
                 tracing::debug!(%queue, %problem, "dead letters were not forwarded");
@@ -156,8 +165,8 @@ impl Forwarding {
         false
     }
 
-    /// Records that `moved` of these letters were forwarded.
-    fn note(&mut self, moved: u64, offsets: &[Offset], asked: RoutingParts) {
+    /// Records that `moved` of these letters were forwarded. If all letters `are_alike`, trying these is as good as trying all.
+    fn note(&mut self, moved: u64, offsets: &[Offset], are_alike: bool) {
         let is_retry = mem::take(&mut self.is_retry);
         if moved > 0 {
             // Do not mark the remaining letters as tried: their target may only have lacked room for the whole batch.
@@ -166,7 +175,7 @@ impl Forwarding {
             }
             return;
         }
-        if asked == RoutingParts::default() && offsets.len() >= MOVED_PER_COMMAND_MAX {
+        if are_alike && offsets.len() >= MOVED_PER_COMMAND_MAX {
             // All letters take the same route, and a full batch has failed on it, so skip the rest until the next round.
             self.tried.add_all();
         }
@@ -239,15 +248,41 @@ fn pause_max(state: &State, queue: QueueId) -> Duration {
     }
 }
 
-/// What the target exchange needs to route a queue's dead letters; `None` if it does not exist.
-fn asked_by_target(state: &State, queue: QueueId) -> Option<RoutingParts> {
+/// What the target exchange needs to route a queue's dead letters, and whether the queue may drop those without a route. `None` if
+/// trying is of no use, since the exchange does not exist.
+fn asked_by_target(state: &State, queue: QueueId) -> Option<(RoutingParts, bool)> {
     let view = state.queue_by_id(queue)?;
     let target = view.settings.dead_letter.as_ref()?;
+    let has_extras = view.settings.rabbitmq_rules && state.version() >= RUN_OPTIONS;
+    let is_bounded =
+        has_extras && (view.settings.has_limit() || view.name.starts_with(DELAY_QUEUE_PREFIX));
     // The default exchange always exists. Letters take it if their own keys name their queues.
-    if !target.exchange.is_empty() || target.routing_key.is_some() {
+    if (!target.exchange.is_empty() || target.routing_key.is_some()) && !is_bounded {
         state.find_exchange(view.namespace, &target.exchange).ok()?;
     }
-    Some(RoutingParts::on_the_way_to(target, state, view.namespace))
+    let mut asked = RoutingParts::on_the_way_to(target, state, view.namespace);
+    let mut exchanges = state.exchanges(view.namespace, None).enumerate();
+    let may_delay = |(place, exchange): (usize, ExchangeView<'_>)| {
+        place == EXCHANGES_LOOKED_MAX
+            || is_delaying(&state.labels(&LabelsOf::Exchange(exchange.id)))
+    };
+    asked.extra = has_extras && (asked.routing_key || exchanges.any(may_delay));
+    Some((asked, is_bounded))
+}
+
+/// Creates the delay queues that these letters need. If that fails, the letters stay parked until the next round.
+async fn prepare_delays(log: &Log, queue: QueueId, letters: &[Letter], deadline: Instant) {
+    let extras = letters
+        .iter()
+        .filter_map(|letter| letter.routing.as_deref());
+    let exchanges = Vec::from_iter(extras.flat_map(|extra| extra.delayed_by.clone()));
+    let namespace = |state: &State| Some(state.queue_by_id(queue)?.namespace.to_owned());
+    if !exchanges.is_empty()
+        && let Some(namespace) = log.replica.with_state(namespace)
+        && let Err(problem) = create_delay_queues(log, &namespace, &exchanges, deadline).await
+    {
+        tracing::debug!(%queue, %problem, "a delay queue was not created");
+    }
 }
 
 /// Logs that a queue's dead letters cannot be forwarded.
@@ -279,11 +314,6 @@ fn tell(log: &Log, queue: QueueId) {
 mod tests {
     use super::*;
 
-    const KEYS: RoutingParts = RoutingParts {
-        routing_key: true,
-        headers: false,
-    };
-
     fn offsets(count: u64) -> Vec<Offset> {
         (0..count).map(Offset).collect()
     }
@@ -302,16 +332,16 @@ mod tests {
         let mut pauses = Vec::new();
         for _ in 0..7 {
             forwarding.begin_round(now);
-            forwarding.note(0, &offsets(2), KEYS);
+            forwarding.note(0, &offsets(2), false);
             pauses.push(pause(&mut forwarding, now));
         }
         assert_eq!(pauses, [1, 2, 4, 8, 16, 30, 30]);
         forwarding.begin_round(now);
-        forwarding.note(1, &offsets(2), KEYS);
-        forwarding.note(0, &offsets(1), KEYS);
+        forwarding.note(1, &offsets(2), false);
+        forwarding.note(0, &offsets(1), false);
         assert_eq!(pause(&mut forwarding, now), 1);
         forwarding.begin_round(now);
-        forwarding.note(1, &offsets(1), KEYS);
+        forwarding.note(1, &offsets(1), false);
         forwarding.end_round(now);
         assert_eq!(forwarding.due(), None, "until there is news");
     }
@@ -320,13 +350,13 @@ mod tests {
     fn what_comes_does_not_wait_for_what_stays() {
         let now = Instant::now();
         let mut forwarding = Forwarding::new(now);
-        forwarding.note(0, &offsets(2), KEYS);
+        forwarding.note(0, &offsets(2), false);
         assert_eq!(pause(&mut forwarding, now), 1);
         forwarding.more_came(now);
         assert_eq!(forwarding.due(), Some(now));
         assert_eq!(forwarding.tried.skip(Offset(0)), Offset(2));
         // Nothing was forwarded, so the other letters keep their retry time.
-        forwarding.note(0, &[Offset(7)], KEYS);
+        forwarding.note(0, &[Offset(7)], false);
         assert_eq!(pause(&mut forwarding, now), 1);
     }
 
@@ -336,7 +366,7 @@ mod tests {
         for (made_after, tried_after) in [(0, 1), (3, 3)] {
             let mut forwarding = Forwarding::new(now);
             forwarding.failed_rounds = 5;
-            forwarding.note(0, &offsets(2), KEYS);
+            forwarding.note(0, &offsets(2), false);
             assert_eq!(pause(&mut forwarding, now), 30);
             forwarding.routes_changed(now + Duration::from_secs(made_after));
             let due = forwarding.due().unwrap();
@@ -349,9 +379,9 @@ mod tests {
         let now = Instant::now();
         let mut forwarding = Forwarding::new(now);
         let many = offsets(MOVED_PER_COMMAND_MAX as u64);
-        forwarding.note(0, &many, KEYS);
+        forwarding.note(0, &many, false);
         assert_eq!(forwarding.tried.skip(Offset(0)), Offset(1_000));
-        forwarding.note(0, &many, RoutingParts::default());
+        forwarding.note(0, &many, true);
         assert_eq!(forwarding.tried.skip(Offset(0)), Offset(u64::MAX));
     }
 
@@ -359,7 +389,7 @@ mod tests {
     fn a_round_that_takes_long_is_seldom_made() {
         let now = Instant::now();
         let mut forwarding = Forwarding::new(now);
-        forwarding.note(0, &offsets(2), KEYS);
+        forwarding.note(0, &offsets(2), false);
         forwarding.took = Duration::from_secs(5);
         assert_eq!(pause(&mut forwarding, now), 50);
         forwarding.routes_changed(now);

@@ -300,7 +300,9 @@ fn left_alone(from: JobPlace, found: &Peeked) -> Letter {
 pub(super) fn bytes_of(letter: &Letter) -> usize {
     let headers = letter.headers.iter();
     let headers = headers.map(|(name, value)| name.len() + value.len());
-    letter.routing_key.len() + headers.sum::<usize>()
+    let extra = letter.routing.iter();
+    let names = extra.flat_map(|extra| extra.more_keys.iter().chain(&extra.delayed_by));
+    letter.routing_key.len() + headers.chain(names.map(String::len)).sum::<usize>()
 }
 
 #[cfg(test)]

@@ -178,6 +178,7 @@ mod tests {
             given: None,
             essence: None,
             extras: None,
+            options: Default::default(),
         }
     }
 

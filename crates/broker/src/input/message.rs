@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use ticketrail_core::command::Timing;
+use ticketrail_core::command::{RunOptions, Timing};
 use ticketrail_core::limits::{
     DEDUPLICATION_ID_BYTES_MAX, KEY_BYTES_MAX, PRIORITY_DEFAULT, PRIORITY_MAX,
 };
@@ -47,6 +47,8 @@ pub struct NewMessage {
     pub(crate) essence: Option<v1::Message>,
     /// `None` if the message has neither extra properties nor type labels.
     pub(crate) extras: Option<Box<Extras>>,
+    /// Other rules for routing and capacity.
+    pub(crate) options: RunOptions,
 }
 
 /// What must still be checked of a message's extra properties and type labels, against the cluster's version and the caller.
@@ -107,7 +109,14 @@ impl NewMessage {
             given,
             essence,
             extras,
+            options: RunOptions::NONE,
         })
+    }
+
+    /// Sets other rules for routing and capacity. Their `routing` must come from [`crate::AuthorizedBroker::route_by_headers`].
+    #[must_use]
+    pub fn with_options(self, options: RunOptions) -> Self {
+        Self { options, ..self }
     }
 
     /// The exchange that the message is published to.

@@ -8,8 +8,8 @@ use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
     ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
     LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, RELEASE_0_4_0,
-    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
-    USERS,
+    RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
+    TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -25,6 +25,7 @@ use crate::input::message::NewMessage;
 
 /// The state machine stores any verifier, but an older node would refuse every login with a secret that has these keys.
 pub(crate) const SCRAM_KEYS: Needs = since(RELEASE_0_4_0, "a credential for SCRAM");
+const EXTRA_RULES: Needs = since(RUN_OPTIONS, "a message with several routing keys");
 const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
 const KEY_PREFETCH: Needs = since(KEYS, "`key_prefetch`");
 const A_KEY: Needs = since(KEYS, "`message.properties.group_key`");
@@ -224,8 +225,9 @@ fn of_run(run: &PublishRun) -> Needs {
         bytes: _,
         mandatory: _,
         timing,
+        options,
     } = run;
-    of_way(exchange, *priority, timing)
+    of_way(exchange, *priority, timing).and(EXTRA_RULES.when(*options != RunOptions::NONE))
 }
 
 /// The state machine versions needed to publish this one message.
@@ -233,6 +235,7 @@ pub(crate) fn of_message(message: &NewMessage) -> Needs {
     of_way(&message.exchange, message.priority, &message.timing)
         .and(A_KEY.when(message.key.is_some()))
         .and(AN_ID.when(message.deduplication_id.is_some()))
+        .and(EXTRA_RULES.when(message.options != RunOptions::NONE))
 }
 
 /// The state machine versions that a message's exchange, priority and timing need.
@@ -365,8 +368,10 @@ fn of_letter(letter: &Letter) -> Needs {
         at,
         routing_key: _,
         headers: _,
+        routing,
+        ttl_ms,
     } = letter;
-    of_place(at)
+    of_place(at).and(EXTRA_RULES.when(routing.is_some() || ttl_ms.is_some()))
 }
 
 fn of_place(place: &MessageAt) -> Needs {

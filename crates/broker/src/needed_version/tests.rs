@@ -62,6 +62,7 @@ fn a_publish_needs_what_one_of_its_messages_uses() {
         bytes: 1,
         mandatory: false,
         timing,
+        options: Default::default(),
     };
     let none = Timing::default();
     let publish = |last, takes| {

@@ -308,6 +308,7 @@ pub(crate) fn publish_of(
         given: _,
         essence: _,
         extras: _,
+        options,
     } in messages
     {
         let bytes = message.len() as u64;
@@ -316,7 +317,8 @@ pub(crate) fn publish_of(
                 if run.routing_key == routing_key
                     && run.exchange == exchange
                     && (run.mandatory, run.priority) == (mandatory, priority)
-                    && run.timing == timing =>
+                    && run.timing == timing
+                    && run.options == options =>
             {
                 run.count += 1;
                 run.bytes += bytes;
@@ -329,6 +331,7 @@ pub(crate) fn publish_of(
                 bytes,
                 mandatory,
                 timing,
+                options,
             }),
         }
         bodies.push(message);
@@ -480,6 +483,7 @@ mod tests {
             given: None,
             essence: None,
             extras: None,
+            options: Default::default(),
         }
     }
 

@@ -81,6 +81,21 @@ pub(super) async fn require_all(
     Ok(())
 }
 
+/// Checks the right to publish to these queues through the default exchange.
+pub(super) async fn require_queues(
+    caller: &Caller,
+    namespace: &str,
+    queues: &[String],
+) -> Result<(), Problem> {
+    for name in queues {
+        let is_exchange = false;
+        Target { name, is_exchange }
+            .require(caller, namespace)
+            .await?;
+    }
+    Ok(())
+}
+
 /// Who may hold a publishing stream open. Each message is checked besides.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum OpenTo {

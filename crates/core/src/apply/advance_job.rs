@@ -1,15 +1,16 @@
 //! `AdvanceJob`.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::{Answer, check};
-use crate::command::{AdvanceJob, Letter, MessageAt};
+use crate::command::{AdvanceJob, ExtraRouting, Letter, MessageAt};
 use crate::data::id::{JobId, Offset, QueueId, WallTime};
 use crate::data::job::{JobPlace, JobState, JobTask};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::row::ParkedRow;
+use crate::data::row::{Expendable, ParkedRow};
 use crate::data::settings::DeadLetter;
 use crate::data::trace::{Happened, MovedTo};
 use crate::dead_letters::give_up::Move;
@@ -43,7 +44,7 @@ enum LetterOutcome {
 /// The result of routing a dead letter.
 pub(super) enum Routing {
     To(Vec<QueueId>),
-    /// The command's routing budget is used up, so this dead letter waits for the next command.
+    /// The command's routing budget is used up, or a delay queue is missing, so this dead letter waits for the next command.
     Later,
 }
 
@@ -141,11 +142,12 @@ impl State {
                     Some(Err(done)) => return done,
                 }
             }
-            (Some(to), _) => match self.letter_route(&step.namespace, to, letter, &mut step.routes)
-            {
-                Routing::To(queues) => queues,
-                Routing::Later => return LetterOutcome::Waits(String::new()),
-            },
+            (Some(to), _) => {
+                match self.letter_route(&step.namespace, to, letter, None, &mut step.routes) {
+                    Routing::To(queues) => queues,
+                    Routing::Later => return LetterOutcome::Waits(String::new()),
+                }
+            }
         };
         if targets.is_empty() {
             return LetterOutcome::Left;
@@ -204,11 +206,14 @@ impl State {
         namespace: &str,
         to: &DeadLetter,
         letter: &Letter,
+        extra: Option<&ExtraRouting>,
         hops: &mut RouteHops,
     ) -> Routing {
         if let Some(name) = to.to_queue() {
-            let queue = self.find_target(namespace, name).ok();
-            return Routing::To(queue.into_iter().collect());
+            let more = extra.into_iter().flat_map(|extra| &extra.more_keys);
+            let names = more.map(String::as_str).chain([name]);
+            let queues = names.filter_map(|name| self.find_target(namespace, name).ok());
+            return Routing::To(Vec::from_iter(queues.collect::<BTreeSet<_>>()));
         }
         let Ok(exchange) = self.find_exchange(namespace, &to.exchange) else {
             return Routing::To(Vec::new());
@@ -216,14 +221,16 @@ impl State {
         let key = to.routing_key.as_deref().unwrap_or(&letter.routing_key);
         let read = || letter.headers.clone();
         let mut headers = LazyHeaders::new(&read);
-        match self.route_from(exchange, key, &mut headers, hops.0, |_, _| {}) {
-            Some(routed) => {
+        match self.route_with((namespace, exchange), key, extra, &mut headers, hops.0) {
+            Ok(routed) => {
                 hops.0 = hops.0.saturating_sub(routed.hops);
                 Routing::To(routed.queues)
             }
             // A letter that exceeds the hop limit on its own is routed nowhere.
-            None if hops.0 >= limits::ROUTE_HOPS_MAX => Routing::To(Vec::new()),
-            None => Routing::Later,
+            Err(Rejection::TooManyCopies { .. }) if hops.0 >= limits::ROUTE_HOPS_MAX => {
+                Routing::To(Vec::new())
+            }
+            Err(_) => Routing::Later,
         }
     }
 
@@ -317,7 +324,16 @@ impl State {
         }
         if let Some((reason, at)) = parked {
             queue.take_out(offset, 1, context);
-            queue.park(offset, ParkedRow { reason, at }, context);
+            let expendable = Expendable::No;
+            queue.park(
+                offset,
+                ParkedRow {
+                    reason,
+                    at,
+                    expendable,
+                },
+                context,
+            );
             self.wait_for_target(step.queue);
         }
         LetterOutcome::Moved

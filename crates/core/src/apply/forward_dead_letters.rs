@@ -1,13 +1,16 @@
 //! `ForwardDeadLetters`.
 
+use alloc::vec::Vec;
+
 use super::Answer;
 use super::advance_job::{RouteHops, Routing, check_letters};
-use crate::command::{ForwardDeadLetters, Letter};
+use crate::command::{ForwardDeadLetters, Letter, Timing};
 use crate::data::event::GivenUp;
-use crate::data::history::Route;
+use crate::data::history::{DeathReason, Route};
+use crate::data::id::QueueId;
 use crate::data::outcome::Outcome;
 use crate::data::settings::DeadLetter;
-use crate::data::version::DEAD_LETTER_ROUTES;
+use crate::data::version::{DEAD_LETTER_ROUTES, DELAY_QUEUES, RUN_OPTIONS};
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
 use crate::queue::Queue;
@@ -42,43 +45,72 @@ impl State {
         else {
             return false;
         };
+        let is_due = queue.is_delay_queue() && self.has(DELAY_QUEUES);
         let route = self.route_of_letter(queue, target, letter);
+        let extra = letter.routing.clone().filter(|_| self.has(RUN_OPTIONS));
+        let mut extra = extra.map(|extra| *extra);
+        if let Some(extra) = &mut extra {
+            if target.routing_key.is_some() || route.routing_key != letter.routing_key {
+                extra.more_keys.clear();
+            }
+            if is_due {
+                (extra.delayed_by, extra.delay_ms) = (Vec::new(), 0);
+            }
+        }
         let target = DeadLetter {
             exchange: route.exchange.clone(),
             routing_key: Some(route.routing_key.clone()),
         };
-        let routing = self.letter_route(&queue.namespace, &target, letter, hops);
+        let routing = self.letter_route(&queue.namespace, &target, letter, extra.as_ref(), hops);
         let Routing::To(mut targets) = routing else {
             return false;
         };
         // A group's letter must not return to its own stream, where every group would get it again.
         let own_stream = queue.group.cursor_row().map(|cursor| cursor.stream);
         targets.retain(|target| Some(*target) != own_stream);
-        if targets.is_empty() {
+        if targets.is_empty() && !is_due {
+            self.mark_letter(at.queue, at.offset, true);
             return false;
         }
-        if !row.reason.is_by_consumer() {
+        if !row.reason.is_by_consumer() && !is_due {
             targets.retain(|target| !queue.goes_round(&self.context.messages, at.offset, *target));
         }
-        if self.first_full(&targets, queue.id).is_some() {
+        let is_open = |target: &QueueId| self.first_full(&[*target], queue.id).is_none();
+        let (targets, full): (Vec<_>, Vec<_>) = targets.into_iter().partition(is_open);
+        let skips = queue.settings.rules().letters_skip_full_queues && self.has(RUN_OPTIONS);
+        if !full.is_empty() && (targets.is_empty() || !skips) {
+            self.mark_letter(at.queue, at.offset, false);
             return false;
         }
+        if let Some((queue, context)) = self.change(at.queue) {
+            queue.take_out(at.offset, 1, context);
+        }
+        let timing = Timing {
+            ttl_ms: letter.ttl_ms.filter(|_| is_due),
+            delay_ms: extra.map_or(0, |extra| extra.delay_ms),
+            deliver_at: None,
+        };
         let mut fate = GivenUp::DeadLettered;
         if targets.is_empty() {
             fate = GivenUp::Dropped;
-            if let Some((queue, context)) = self.change(at.queue) {
-                queue.take_out(at.offset, 1, context);
-            }
             self.remove_given_up(at.queue, at.offset, row.reason);
+        } else if is_due {
+            let by = Move::Due(at.queue);
+            self.move_timed(at.queue, at.offset, &targets, None, by, timing);
         } else {
             let death = Some((row.reason, row.at));
-            let route = self.has(DEAD_LETTER_ROUTES).then_some(&route);
-            self.send_letter(at, &targets, death, Move::DeadLetter(route));
+            let by = Move::DeadLetter(self.has(DEAD_LETTER_ROUTES).then_some(&route));
+            self.move_timed(at.queue, at.offset, &targets, death, by, timing);
+        }
+        for id in full {
+            (self.context).tell_given_up(id, 1, DeathReason::MaxLength, GivenUp::Dropped);
         }
         if let Some((queue, context)) = self.change(at.queue) {
             queue.note_letter_left(row.at, context);
         }
-        self.context.tell_given_up(at.queue, 1, row.reason, fate);
+        if !is_due {
+            self.context.tell_given_up(at.queue, 1, row.reason, fate);
+        }
         self.recheck_parked(at.queue);
         true
     }

@@ -173,6 +173,7 @@ mod tests {
                 bytes: u64::from(count) * each,
                 mandatory: true,
                 timing: crate::command::Timing::default(),
+                options: Default::default(),
             }],
             takes: None,
             request: None,

@@ -1,8 +1,10 @@
 //! Commands that work on dead letters.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::command::ExtraRouting;
 use crate::data::exchange::Headers;
 use crate::data::id::{JobId, MessageId, Offset, QueueId};
 use crate::data::job::{JobPlace, JobTask};
@@ -14,6 +16,14 @@ use crate::data::settings::Rate;
 /// To prevent loops, it skips the queues that it has left since a consumer last failed it, and is dropped if none remains: see
 /// [`crate::History::round`]. More than [`crate::data::limits::MOVED_PER_COMMAND_MAX`] letters are rejected with `InvalidField`.
 /// Answer: `Moved`. Requires state version 2, like the other commands in this module.
+///
+/// From version 5 on:
+///
+/// * Under `rabbitmq_rules`, a letter stays only if all its targets are full. Otherwise each full one reports its copy as dropped for
+///   `MaxLength`, in an event only: the copy never entered it.
+/// * A letter that may be [dropped](crate::row::Expendable) is marked if it has no route, and loses the mark if it waits for a full target.
+/// * A letter in a [delay queue](super::delay_queue_of) is no dead letter. It moves without a new entry in its history, skips no queue, and
+///   is dropped if it has no route. If it has a history, the delay queue joins its `round`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ForwardDeadLetters {
     /// The letters to forward.
@@ -29,6 +39,12 @@ pub struct Letter {
     pub routing_key: String,
     /// The message's headers, if an exchange may need them for routing.
     pub headers: Headers,
+    /// Only `ForwardDeadLetters` reads this and `ttl_ms`, from state version 5 on. The further keys apply while the letter goes by the key
+    /// that it was published with, and its target has no key. A letter that leaves a delay queue is not delayed again. One that needs a
+    /// missing delay queue stays parked.
+    pub routing: Option<Box<ExtraRouting>>,
+    /// The message's own time to live, which begins when it leaves a delay queue.
+    pub ttl_ms: Option<u64>,
 }
 
 /// Identifies a message by queue, offset and id. The id detects that the message is gone, or that its offset now holds another one.

@@ -1,5 +1,6 @@
 //! Commands of producers.
 
+use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -233,6 +234,71 @@ pub struct PublishRun {
     pub mandatory: bool,
     /// The messages' delay and time to live. Requires state version 2.
     pub timing: Timing,
+    /// Other rules for routing and capacity. Before state version 5 they must be the default, else `InvalidField`.
+    pub options: RunOptions,
+}
+
+/// What the messages of a run may do differently. `InvalidField` for these comes after that for `timing`.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RunOptions {
+    /// Further routing keys, and a delay before routing.
+    pub routing: Option<Box<ExtraRouting>>,
+    /// A message that fits some of its queues is stored in those. The answer has it twice: as accepted, and as refused with `QueueFull` for one
+    /// of the full queues. That refusal fails no atomic publish, and a transaction's answer leaves it out.
+    ///
+    /// Each time a further queue is full, the remaining ones count towards the budget of the first check under "Keys and deduplication ids".
+    pub skips_full_queues: bool,
+    /// Once the quota has refused a message of the publish, it refuses these for the same reason, so that none overtakes that one.
+    pub stops_at_quota: bool,
+    /// How far the messages may exceed the quota.
+    pub allowance: Allowance,
+}
+
+/// The part of a quota's [allowance](super::SetQuota#bytes) that a message may use.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Allowance {
+    /// None.
+    #[default]
+    None,
+    /// Half, if each queue that stores the message is exclusive or has `auto_delete`. Workers find each other through such queues.
+    HalfIfTemporary,
+    /// Half, rounded down.
+    Half,
+    /// All of it.
+    Whole,
+}
+
+/// What routes a message beside its exchange, its routing key and its headers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ExtraRouting {
+    /// The message also goes where each of these keys leads, once to each queue. Each passes the exchanges anew, and so counts towards the
+    /// budget of hops. Up to [`crate::data::limits::EXTRA_ROUTES_MAX`].
+    pub more_keys: Vec<String>,
+    /// The exchanges that route the message only after `delay_ms`; up to [`crate::data::limits::EXTRA_ROUTES_MAX`]. A message that
+    /// reaches one goes to its [delay queue](delay_queue_of) instead. If that is no work queue, the message is refused with `QueueNotFound`.
+    pub delayed_by: Vec<String>,
+    /// How long the message waits in a delay queue, whatever its `timing` says; up to [`crate::data::limits::DELAY_MS_MAX`] ms.
+    pub delay_ms: u64,
+}
+
+/// How the name of a delay queue begins.
+pub const DELAY_QUEUE_PREFIX: &str = "amq.delayed.";
+
+/// The name of the queue in which messages wait until `exchange` routes them. It is an ordinary work queue, whose messages expire as soon
+/// as they are ready, and whose dead-letter target is that exchange. [`super::ForwardDeadLetters`] says how they leave it.
+#[must_use]
+pub fn delay_queue_of(exchange: &str) -> String {
+    [DELAY_QUEUE_PREFIX, exchange].concat()
+}
+
+impl RunOptions {
+    /// The default, for constants.
+    pub const NONE: Self = Self {
+        routing: None,
+        skips_full_queues: false,
+        stops_at_quota: false,
+        allowance: Allowance::None,
+    };
 }
 
 /// When messages become ready and when they expire, in wall time.

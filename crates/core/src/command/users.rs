@@ -171,6 +171,9 @@ pub struct DeleteUser {
 /// * The room is checked after the limits of the queues. Consecutive messages are accepted as long as they fit both. The rest are refused
 ///   with `QuotaFull` only if the room is the tighter limit. `never_fits` means that the messages which must be stored together exceed
 ///   `max_bytes`, counting all copies.
+/// * The *allowance* is as large as `max_bytes`, and at most [`crate::limits::QUOTA_ALLOWANCE_BYTES_MAX`]. It lets workers publish results
+///   before they acknowledge. For messages that [have a part of it](super::Allowance), the room is counted from that part plus
+///   `max_bytes`, or plus the usage at the last `SetQuota` with a `max_bytes` in version 5 or later, if that is higher.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SetQuota {
     /// The namespace.

@@ -401,3 +401,10 @@ const _: () = {
     assert!(LEASE_MS_DEFAULT <= LEASE_MS_MAX);
     assert!(ALL_REASONS_BYTES_MAX / REASON_OVERHEAD_BYTES <= REASON_ID_MAX as usize);
 };
+
+/// Maximum number of further routing keys of a message, and of exchanges that delay it.
+pub const EXTRA_ROUTES_MAX: usize = 1_000;
+/// How far workers' messages may take a namespace beyond its quota of bytes, at most (64 MiB).
+pub const QUOTA_ALLOWANCE_BYTES_MAX: u64 = 64 * 1024 * 1024;
+/// How many expendable dead letters without a route a queue keeps; lower in this crate's tests.
+pub const UNROUTED_LETTERS_MAX: usize = if cfg!(test) { 5 } else { 1_000 };

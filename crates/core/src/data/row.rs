@@ -19,7 +19,7 @@ pub use self::consumers::{
     Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, SessionRow,
 };
 pub(crate) use self::messages::share;
-pub use self::messages::{ParkedRow, Run, RunSeries, StoredSpan};
+pub use self::messages::{Expendable, ParkedRow, Run, RunSeries, StoredSpan};
 pub use self::publishers::{
     Copies, Landmark, ProducerRow, Remembered, Reprieve, RequestRow, TransactionRow, UntilDoneId,
     WindowId,
@@ -337,4 +337,6 @@ pub struct NamespaceRow {
     pub created_at: Option<WallTime>,
     /// How much it may hold.
     pub quota: Quota,
+    /// How far its usage exceeded `quota.max_bytes` when that was set.
+    pub excess_bytes: u64,
 }

@@ -167,8 +167,11 @@ pub const PURGED_LEASES: u32 = RELEASE_0_4_0;
 /// A stream has partitions, which Kafka's clients see.
 pub const PARTITIONS: u32 = RELEASE_0_4_0;
 
-/// A publish can be stored in those of its queues that have room, and can have several routing keys.
-pub const PARTIAL_PUBLISHES: u32 = RELEASE_0_5_0;
+/// A publish can have several routing keys, skip full queues, and use the allowance of a quota. Dead letters can skip full queues.
+pub const RUN_OPTIONS: u32 = RELEASE_0_5_0;
+
+/// An exchange can route a message later. Meanwhile the message waits in a delay queue.
+pub const DELAY_QUEUES: u32 = RUN_OPTIONS;
 
 /// A queue with a limit keeps a bounded number of dead letters that have no route.
 pub const BOUNDED_UNROUTED_LETTERS: u32 = RELEASE_0_5_0;

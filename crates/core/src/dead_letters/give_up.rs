@@ -8,13 +8,14 @@
 use alloc::boxed::Box;
 use alloc::string::String;
 
+use crate::command::Timing;
 use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
 use crate::data::fate::FateKind;
 use crate::data::history::{DeathReason, History, Route};
 use crate::data::id::{JobId, KeyHash, Offset, QueueId, WallTime};
 use crate::data::limits;
-use crate::data::row::{ParkedRow, Run};
+use crate::data::row::{Expendable, ParkedRow, Run};
 use crate::data::settings::OnReject;
 use crate::data::status::{Exit, StatusRecord};
 use crate::data::trace::{Happened, MovedTo};
@@ -22,6 +23,7 @@ use crate::data::version::{CAREFUL_DELIVERY, DEAD_LETTERS};
 use crate::group::failed::{FailureStatus, Record};
 use crate::messages::store::MessageStore;
 use crate::queue::capacity::Held;
+use crate::queue::delay::delayed_until;
 use crate::queue::retry::LastLease;
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
@@ -53,6 +55,8 @@ pub(crate) enum Move<'a> {
     Redrive(JobId),
     /// A redrive is undone.
     Undo,
+    /// The message leaves this delay queue, since its time has come.
+    Due(QueueId),
 }
 
 impl Move<'_> {
@@ -63,6 +67,7 @@ impl Move<'_> {
             Self::Redrive(JobId::NONE) => None,
             Self::Redrive(_) => Some(before.shown()?.with(FailureStatus::SetAside)),
             Self::Undo => Some(before.with(FailureStatus::Shown)),
+            Self::Due(_) => Some(before),
         }
     }
 }
@@ -159,13 +164,20 @@ impl State {
                 Disposal::Park => FateKind::Parked,
             };
             self.context.fates.record(offset, 1, fate, &queue.settings);
+            let expendable = self.expendable(queue, reason);
+            let is_unrouted = expendable != Expendable::No && self.lacks_target(queue);
             match disposal {
                 Disposal::Drop => self.remove_given_up(id, offset, reason),
                 Disposal::Move(target) => self.move_to_target(id, offset, target, (reason, at)),
                 Disposal::Park => {
                     is_parked = true;
                     if let Some((queue, context)) = self.change(id) {
-                        queue.park_given_up(offset, ParkedRow { reason, at }, context);
+                        let row = ParkedRow {
+                            reason,
+                            at,
+                            expendable,
+                        };
+                        queue.park_given_up(offset, row, context);
                         if let Some(last) = last {
                             queue.remember_lease(offset, 1, last, context);
                         }
@@ -174,6 +186,9 @@ impl State {
             }
             if self.has(CAREFUL_DELIVERY) {
                 self.context.tell_given_up(id, 1, reason, disposal.into());
+            }
+            if is_unrouted {
+                self.mark_letter(id, offset, true);
             }
         }
         if is_parked {
@@ -231,6 +246,19 @@ impl State {
         death: Option<(DeathReason, WallTime)>,
         by: Move<'_>,
     ) {
+        self.move_timed(id, offset, targets, death, by, Timing::default());
+    }
+
+    /// Like [`Self::move_message`]. The message gets the time to live of `timing`, and in a delay queue its delay.
+    pub(crate) fn move_timed(
+        &mut self,
+        id: QueueId,
+        offset: Offset,
+        targets: &[QueueId],
+        death: Option<(DeathReason, WallTime)>,
+        by: Move<'_>,
+        timing: Timing,
+    ) {
         let in_order = self.has(DEAD_LETTERS);
         let heir = self.heir_among(targets);
         let mut status = self.status_for_heir(id, offset, heir);
@@ -259,14 +287,14 @@ impl State {
             let death = match by {
                 Move::DeadLetter(_) => death.map(|(reason, _)| reason),
                 Move::Undo => history.deaths.last().map(|last| last.reason),
-                Move::Redrive(_) => None,
+                Move::Redrive(_) | Move::Due(_) => None,
             };
             Exit::Moved { to, death }
         });
         queue.depart(offset, 1, exit, context);
         let out = match by {
             Move::DeadLetter(_) => &mut queue.counters.dead_lettered_out,
-            Move::Redrive(_) | Move::Undo => &mut queue.counters.moved,
+            Move::Redrive(_) | Move::Undo | Move::Due(_) => &mut queue.counters.moved,
         };
         *out = out.saturating_add(1);
         context.messages.live.note_move(message.body);
@@ -285,7 +313,7 @@ impl State {
             let Some((queue, context)) = self.change(*target) else {
                 return self.context.halt("a dead-letter target is gone");
             };
-            let to = queue.take_in(run, priority, key, &history, failures, context);
+            let to = queue.take_in(run, (priority, timing), key, &history, failures, context);
             if queue.is_work_queue() {
                 queue.take_over_status(to.offset, status.take(), context);
             }
@@ -296,7 +324,7 @@ impl State {
             context.trace_message(id, offset, message.id, what);
             let came = match by {
                 Move::DeadLetter(_) => &mut queue.counters.dead_lettered_in,
-                Move::Redrive(_) | Move::Undo => &mut queue.counters.redriven_in,
+                Move::Redrive(_) | Move::Undo | Move::Due(_) => &mut queue.counters.redriven_in,
             };
             *came = came.saturating_add(1);
         }
@@ -467,7 +495,7 @@ impl Queue {
     fn take_in(
         &mut self,
         run: Run,
-        priority: u8,
+        (priority, timing): (u8, Timing),
         key: Option<KeyHash>,
         history: &History,
         failures: Option<Record>,
@@ -487,11 +515,13 @@ impl Queue {
             let (failed, reasons) = (&mut self.group.failed, &mut context.reasons);
             failed.change(offset, offset.plus(1), reasons, |_| failures);
         }
+        let ready_at = delayed_until(timing.delay_ms, context.wall_now);
+        let ready_at = ready_at.filter(|_| self.is_delay_queue());
         let arrival = Arrival {
             keys: &[key],
             priority,
-            ready_at: None,
-            expires_at: self.expires_at(None, context.wall_now),
+            ready_at,
+            expires_at: self.expires_at(timing.ttl_ms, ready_at.unwrap_or(context.wall_now)),
         };
         match old_place {
             Some(at) => self.make_ready_as(at, run, context),
@@ -523,6 +553,12 @@ impl History {
                 Some(job)
             }
             Move::DeadLetter(_) | Move::Undo => None,
+            Move::Due(queue) => {
+                // A dead letter that only expires would otherwise circle through the delay for ever.
+                self.round
+                    .extend((!self.deaths.is_empty()).then_some(queue));
+                self.redriven_by
+            }
         };
         match (self.deaths.last_mut(), by) {
             (Some(last), Move::DeadLetter(Some(route))) => {

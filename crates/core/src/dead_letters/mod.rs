@@ -7,3 +7,4 @@ pub(crate) mod expiry;
 pub(crate) mod give_up;
 pub(crate) mod letters;
 pub(crate) mod overflow;
+mod unrouted;

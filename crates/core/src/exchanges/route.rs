@@ -42,10 +42,13 @@ pub(crate) struct Routed {
 
 /// Finds the queues that a message reaches from the exchange `from`. Returns `None` as soon as it visits more than `hops_max` exchanges
 /// and queues. `note` is called for each edge followed, with the source exchange and the binding's number, or `None` for the edge to
-/// an alternate exchange.
+/// an alternate exchange. The message goes no further than an exchange for which `stops_at` is true.
 pub(crate) fn route(
     exchanges: &Tracked<ExchangeId, Exchange>,
-    alternate_of: impl Fn(&ExchangeRow) -> Option<ExchangeId>,
+    (alternate_of, mut stops_at): (
+        impl Fn(&ExchangeRow) -> Option<ExchangeId>,
+        impl FnMut(ExchangeId) -> bool,
+    ),
     from: ExchangeId,
     key: &str,
     headers: &mut LazyHeaders<'_>,
@@ -66,7 +69,7 @@ pub(crate) fn route(
     let mut is_new = |exchange| exchange != from && seen.insert(exchange);
     let mut first = Some(from);
     while let Some(at) = first.take().or_else(|| open.pop()) {
-        let Some(exchange) = exchanges.get(&at) else {
+        let Some(exchange) = exchanges.get(&at).filter(|_| !stops_at(at)) else {
             continue;
         };
         let mut is_taken = false;

@@ -1,11 +1,12 @@
 //! Parked messages: given up, but kept in their queue and not delivered. A *held* one also blocks the later messages of its key: see `keys`.
 
+use alloc::collections::BTreeSet;
 use core::ops::RangeBounds;
 
 use crate::collections::on_demand::Empty;
 use crate::collections::tracked::Tracked;
 use crate::data::id::Offset;
-use crate::data::row::ParkedRow;
+use crate::data::row::{Expendable, ParkedRow};
 
 /// The parked messages of a group, split by whether they block their key (`held`) or not (`unheld`).
 #[derive(Default)]
@@ -15,6 +16,9 @@ pub(crate) struct Parked {
     pub(crate) held: Tracked<Offset, ParkedMessage>,
     /// The total size of all parked messages.
     pub(crate) bytes: u128,
+    /// Those that are [`Expendable::Yes`], and their size.
+    pub(crate) unrouted: BTreeSet<Offset>,
+    pub(crate) unrouted_bytes: u128,
 }
 
 /// A parked message: its row, and its size.
@@ -29,6 +33,8 @@ impl Empty for Parked {
         unheld: Tracked::new(),
         held: Tracked::new(),
         bytes: 0,
+        unrouted: BTreeSet::new(),
+        unrouted_bytes: 0,
     };
 }
 
@@ -72,14 +78,31 @@ impl Parked {
     }
 
     pub(crate) fn insert(&mut self, at: Offset, row: ParkedRow, bytes: u128, is_held: bool) {
-        self.bytes = self.bytes.saturating_add(bytes);
+        self.count(at, row, bytes);
         self.of(is_held).insert(at, ParkedMessage { row, bytes });
     }
 
     pub(crate) fn remove(&mut self, at: Offset) -> Option<ParkedRow> {
         let parked = self.unheld.remove(&at).or_else(|| self.held.remove(&at))?;
         self.bytes = self.bytes.saturating_sub(parked.bytes);
+        if self.unrouted.remove(&at) {
+            self.unrouted_bytes = self.unrouted_bytes.saturating_sub(parked.bytes);
+        }
         Some(parked.row)
+    }
+
+    /// Records whether a message that may be dropped was found to have no route.
+    pub(crate) fn mark(&mut self, at: Offset, is_unrouted: bool) {
+        let expendable = match is_unrouted {
+            true => Expendable::Yes,
+            false => Expendable::IfUnrouted,
+        };
+        if let Some(ParkedMessage { row, bytes }) = self.unheld.get(&at).copied()
+            && ![Expendable::No, expendable].contains(&row.expendable)
+        {
+            self.remove(at);
+            self.insert(at, ParkedRow { expendable, ..row }, bytes, false);
+        }
     }
 
     /// Turns a parked message that blocks its key into an ordinary parked message.
@@ -97,13 +120,21 @@ impl Parked {
     /// Fills in the sizes of the parked messages, and their total, after the rows are loaded.
     pub(crate) fn weigh(&mut self, bytes_of: impl Fn(Offset) -> u128) {
         let mut at = Offset(0);
-        while let Some((offset, _)) = self.first_in(at..) {
+        while let Some((offset, row)) = self.first_in(at..) {
             let bytes = bytes_of(offset);
             if let Some(parked) = self.of(self.is_held(offset)).get_unmarked(&offset) {
                 parked.bytes = bytes;
             }
-            self.bytes = self.bytes.saturating_add(bytes);
+            self.count(offset, row, bytes);
             at = offset.plus(1);
+        }
+    }
+
+    fn count(&mut self, at: Offset, row: ParkedRow, bytes: u128) {
+        self.bytes = self.bytes.saturating_add(bytes);
+        if row.expendable == Expendable::Yes {
+            self.unrouted.insert(at);
+            self.unrouted_bytes = self.unrouted_bytes.saturating_add(bytes);
         }
     }
 

@@ -37,6 +37,8 @@ pub(crate) struct Held {
     all: Load,
     /// The part of the load that is parked.
     parked: Load,
+    /// The part of `parked` that has no route, and is bounded by dropping.
+    unrouted: Load,
     /// The number of ready messages.
     ready: u64,
 }
@@ -95,6 +97,10 @@ impl Queue {
                 messages: self.group.parked.len(),
                 bytes: self.group.parked.bytes,
             },
+            unrouted: Load {
+                messages: self.group.parked.unrouted.len() as u64,
+                bytes: self.group.parked.unrouted_bytes,
+            },
             ready: self.group.ready.len(),
         }
     }
@@ -105,6 +111,9 @@ impl Queue {
         let ready = self.group.ready.at_or_after(at);
         if self.group.parked.get(at).is_some() {
             held.parked = held.parked.minus(load);
+            if self.group.parked.unrouted.contains(&at) {
+                held.unrouted = held.unrouted.minus(load);
+            }
         } else if ready.is_some_and(|(found, _)| found == at) {
             held.ready = held.ready.saturating_sub(1);
         } else if self.settings.rules().limits_count_only_ready {
@@ -159,9 +168,10 @@ impl Queue {
             Overflow::DropHead => true,
             // Letters for an exchange are parked for a moment. In a short queue, a burst would otherwise be refused.
             Overflow::DeadLetterHead => {
+                let waiting = held.parked.minus(held.unrouted);
                 self.settings.rules().bounds_parked_apart
-                    && held.parked.messages < PARKED_WHILE_EVICTING_MAX
-                    && held.parked.bytes < u128::from(PARKED_BYTES_WHILE_EVICTING_MAX)
+                    && waiting.messages < PARKED_WHILE_EVICTING_MAX
+                    && waiting.bytes < u128::from(PARKED_BYTES_WHILE_EVICTING_MAX)
                     || self.settings.allows(held.parked.plus(ONE))
             }
         }

@@ -1,6 +1,6 @@
 //! When published messages become ready: at their own time, or after the queue's `delivery_delay_ms`, whose comment has the rules.
 
-use crate::command::Timing;
+use crate::command::{DELAY_QUEUE_PREFIX, Timing};
 use crate::data::id::{KeyHash, Offset, WallTime};
 use crate::queue::Queue;
 
@@ -24,7 +24,21 @@ impl Readiness {
     }
 }
 
+/// When a message that waits for `delay_ms` in a delay queue becomes ready; `None` means at once.
+pub(crate) fn delayed_until(delay_ms: u64, now: WallTime) -> Option<WallTime> {
+    let timing = Timing {
+        delay_ms,
+        ..Timing::default()
+    };
+    timing.ready_at(now)
+}
+
 impl Queue {
+    /// Whether messages wait here until an exchange routes them: see [`crate::command::delay_queue_of`].
+    pub(crate) fn is_delay_queue(&self) -> bool {
+        self.name.starts_with(DELAY_QUEUE_PREFIX) && self.is_work_queue()
+    }
+
     /// When published messages become ready in this queue; `None` means at once. Storing them does not change the answer, so it holds
     /// from the checks of a publish to its end.
     #[inline]

@@ -55,6 +55,11 @@ impl Queue {
         self.ending.as_deref()?.exclusive
     }
 
+    /// Whether the queue ends with its owner or its consumers.
+    pub(crate) fn is_temporary(&self) -> bool {
+        self.settings.auto_delete || self.exclusive().is_some()
+    }
+
     /// When the queue is deleted unless it is used.
     pub(crate) fn unused_at(&self) -> Option<LeaseTime> {
         self.ending.as_deref()?.unused_at

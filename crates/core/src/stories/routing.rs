@@ -65,6 +65,7 @@ pub(super) fn run_to(exchange: &str, key: &str, count: u32) -> PublishRun {
         bytes: 10 * u64::from(count),
         mandatory: false,
         timing: Timing::default(),
+        options: Default::default(),
     }
 }
 

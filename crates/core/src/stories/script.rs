@@ -346,6 +346,7 @@ pub(crate) fn publish_runs(runs: &[(&str, u32)]) -> Command {
                 bytes: u64::from(*count) * 10,
                 mandatory: false,
                 timing: Timing::default(),
+                options: Default::default(),
             })
             .collect(),
         takes: None,
@@ -385,6 +386,8 @@ pub(crate) fn letter(at: MessageAt) -> Letter {
         at,
         routing_key: "".into(),
         headers: vec![],
+        routing: None,
+        ttl_ms: None,
     }
 }
 

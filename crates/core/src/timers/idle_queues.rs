@@ -30,6 +30,7 @@ impl State {
         queue.group.waiting() > 0
             || queue.settings.paused
             || queue.has_outgoing_letters()
+                && queue.group.parked.unheld.len() > queue.group.parked.unrouted.len()
             || queue.message_count(&self.context.messages) > 0
                 && jobs.any(|job| job.queue == queue.id && !job.has_ended())
     }

@@ -89,6 +89,7 @@ fn publish(count: u32, sequence: Option<u64>) -> Command {
             bytes: u64::from(count) * 1_024,
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: None,
         request: None,

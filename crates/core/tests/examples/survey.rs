@@ -82,6 +82,7 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
                     bytes: 100 * u64::from(batch),
                     mandatory: true,
                     timing: ticketrail_core::command::Timing::default(),
+                    options: Default::default(),
                 }],
                 takes: None,
                 request: None,

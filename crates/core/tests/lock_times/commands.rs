@@ -77,6 +77,7 @@ pub(crate) fn publishes(
             bytes: 100 + n % 7,
             mandatory: false,
             timing: Timing::default(),
+            options: Default::default(),
         };
         change(n, &mut run);
         run

@@ -50,6 +50,8 @@ fn redrive_some(bench: &mut Bench) {
         },
         routing_key: String::new(),
         headers: Vec::new(),
+        routing: None,
+        ttl_ms: None,
     };
     let from = JobPlace { queue, offset };
     let step = |some: &[Peeked]| {

@@ -382,6 +382,7 @@ impl Generator {
                     bytes: self.number(10_000),
                     mandatory: self.random.one_in(3),
                     timing: self.timing(),
+                    options: Default::default(),
                 }
             })
             .collect();

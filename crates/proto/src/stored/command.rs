@@ -183,6 +183,7 @@ pub(super) fn runs_of(command: &Command) -> &[PublishRun] {
             delay_ms: 0,
             deliver_at: None,
         },
+        options: ticketrail_core::command::RunOptions::NONE,
     }];
     match command {
         Command::SettleWithOutput(_) => &OUTPUT,

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use prost::Message as _;
 use ticketrail_core::row::{
-    BindingRow, ExchangeRow, Landmark, MetaRow, NamespaceRow, NodeRow, ParkedRow, ProducerRow,
-    QueueRow, Remembered, Reprieve, RouteTarget, Row,
+    BindingRow, ExchangeRow, Expendable, Landmark, MetaRow, NamespaceRow, NodeRow, ParkedRow,
+    ProducerRow, QueueRow, Remembered, Reprieve, RouteTarget, Row,
 };
 use ticketrail_core::{
     DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, Offset, ProducerId, QueueId, Quota,
@@ -49,6 +49,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
             max_queues: row.quota.max_queues,
             max_bytes: row.quota.max_bytes,
             max_routes: row.quota.max_routes,
+            excess_bytes: row.excess_bytes,
         }),
         Row::Producer(row) => Kind::Producer(producer(row)),
         Row::ProducerChunk(messages) => {
@@ -66,6 +67,8 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Parked(row) => Kind::Parked(store::ParkedRow {
             reason: reason(row.reason) as i32,
             at_ms: row.at.0,
+            is_unrouted: (row.expendable != Expendable::No)
+                .then_some(row.expendable == Expendable::Yes),
         }),
         Row::Deaths(row) => Kind::Deaths(history(row)),
         Row::Attempt(row) => Kind::Attempt(attempt(row)),
@@ -232,6 +235,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
                 max_bytes: row.max_bytes,
                 max_routes: row.max_routes,
             },
+            excess_bytes: row.excess_bytes,
         }),
         Kind::Producer(row) => Row::Producer(producer_from(row)?),
         Kind::ProducerChunk(row) => {
@@ -247,6 +251,11 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Parked(row) => Row::Parked(ParkedRow {
             reason: reason_from(row.reason)?,
             at: WallTime(row.at_ms),
+            expendable: match row.is_unrouted {
+                None => Expendable::No,
+                Some(false) => Expendable::IfUnrouted,
+                Some(true) => Expendable::Yes,
+            },
         }),
         Kind::Deaths(row) => Row::Deaths(history_from(row)?),
         Kind::Attempt(row) => Row::Attempt(attempt_from(row)?),

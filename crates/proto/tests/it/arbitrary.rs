@@ -105,6 +105,7 @@ pub(crate) fn publish() -> impl Strategy<Value = (Publish, Vec<Vec<u8>>)> {
             bytes,
             mandatory,
             timing,
+            options: Default::default(),
         },
     );
     let digests = || vec(any::<u64>(), 0..5);

@@ -110,6 +110,7 @@ impl Scene {
             bytes: bytes / self.compression,
             mandatory: true,
             timing: ticketrail_core::command::Timing::default(),
+            options: Default::default(),
         };
         let publish = Publish {
             namespace: "default".to_owned(),

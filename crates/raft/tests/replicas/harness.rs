@@ -428,6 +428,7 @@ pub(crate) fn publish(count: u32) -> Command {
         bytes,
         mandatory: true,
         timing: ticketrail_core::command::Timing::default(),
+        options: Default::default(),
     };
     Command::Publish(Publish {
         namespace: "default".to_owned(),

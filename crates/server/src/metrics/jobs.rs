@@ -80,6 +80,7 @@ mod tests {
                 bytes: 1,
                 mandatory: true,
                 timing: Timing::default(),
+                options: Default::default(),
             }],
             takes: None,
             request: None,
@@ -179,6 +180,8 @@ mod tests {
                 at,
                 routing_key: String::new(),
                 headers: Default::default(),
+                routing: None,
+                ttl_ms: None,
             }],
         };
         commands.extend([

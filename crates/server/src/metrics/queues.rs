@@ -250,6 +250,7 @@ mod tests {
                 bytes: 100,
                 mandatory: true,
                 timing: Timing::default(),
+                options: Default::default(),
             }];
             let namespace = "default".to_owned();
             apply(vec![Command::CreateQueue(CreateQueue {

@@ -109,6 +109,7 @@ impl Generator {
             },
             mandatory: self.dice.one_in(3),
             timing: self.timing(model),
+            options: Default::default(),
         }
     }
 

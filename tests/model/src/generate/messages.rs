@@ -94,6 +94,7 @@ fn replacement(dice: &mut Dice, queue: &Queue) -> Command {
             delay_ms: *dice.pick(&[0, 0, 2_000]),
             ..Timing::default()
         },
+        options: Default::default(),
     };
     Command::Publish(Publish {
         namespace: queue.namespace.clone(),

@@ -3,15 +3,15 @@
 use ticketrail_core::command::{
     AttachConsumer, Command, Declare, Fetch, QueueDeclaration, UpdateQueue,
 };
-use ticketrail_core::version::RABBITMQ_RULES;
+use ticketrail_core::version::{RABBITMQ_RULES, RUN_OPTIONS};
 use ticketrail_core::{
     BindingRule, DeadLetter, HeaderMatch, QueueKind, QueueSettings, SessionId, SessionMode, limits,
 };
 
 use super::super::dice::Dice;
 use super::super::state::Model;
-use super::Generator;
 use super::labels::{creation, labels};
+use super::{Generator, run_options};
 
 impl Generator {
     /// The command, and now and then another one behind it.
@@ -32,7 +32,11 @@ impl Generator {
             2 if !model.forwarding().is_empty() => Some(self.forward(model)),
             _ => None,
         };
-        [command].into_iter().chain(more).collect()
+        let mut commands = Vec::from_iter([command].into_iter().chain(more));
+        for command in commands.iter_mut().filter(|_| model.version >= RUN_OPTIONS) {
+            run_options::add_to(&mut self.dice, model, command);
+        }
+        commands
     }
 
     fn widen(&mut self, model: &Model, command: &mut Command) {

@@ -33,6 +33,12 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
             wild_rabbitmq::change(dice, command);
         }
     }
+    if version >= ticketrail_core::version::RUN_OPTIONS {
+        let names = ["a", "b", ""].map(String::from);
+        for command in &mut commands {
+            super::run_options::add_named(dice, &names, &names, command);
+        }
+    }
     if version >= ticketrail_core::version::LISTS_AND_NAMES {
         wild_redis::add_to(dice, &mut commands);
     }
@@ -214,6 +220,7 @@ pub(super) fn publish(dice: &mut Dice) -> Publish {
                 bytes: each.saturating_mul(count.into()),
                 mandatory: coin(dice),
                 timing: wild_letters::timing(dice),
+                options: Default::default(),
             }
         })
         .collect();

@@ -131,6 +131,8 @@ fn letters(dice: &mut Dice) -> Vec<Letter> {
         headers: (0..dice.below(3))
             .map(|_| (name(dice), name(dice).into_bytes()))
             .collect(),
+        routing: None,
+        ttl_ms: None,
     });
     letters.collect()
 }

@@ -90,6 +90,7 @@ fn publish(exchange: &str, counts: Vec<u32>) -> Command {
         bytes: u64::from(count),
         mandatory: false,
         timing: Timing::default(),
+        options: Default::default(),
     });
     Command::Publish(Publish {
         namespace: limits::DEFAULT_NAMESPACE.to_owned(),

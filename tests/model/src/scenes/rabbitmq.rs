@@ -1,15 +1,16 @@
 //! Sessions, queues and exchanges as clients of RabbitMQ use them.
 
 use ticketrail_core::command::{
-    AttachConsumer, CreateBinding, CreateExchange, DeleteExchange, DetachConsumer, Fetch,
-    ForwardDeadLetters, QueueDeclaration, SettleKind,
+    AttachConsumer, CreateBinding, CreateExchange, DeleteExchange, DetachConsumer, ExtraRouting,
+    Fetch, ForwardDeadLetters, QueueDeclaration, RunOptions, SettleKind, delay_queue_of,
 };
 use ticketrail_core::limits::{
     ABANDONED_WAIT_MS_MAX, DEFAULT_NAMESPACE, DELETED_PER_COMMAND_MAX, PREFETCH_MAX,
+    UNROUTED_LETTERS_MAX,
 };
 use ticketrail_core::{
     Binding, BindingRule, Command, DeadLetter, Destination, ExchangeSettings, ExchangeType,
-    Outcome, QueueId, QueueSettings, SessionId, SessionMode,
+    Outcome, Overflow, QueueId, QueueSettings, SessionId, SessionMode,
 };
 
 use super::Played;
@@ -17,6 +18,7 @@ use super::fanout::exchange;
 use super::parts::parts;
 use super::stage::{Stage, attach, owner, publish};
 use crate::compare::Difference;
+use crate::generate::run_options::delay_queue;
 use crate::jobs::unread;
 
 /// Two consumers take every second message. One that is left gets them all, however often they have failed.
@@ -128,6 +130,83 @@ pub(super) fn second_hop() -> Played {
     stage.end()
 }
 
+/// `small` is full after one message. Publishes and dead letters still reach `billing`.
+pub(super) fn full_subscriber() -> Played {
+    let mut stage = Stage::new()?;
+    let small = QueueSettings {
+        max_messages: Some(1),
+        ..settings(None)
+    };
+    let small = stage.queue("small", small)?;
+    let billing = stage.queue("billing", settings(None))?;
+    let source = stage.queue("source", settings(Some(through("events"))))?;
+    let options = RunOptions {
+        skips_full_queues: true,
+        ..RunOptions::default()
+    };
+    stage.play(vec![
+        exchange("events", ExchangeType::Fanout),
+        bind("events", Destination::Queue("small".to_owned()), 0),
+        bind("events", Destination::Queue("billing".to_owned()), 0),
+        publish_with("events", 3, options),
+        consume("source", 1),
+        publish("source", 1, None),
+    ])?;
+    reject_and_forward(&mut stage, source)?;
+    let count = |id| stage.pair.model.queues[&id].messages.len();
+    assert_eq!([small, billing, source].map(count), [1, 4, 0]);
+    stage.end()
+}
+
+/// A queue of one keeps the newest letters that have no route, whether its target is a queue or an exchange.
+pub(super) fn unrouted_letters() -> Played {
+    let mut stage = Stage::new()?;
+    for (name, target) in [("a", DeadLetter::queue("none")), ("b", through("none"))] {
+        let short = QueueSettings {
+            max_messages: Some(1),
+            overflow: Overflow::DeadLetterHead,
+            ..settings(Some(target))
+        };
+        let id = stage.queue(name, short)?;
+        for _ in 0..2 {
+            stage.publish(name, 502)?;
+            forward(&mut stage, id, UNROUTED_LETTERS_MAX)?;
+        }
+        let kept = &stage.pair.model.queues[&id].messages;
+        assert_eq!(
+            (kept.len(), kept[0].offset.0),
+            (UNROUTED_LETTERS_MAX + 1, 3)
+        );
+    }
+    stage.end()
+}
+
+/// A message waits in the delay queue, and then takes the bindings of that time.
+pub(super) fn delayed_exchange() -> Played {
+    let mut stage = Stage::new()?;
+    let waiting = stage.queue(&delay_queue_of("later"), delay_queue("later"))?;
+    let routing = Some(Box::new(ExtraRouting {
+        delayed_by: vec!["later".to_owned()],
+        delay_ms: 500,
+        ..ExtraRouting::default()
+    }));
+    let options = RunOptions {
+        routing,
+        ..RunOptions::default()
+    };
+    stage.one(exchange("later", ExchangeType::Fanout))?;
+    stage.one(publish_with("later", 2, options))?;
+    let orders = stage.queue("orders", settings(None))?;
+    stage.one(bind("later", Destination::Queue("orders".to_owned()), 0))?;
+    for (ms, arrived) in [(400, 0), (200, 2)] {
+        stage.sleep(ms)?;
+        stage.sleep(10)?;
+        forward(&mut stage, waiting, 2)?;
+        assert_eq!(stage.pair.model.queues[&orders].messages.len(), arrived);
+    }
+    stage.end()
+}
+
 /// `first` leads to `middle` by more bindings than one entry deletes, and that to `last`. A deletion takes what led there with it.
 pub(super) fn many_sources() -> Played {
     let mut stage = Stage::new()?;
@@ -214,8 +293,30 @@ pub(super) fn bind(exchange: &str, to: Destination, key: usize) -> Command {
 
 fn reject_and_forward(stage: &mut Stage, id: QueueId) -> Result<Outcome, Difference> {
     stage.settle_all(id, SettleKind::Reject)?;
+    forward(stage, id, usize::MAX)
+}
+
+/// Forwards the newest parked letters of a queue.
+fn forward(stage: &mut Stage, id: QueueId, most: usize) -> Result<Outcome, Difference> {
     let model = &stage.pair.model;
-    let parked = model.dead_letters(&model.queues[&id]);
+    let mut parked = model.dead_letters(&model.queues[&id]);
+    parked.drain(..parked.len().saturating_sub(most));
     let letters = parked.into_iter().map(unread).collect();
     stage.one(Command::ForwardDeadLetters(ForwardDeadLetters { letters }))
+}
+
+fn through(exchange: &str) -> DeadLetter {
+    DeadLetter {
+        exchange: exchange.to_owned(),
+        routing_key: None,
+    }
+}
+
+fn publish_with(exchange: &str, count: u32, options: RunOptions) -> Command {
+    let Command::Publish(mut publish) = publish("key", count, None) else {
+        unreachable!("it is a publish");
+    };
+    let run = &mut publish.runs[0];
+    (run.exchange, run.options) = (exchange.to_owned(), options);
+    Command::Publish(publish)
 }

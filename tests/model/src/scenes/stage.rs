@@ -198,6 +198,7 @@ pub fn publish(queue: &str, count: u32, producer: Option<ProducerSequence>) -> C
             bytes: u64::from(count) * 10,
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: None,
         request: None,

@@ -46,6 +46,7 @@ fn delayed(queue: &str, count: u32, timing: Timing) -> Command {
             bytes: 10,
             mandatory: true,
             timing,
+            options: Default::default(),
         }],
         takes: None,
         request: None,

@@ -323,6 +323,7 @@ mod tests {
                 bytes: 1,
                 mandatory: true,
                 timing: Timing::default(),
+                options: Default::default(),
             }],
             takes: None,
             request: None,

@@ -16,6 +16,7 @@ use std::sync::Arc;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_core::Rejection;
+use ticketrail_core::command::RunOptions;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::sync::watch;
@@ -181,10 +182,23 @@ impl Publisher {
         trace: &Trace,
         share: Option<MessageShare>,
     ) -> bool {
+        self.send_with(first_sequence, items, Vec::new(), trace, share)
+            .await
+    }
+
+    /// Like [`Self::send`], with [options](crate::NewMessage::with_options) for each message, or for none.
+    pub async fn send_with(
+        &mut self,
+        first_sequence: u64,
+        items: Vec<v1::PublishItem>,
+        options: Vec<RunOptions>,
+        trace: &Trace,
+        share: Option<MessageShare>,
+    ) -> bool {
         if !self.is_open() {
             return false;
         }
-        let parts = match self.parts(items, trace) {
+        let parts = match self.parts(items, options, trace) {
             Ok(parts) => self.rights.split_off_refused(parts).await,
             Err(problem) => Err(problem.inside("batch")),
         };
@@ -268,9 +282,20 @@ impl Publisher {
     }
 
     /// Splits a batch into parts; each invalid message is a part of its own.
-    fn parts(&self, items: Vec<v1::PublishItem>, trace: &Trace) -> Result<Vec<BatchPart>, Problem> {
-        let messages = self.limits.messages(items, trace);
-        let messages = messages.map(|message| self.pipeline.understood(message?));
+    fn parts(
+        &self,
+        items: Vec<v1::PublishItem>,
+        options: Vec<RunOptions>,
+        trace: &Trace,
+    ) -> Result<Vec<BatchPart>, Problem> {
+        let mut options = options.into_iter();
+        let messages = self.limits.messages(items, trace).map(|message| {
+            let message = match options.next() {
+                Some(options) => message?.with_options(options),
+                None => message?,
+            };
+            self.pipeline.understood(message)
+        });
         self.limits.parts(messages)
     }
 

@@ -7,7 +7,7 @@ use super::quota::{Neighbours, QuotaBudget};
 use super::router::Queues;
 use super::{PendingEffects, check};
 use crate::apply::publish::capacity::{IncomingLoad, MustFit};
-use crate::command::{ProducerSequence, Publish, PublishRun};
+use crate::command::{Allowance, ProducerSequence, Publish, PublishRun};
 use crate::data::id::{DeduplicationHash, KeyHash, MessageId, QueueId};
 use crate::data::limits::ROUTE_HOPS_MAX;
 use crate::data::outcome::{RefusedItem, Rejection};
@@ -47,6 +47,8 @@ pub(crate) struct Judged {
     pub(super) verdicts: Vec<Verdict>,
     /// For each accepted message that some queues skip as a duplicate: (the index of its run, its index, the queues that skip it).
     pub(super) left_out: Vec<(usize, u32, Queues)>,
+    /// The accepted messages that skip a full queue, each with the first one's refusal.
+    pub(super) skipped: Vec<RefusedItem>,
 }
 
 impl Judged {
@@ -77,7 +79,7 @@ impl Judged {
 pub(super) struct Judge<'a> {
     pub(super) state: &'a State,
     /// The load that the accepted messages add to queues with limits.
-    incoming: IncomingLoad,
+    pub(super) incoming: IncomingLoad,
     /// The room left in the namespace's quota, if that limits bytes.
     room: Option<QuotaBudget<'a>>,
     /// Version 1 behaviour: drop every unroutable message that is not `mandatory`, even if its routing key names a missing queue.
@@ -101,6 +103,9 @@ pub(super) struct Judge<'a> {
     pub(super) is_marked: bool,
     /// The queues that skip an accepted message as a duplicate. Becomes the field of the same name in [`Judged`].
     pub(super) left_out: Vec<(usize, u32, Queues)>,
+    pub(super) skipped: Vec<RefusedItem>,
+    /// Why the quota has refused a message of this publish first.
+    quota_refusal: Option<Rejection>,
     pub(super) verdicts: Vec<Verdict>,
 }
 
@@ -132,6 +137,8 @@ impl<'a> Judge<'a> {
             new_messages: 0,
             is_marked: false,
             left_out: Vec::new(),
+            skipped: Vec::new(),
+            quota_refusal: None,
             verdicts: Vec::new(),
         }
     }
@@ -164,23 +171,28 @@ impl<'a> Judge<'a> {
             return self.marked(place, items, run, &routed);
         }
         let (mut fitting, mut routed) = (0, routed);
-        if let Ok(queues) = &routed
-            && self.is_next(first_item)
+        // The refusal of the first queue that the messages skip.
+        let mut skipped = None;
+        while let Ok(queues) = &routed
+            && fitting < count
+            && self.is_next(first_item.saturating_add(fitting))
         {
-            let refusal;
-            (fitting, refusal) = self.add_to_queues(run, queues, count);
-            if fitting > 0 {
-                self.new_messages += u64::from(fitting);
-                self.expected = self.expected.saturating_add(u64::from(fitting));
+            let from = first_item.saturating_add(fitting);
+            let (more, refusal) = self.add_to_queues(run, queues, count - fitting);
+            if more > 0 {
+                fitting += more;
+                self.new_messages += u64::from(more);
+                self.expected = self.expected.saturating_add(u64::from(more));
+                self.note_skipped(from..from.saturating_add(more), skipped.as_ref());
                 self.verdicts.push(Verdict::New {
                     run: place,
-                    first_item,
-                    count: fitting,
+                    first_item: from,
+                    count: more,
                     queues: queues.clone(),
                 });
             }
             if let Some(refusal) = refusal {
-                routed = Err(refusal);
+                routed = self.skip_after(refusal, run, queues, &mut skipped);
             }
         }
         for item in (fitting..count).map(|k| first_item.saturating_add(k)) {
@@ -217,23 +229,37 @@ impl<'a> Judge<'a> {
         if self.room.is_none() && !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
             return (count, None);
         }
-        let readiness = self.readiness(run);
+        if self.is_stopped(run) {
+            return (0, self.quota_refusal.clone());
+        }
+        let (readiness, together) = (self.readiness(run), self.must_fit(run));
         let (incoming, state) = (&mut self.incoming, self.state);
-        let together = match (self.atomic, run.count) {
-            (true, _) => MustFit::All,
-            (false, 1) => MustFit::One,
-            (false, _) => MustFit::Unknown,
-        };
         let (mut fitting, mut refusal) =
             incoming.judge(state, queues.ids(), count, bytes, readiness, together);
         if let Some(room) = &mut self.room {
             let copies = queues.len();
+            let is_temporary = |id| {
+                state
+                    .queues
+                    .get(id)
+                    .is_some_and(|queue| queue.is_temporary())
+            };
+            let allowance = match run.options.allowance {
+                Allowance::HalfIfTemporary if queues.ids().iter().all(is_temporary) => {
+                    Allowance::Half
+                }
+                allowance => allowance,
+            };
             let neighbours = Neighbours {
                 count,
                 bytes,
                 copies,
+                allowance,
             };
             let (most, no_room) = room.judge(neighbours, fitting, together);
+            if self.quota_refusal.is_none() {
+                self.quota_refusal.clone_from(&no_room);
+            }
             (fitting, refusal) = (most, no_room.or(refusal));
             room.take(neighbours, fitting);
         }
@@ -245,6 +271,19 @@ impl<'a> Judge<'a> {
             incoming.add(state, queues.ids(), load);
         }
         (fitting, refusal)
+    }
+
+    pub(super) fn must_fit(&self, run: &PublishRun) -> MustFit {
+        match (self.atomic, run.count) {
+            (true, _) => MustFit::All,
+            (false, 1) => MustFit::One,
+            (false, _) => MustFit::Unknown,
+        }
+    }
+
+    /// Whether the quota refuses all further messages of this run, wherever they go.
+    pub(super) fn is_stopped(&self, run: &PublishRun) -> bool {
+        run.options.stops_at_quota && self.quota_refusal.is_some()
     }
 
     pub(super) fn readiness(&self, run: &PublishRun) -> Readiness {

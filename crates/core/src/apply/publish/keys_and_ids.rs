@@ -63,6 +63,7 @@ impl Judge<'_> {
             }
             (queues, left_out) = (storing, Some((place, item, knowing)));
         }
+        let (queues, skipped) = self.skip_for_one(run, queues);
         if hash.is_some() {
             self.pending_keys.check_id(state, queues.ids())?;
         }
@@ -86,6 +87,7 @@ impl Judge<'_> {
                 .add_key(state, queues.ids(), key, readiness);
         }
         self.left_out.extend(left_out);
+        self.note_skipped(item..item + 1, skipped.as_ref());
         self.new_messages += 1;
         match self.piece_of(&queues, earlier) {
             Some(count) => *count += 1,

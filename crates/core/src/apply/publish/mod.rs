@@ -6,6 +6,7 @@
 
 mod capacity;
 mod correction;
+mod full_queues;
 mod judge;
 mod keys_and_ids;
 mod pending_keys;
@@ -18,15 +19,17 @@ use alloc::vec::Vec;
 pub(super) use self::capacity::IncomingLoad;
 use self::judge::{Judge, Judged};
 pub(super) use self::pending_keys::PendingKeys;
-use self::router::{Queues, Router};
+use self::router::Router;
 use super::{Answer, check};
-use crate::command::Publish;
+use crate::command::{ExtraRouting, Publish, RunOptions};
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::{DeduplicationHash, KeyHash, Position, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, RefusedItem, Rejection};
 use crate::data::trace::MovedTo;
-use crate::data::version::{DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES, RABBITMQ_RULES};
+use crate::data::version::{
+    DEAD_LETTERS, DEDUPLICATION, KEYS, LASTING_NAMES, RABBITMQ_RULES, RUN_OPTIONS,
+};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -121,7 +124,7 @@ impl State {
         for (place, run) in command.runs.iter().enumerate() {
             judge.is_marked = judge.has_marks(first_item, run);
             if run.exchange.is_empty() {
-                let queues = Queues::from(namespace.route(&run.routing_key));
+                let queues = router.route_by_name(run);
                 judge.run(place, first_item, run.count, run, Ok(queues));
             } else {
                 let (mut at, mut left) = (first_item, run.count);
@@ -141,6 +144,7 @@ impl State {
         Judged {
             verdicts: judge.verdicts,
             left_out: judge.left_out,
+            skipped: judge.skipped,
         }
     }
 
@@ -220,6 +224,14 @@ fn check_fields(
         "be 0 ms to 1 year, and 0 beside deliver_at",
     )?;
     check(
+        runs.iter().all(|run| match version >= RUN_OPTIONS {
+            true => run.options.routing.as_deref().is_none_or(is_in_bounds),
+            false => run.options == RunOptions::NONE,
+        }),
+        "runs.options",
+        "name up to 1,000 keys and exchanges, delay by up to 1 year, and wait until the cluster is upgraded",
+    )?;
+    check(
         command.takes.is_none() || command.atomic && command.producer.is_none(),
         "takes",
         "be in an atomic publish without a producer",
@@ -251,6 +263,11 @@ fn check_fields(
         check(length == 0 || length as u64 == total, field, must)?;
     }
     Ok(())
+}
+
+fn is_in_bounds(extra: &ExtraRouting) -> bool {
+    extra.more_keys.len().max(extra.delayed_by.len()) <= limits::EXTRA_ROUTES_MAX
+        && extra.delay_ms <= limits::DELAY_MS_MAX
 }
 
 /// The answer to an atomic publish that was refused: every message, each with its reason.

@@ -1,7 +1,8 @@
 //! Whether the quota of a namespace has room for the messages of a publish. [`crate::command::SetQuota`] has the rules.
 
 use super::capacity::{MustFit, most_that_fit};
-use crate::command::{Publish, Taken};
+use crate::command::{Allowance, Publish, Taken};
+use crate::data::limits::QUOTA_ALLOWANCE_BYTES_MAX;
 use crate::data::outcome::Rejection;
 use crate::data::row::share;
 use crate::state::State;
@@ -11,7 +12,11 @@ use crate::state::namespace::Namespace;
 pub(super) struct QuotaBudget<'a> {
     namespace: &'a str,
     limit: u64,
-    bytes: u128,
+    /// What the namespace holds, and what the command frees.
+    used: u128,
+    freed: u128,
+    /// How far the usage exceeded the limit when that was set.
+    excess: u64,
     /// The bytes taken by the messages accepted so far.
     taken: u128,
 }
@@ -34,11 +39,12 @@ impl<'a> QuotaBudget<'a> {
             let load = queue.load_of(&state.context.messages, at.offset);
             queue.is_work_queue().then_some(load.bytes)
         });
-        let free = u128::from(limit).saturating_sub(state.bytes_in(namespace));
         Some(Self {
             namespace: &command.namespace,
             limit,
-            bytes: free + acked + replaced.unwrap_or(0),
+            used: state.bytes_in(namespace),
+            freed: acked + replaced.unwrap_or(0),
+            excess: namespace.row.excess_bytes,
             taken: 0,
         })
     }
@@ -50,7 +56,9 @@ impl<'a> QuotaBudget<'a> {
         wanted: u32,
         together: MustFit,
     ) -> (u32, Option<Rejection>) {
-        let fits = |messages| self.taken + neighbours.bytes_of(messages) <= self.bytes;
+        let room = self.room(neighbours.allowance);
+        // A message that no queue stores needs no room, even if the allowance has left less than none.
+        let fits = |messages| neighbours.bytes_of(messages) <= room.saturating_sub(self.taken);
         if fits(wanted) {
             return (wanted, None);
         }
@@ -68,6 +76,16 @@ impl<'a> QuotaBudget<'a> {
         (most, Some(rejection))
     }
 
+    fn room(&self, allowance: Allowance) -> u128 {
+        let whole = u128::from(self.limit.min(QUOTA_ALLOWANCE_BYTES_MAX));
+        let beyond = match allowance {
+            Allowance::None | Allowance::HalfIfTemporary => 0,
+            Allowance::Half => u128::from(self.excess) + whole / 2,
+            Allowance::Whole => u128::from(self.excess) + whole,
+        };
+        (u128::from(self.limit) + beyond).saturating_sub(self.used) + self.freed
+    }
+
     /// Charges the first `accepted` messages of `neighbours` to the quota.
     pub(super) fn take(&mut self, neighbours: Neighbours, accepted: u32) {
         self.taken += neighbours.bytes_of(accepted);
@@ -82,6 +100,8 @@ pub(super) struct Neighbours {
     pub(super) bytes: u64,
     /// How many queues store each message.
     pub(super) copies: usize,
+    /// `HalfIfTemporary` stands for queues that are not temporary.
+    pub(super) allowance: Allowance,
 }
 
 impl Neighbours {

@@ -1,12 +1,12 @@
 //! Where the messages of a publish go.
 
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 use crate::command::PublishRun;
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::{Position, QueueId};
-use crate::data::limits;
 use crate::data::outcome::Rejection;
 use crate::exchanges::LazyHeaders;
 use crate::state::State;
@@ -69,6 +69,17 @@ pub(super) struct Router<'a> {
 }
 
 impl Router<'_> {
+    /// The queues of a run on the default exchange.
+    pub(super) fn route_by_name(&self, run: &PublishRun) -> Queues {
+        let first = self.namespace.route(&run.routing_key);
+        let Some(extra) = &run.options.routing else {
+            return first.into();
+        };
+        let more = extra.more_keys.iter().map(|key| self.namespace.route(key));
+        let all: BTreeSet<_> = more.chain([first]).flatten().collect();
+        Vec::from_iter(all).into()
+    }
+
     /// Routes message `item` of `run`. Returns (its queues, how many of the `count` messages starting at `item` share that result).
     pub(super) fn route(
         &mut self,
@@ -86,14 +97,15 @@ impl Router<'_> {
         let read = || self.headers.headers(self.at.place, item);
         let mut headers = LazyHeaders::new(&read);
         let left = self.hops_left;
-        let routed =
-            self.state
-                .route_from(exchange, &run.routing_key, &mut headers, left, |_, _| {});
-        let Some(routed) = routed else {
-            // Routing failed because it ran out of hops, so none are left for later messages.
-            self.hops_left = 0;
-            let limit = limits::ROUTE_HOPS_MAX as u64;
-            return (Err(Rejection::TooManyCopies { limit }), count);
+        let (from, extra) = ((self.name, exchange), run.options.routing.as_deref());
+        let routed = (self.state).route_with(from, &run.routing_key, extra, &mut headers, left);
+        let routed = match routed {
+            Ok(routed) => routed,
+            Err(rejection) => {
+                // The hops of a route that fails are not known, so none are left for later messages.
+                self.hops_left = 0;
+                return (Err(rejection), count);
+            }
         };
         self.hops_left = left.saturating_sub(routed.hops);
         let alike = if headers.were_asked_for() { 1 } else { count };

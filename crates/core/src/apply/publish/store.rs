@@ -13,7 +13,7 @@ use crate::data::outcome::{AcceptedRange, RefusedItem};
 use crate::data::row::{Run, UntilDoneId, WindowId, share};
 use crate::data::status::Exit;
 use crate::data::version::{LASTING_NAMES, TIMES_AND_LIMITS, UNROUTABLE_BY_EXCHANGE};
-use crate::queue::delay::Readiness;
+use crate::queue::delay::{Readiness, delayed_until};
 use crate::queue::{Arrival, Queue};
 use crate::state::State;
 use crate::state::producer::window;
@@ -80,6 +80,10 @@ impl State {
                 }
             };
             add_accepted(&mut accepted, range);
+        }
+        if !judged.skipped.is_empty() {
+            refused.extend(judged.skipped);
+            refused.sort_by_key(|refused| refused.item);
         }
         for (run, item, queues) in &judged.left_out {
             self.count_deduplicated(queues, command, *run, *item);
@@ -228,7 +232,10 @@ impl State {
         };
         if context.has(TIMES_AND_LIMITS) {
             let now = context.wall_now;
-            arrival.ready_at = queue.ready_at(piece.readiness);
+            arrival.ready_at = match &run.options.routing {
+                Some(extra) if queue.is_delay_queue() => delayed_until(extra.delay_ms, now),
+                _ => queue.ready_at(piece.readiness),
+            };
             let from = arrival.ready_at.unwrap_or(now);
             arrival.expires_at = queue.expires_at(run.timing.ttl_ms, from);
         }

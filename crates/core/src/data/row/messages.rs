@@ -115,4 +115,19 @@ pub struct ParkedRow {
     pub reason: DeathReason,
     /// When the message was given up. This time goes into its dead-letter history when it is moved.
     pub at: WallTime,
+    /// Whether it may be dropped to keep the queue small.
+    pub expendable: Expendable,
+}
+
+/// Whether a parked message may be dropped. A queue with a limit keeps only the newest [`crate::limits::UNROUTED_LETTERS_MAX`] that are
+/// `Yes`. Those do not keep an idle queue, and do not count against the bounds for parked messages while the queue evicts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Expendable {
+    /// It is kept.
+    #[default]
+    No,
+    /// It expired or overflowed in a work queue with `rabbitmq_rules` and a limit, in state version 5 or later.
+    IfUnrouted,
+    /// The same, and it was found to have no route: its dead-letter queue was missing when it was given up, or its exchange routed it nowhere.
+    Yes,
 }

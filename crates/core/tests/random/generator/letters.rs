@@ -138,6 +138,8 @@ impl Generator {
                 at: found_at(queue, found),
                 routing_key: self.routing_key(),
                 headers: vec![("colour".into(), b"\x01red".to_vec())],
+                routing: None,
+                ttl_ms: None,
             })
             .collect();
         if self.random.one_in(5) {
@@ -234,6 +236,8 @@ fn letter(at: MessageAt) -> Letter {
         at,
         routing_key: String::new(),
         headers: Vec::new(),
+        routing: None,
+        ttl_ms: None,
     }
 }
 

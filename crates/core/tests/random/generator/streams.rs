@@ -136,6 +136,7 @@ impl Generator {
             bytes: self.number(5_000),
             mandatory: false,
             timing: self.timing(),
+            options: Default::default(),
         };
         Publish {
             namespace: "default".into(),

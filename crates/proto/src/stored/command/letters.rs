@@ -7,6 +7,7 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::{JobId, MessageId, Rate, SessionId};
 
+use super::publish::{extra_routing, extra_routing_from};
 use crate::store;
 use crate::store::end_leases::Holder as StoredHolder;
 use crate::stored::error::{DecodeError, required};
@@ -147,6 +148,8 @@ fn letters(letters: &[Letter]) -> Vec<store::Letter> {
                 value: Bytes::copy_from_slice(value),
             })
             .collect(),
+        routing: letter.routing.as_deref().map(extra_routing),
+        ttl_ms: letter.ttl_ms,
     };
     letters.iter().map(letter).collect()
 }
@@ -160,6 +163,8 @@ fn letters_from(stored: Vec<store::Letter>) -> Result<Vec<Letter>, DecodeError> 
             headers: headers
                 .map(|header| (header.key, header.value.to_vec()))
                 .collect(),
+            routing: stored.routing.map(extra_routing_from),
+            ttl_ms: stored.ttl_ms,
         })
     };
     stored.into_iter().map(letter).collect()

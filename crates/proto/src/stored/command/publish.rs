@@ -4,7 +4,8 @@ use std::num::{NonZeroU64, NonZeroU128};
 
 use bytes::Bytes;
 use ticketrail_core::command::{
-    ProducerSequence, Publish, PublishRequest, PublishRun, Taken, Timing,
+    Allowance, ExtraRouting, ProducerSequence, Publish, PublishRequest, PublishRun, RunOptions,
+    Taken, Timing,
 };
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::{DeduplicationHash, KeyHash, ProducerId, UserId, WallTime};
@@ -50,7 +51,12 @@ pub(super) fn publish(publish: &Publish, messages: &[Bytes]) -> store::Publish {
 
 /// An upper bound of the stored size of a publish's names and lists, without its messages.
 pub(super) fn bytes_max(publish: &Publish) -> usize {
-    let run = |run: &PublishRun| 64 + run.exchange.len() + run.routing_key.len();
+    let run = |run: &PublishRun| {
+        let extra = run.options.routing.iter();
+        let names = extra.flat_map(|extra| extra.more_keys.iter().chain(&extra.delayed_by));
+        let names: usize = names.map(|name| 8 + name.len()).sum();
+        96 + run.exchange.len() + run.routing_key.len() + names
+    };
     let producer = publish.producer.as_ref();
     let digests = producer.map_or(0, |it| it.digests.len() + it.former_digests.len());
     let hashes = 16 * (digests + publish.deduplication_ids.len()) + 8 * publish.keys.len();
@@ -89,7 +95,32 @@ fn publish_run(run: &PublishRun) -> store::PublishRun {
         ttl_ms: run.timing.ttl_ms,
         delay_ms: run.timing.delay_ms,
         deliver_at_ms: run.timing.deliver_at.map(|time| time.0),
+        routing: run.options.routing.as_deref().map(extra_routing),
+        skips_full_queues: run.options.skips_full_queues,
+        stops_at_quota: run.options.stops_at_quota,
+        allowance: match run.options.allowance {
+            Allowance::None => store::QuotaAllowance::Unspecified,
+            Allowance::HalfIfTemporary => store::QuotaAllowance::HalfIfTemporary,
+            Allowance::Half => store::QuotaAllowance::Half,
+            Allowance::Whole => store::QuotaAllowance::Whole,
+        } as i32,
     }
+}
+
+pub(super) fn extra_routing(extra: &ExtraRouting) -> store::ExtraRouting {
+    store::ExtraRouting {
+        more_keys: extra.more_keys.clone(),
+        delayed_by: extra.delayed_by.clone(),
+        delay_ms: extra.delay_ms,
+    }
+}
+
+pub(super) fn extra_routing_from(stored: store::ExtraRouting) -> Box<ExtraRouting> {
+    Box::new(ExtraRouting {
+        more_keys: stored.more_keys,
+        delayed_by: stored.delayed_by,
+        delay_ms: stored.delay_ms,
+    })
 }
 
 pub(super) fn publish_from(publish: store::Publish) -> Result<Publish, DecodeError> {
@@ -145,6 +176,24 @@ fn publish_run_from(run: store::PublishRun) -> Result<PublishRun, DecodeError> {
             delay_ms: run.delay_ms,
             deliver_at: run.deliver_at_ms.map(WallTime),
         },
+        options: RunOptions {
+            routing: run.routing.map(extra_routing_from),
+            skips_full_queues: run.skips_full_queues,
+            stops_at_quota: run.stops_at_quota,
+            allowance: allowance_from(run.allowance)?,
+        },
+    })
+}
+
+fn allowance_from(stored: i32) -> Result<Allowance, DecodeError> {
+    let field = "PublishRun.allowance";
+    let known =
+        store::QuotaAllowance::try_from(stored).map_err(|_| DecodeError::OutOfRange { field });
+    Ok(match known? {
+        store::QuotaAllowance::Unspecified => Allowance::None,
+        store::QuotaAllowance::HalfIfTemporary => Allowance::HalfIfTemporary,
+        store::QuotaAllowance::Half => Allowance::Half,
+        store::QuotaAllowance::Whole => Allowance::Whole,
     })
 }
 

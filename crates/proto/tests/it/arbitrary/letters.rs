@@ -23,6 +23,8 @@ fn letters() -> BoxedStrategy<Vec<Letter>> {
         at,
         routing_key,
         headers,
+        routing: None,
+        ttl_ms: None,
     });
     vec(letter, 0..4).boxed()
 }

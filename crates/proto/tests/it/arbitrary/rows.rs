@@ -177,6 +177,7 @@ fn cluster_row() -> impl Strategy<Value = Row> {
             NamespaceRow {
                 quota,
                 created_at: at.map(WallTime),
+                excess_bytes: 0,
             }
         )),
         any::<(u128, bool)>().prop_map(|(disk, retired)| {
@@ -429,7 +430,8 @@ fn message_row() -> impl Strategy<Value = Row> {
         }),
         (reason(), any::<u64>()).prop_map(|(reason, at)| Row::Parked(ParkedRow {
             reason,
-            at: WallTime(at)
+            at: WallTime(at),
+            expendable: Default::default(),
         })),
         (
             vec(death, 0..4),

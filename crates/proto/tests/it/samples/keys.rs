@@ -28,6 +28,7 @@ pub(super) fn publish() -> Publish {
             bytes: messages().iter().map(|message| message.len() as u64).sum(),
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: None,
         request: None,
@@ -135,6 +136,7 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     let held = ParkedRow {
         reason: DeathReason::Rejected,
         at: WallTime(1_800_000_000_002),
+        expendable: Default::default(),
     };
     let prefetching = SessionRow {
         key_prefetch: 10,

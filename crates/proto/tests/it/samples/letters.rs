@@ -22,11 +22,15 @@ fn letters() -> Vec<Letter> {
         at: at(),
         routing_key: String::new(),
         headers: Vec::new(),
+        routing: None,
+        ttl_ms: None,
     };
     let routed = Letter {
         at: at(),
         routing_key: "kern.error".to_owned(),
         headers: vec![("customer".to_owned(), vec![16, 24])],
+        routing: None,
+        ttl_ms: None,
     };
     vec![plain, routed]
 }
@@ -90,6 +94,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             bytes: message.len() as u64,
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: Some(Taken::Letter(at())),
         request: None,

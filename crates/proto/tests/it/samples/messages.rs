@@ -33,6 +33,7 @@ fn replace() -> Command {
             bytes: 0,
             mandatory: true,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: Some(Taken::Message(MessageAt {
             queue: QueueId(9),

@@ -40,6 +40,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 bytes: message.len() as u64,
                 mandatory: true,
                 timing: Timing::default(),
+                options: Default::default(),
             }],
             takes: None,
             request,

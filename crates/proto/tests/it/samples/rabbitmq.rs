@@ -82,7 +82,64 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             Command::DeleteExchange(bound),
         ),
     ];
-    all.map(|(name, command)| (name, command, vec![])).into()
+    let plain = all.map(|(name, command)| (name, command, vec![]));
+    plain.into_iter().chain(extra_routes()).collect()
+}
+
+fn extra_routes() -> [(&'static str, Command, Vec<Bytes>); 2] {
+    let routing = Some(Box::new(ExtraRouting {
+        more_keys: vec!["copy".to_owned()],
+        delayed_by: vec!["later".to_owned()],
+        delay_ms: 8_000,
+    }));
+    let run = |allowance| PublishRun {
+        exchange: "events".to_owned(),
+        routing_key: "paid".to_owned(),
+        priority: limits::PRIORITY_DEFAULT,
+        count: 1,
+        bytes: 3,
+        mandatory: false,
+        timing: Timing::default(),
+        options: RunOptions {
+            routing: routing.clone(),
+            skips_full_queues: true,
+            stops_at_quota: true,
+            allowance,
+        },
+    };
+    let allowances = [
+        command::Allowance::HalfIfTemporary,
+        command::Allowance::Half,
+        command::Allowance::Whole,
+    ];
+    let publish = Publish {
+        namespace: "shop".to_owned(),
+        producer: None,
+        atomic: false,
+        runs: allowances.map(run).into(),
+        takes: None,
+        request: None,
+        keys: Vec::new(),
+        deduplication_ids: Vec::new(),
+        publisher: UserId::ANONYMOUS,
+    };
+    let letters = vec![Letter {
+        at: MessageAt {
+            queue: QueueId(90),
+            offset: Offset(7),
+            message: MessageId(8),
+        },
+        routing_key: "paid".to_owned(),
+        headers: Vec::new(),
+        routing: routing.clone(),
+        ttl_ms: Some(60_000),
+    }];
+    let forward = Command::ForwardDeadLetters(ForwardDeadLetters { letters });
+    let messages = vec![Bytes::from_static(b"\x0a\x01a"); 3];
+    [
+        ("publish_with_options", Command::Publish(publish), messages),
+        ("forward_with_extra_routing", forward, vec![]),
+    ]
 }
 
 pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
@@ -94,6 +151,23 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
         }))
     };
     vec![
+        (
+            "parked_without_a_route",
+            RowKey::Parked(queue, Offset(7)),
+            Row::Parked(ParkedRow {
+                reason: DeathReason::MaxLength,
+                at: WallTime(123_456),
+                expendable: Expendable::Yes,
+            }),
+        ),
+        (
+            "namespace_over_its_quota",
+            RowKey::Namespace("shop".to_owned()),
+            Row::Namespace(NamespaceRow {
+                excess_bytes: 2_048,
+                ..NamespaceRow::default()
+            }),
+        ),
         (
             "session_with_a_mode",
             RowKey::Session(SessionId(ID + 90)),

@@ -61,6 +61,7 @@ fn push(end: Option<End>, count: u32) -> Push {
         bytes: 300,
         mandatory: false,
         timing: Timing::default(),
+        options: Default::default(),
     };
     Push {
         queue: "orders".into(),

@@ -30,6 +30,7 @@ fn publish() -> Publish {
         bytes,
         mandatory: true,
         timing: Timing::default(),
+        options: Default::default(),
     };
     let bytes = messages()
         .iter()

@@ -95,6 +95,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             bytes: message.len() as u64,
             mandatory: false,
             timing: Timing::default(),
+            options: Default::default(),
         }],
         takes: None,
         request: None,

@@ -48,6 +48,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             Row::Namespace(NamespaceRow {
                 created_at: None,
                 quota: Quota::default(),
+                excess_bytes: 0,
             }),
         ),
         (
@@ -56,6 +57,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             Row::Namespace(NamespaceRow {
                 created_at: Some(WallTime(1_800_000_000_000)),
                 quota: Quota::default(),
+                excess_bytes: 0,
             }),
         ),
         (
@@ -164,6 +166,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             Row::Parked(ParkedRow {
                 reason: DeathReason::MaxDeliveries,
                 at: WallTime(1_800_000_000_002),
+                expendable: Default::default(),
             }),
         ),
         (

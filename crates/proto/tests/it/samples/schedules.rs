@@ -105,6 +105,7 @@ fn publish(publisher: UserId, request: Option<PublishRequest>) -> Box<Publish> {
         bytes: MESSAGE.len() as u64,
         mandatory: true,
         timing: Timing::default(),
+        options: Default::default(),
     };
     Box::new(Publish {
         namespace: "shop".to_owned(),

@@ -92,6 +92,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         bytes: message.len() as u64,
         mandatory: false,
         timing,
+        options: Default::default(),
     };
     let publish = Publish {
         namespace: namespace(),
@@ -165,7 +166,7 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             RowKey::Queue(QueueId(queue.0 + 4)),
             Row::Queue(Box::new(QueueRow {
                 settings: limited(),
-                allowance: Some(Allowance {
+                allowance: Some(row::Allowance {
                     at: LeaseTime(123_000),
                     left: 999_999,
                     until: Some(LeaseTime(123_400)),

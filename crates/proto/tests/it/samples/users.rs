@@ -168,6 +168,7 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             max_bytes: 1 << 40,
             max_routes: 1_000,
         },
+        excess_bytes: 0,
     };
     let meta = MetaRow {
         last_user: BILLING,
