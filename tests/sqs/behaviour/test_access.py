@@ -126,6 +126,17 @@ def test_an_access_key_signs_for_sns_too(log_in, shop):
         sns.create_topic(Name="other")
 
 
+def test_sts_tells_the_account_and_the_user_and_nothing_else(log_in, shop):
+    sts = log_in("sts", **shop)
+    identity = sts.get_caller_identity()
+    assert (identity["Account"], identity["UserId"]) == (aws.ACCOUNT, "shop")
+    assert identity["Arn"] == f"arn:aws:iam::{aws.ACCOUNT}:user/shop"
+    with refused("InvalidAction", "GetSessionToken"):
+        sts.get_session_token()
+    with refused("AccessDenied", "requires authentication", status=403):
+        log_in("sts").get_caller_identity()
+
+
 def test_other_keys_are_anonymous_unless_they_look_like_ours(log_in):
     with refused("AccessDenied", "requires authentication", "--access-key", status=403):
         log_in(aws_access_key_id="AKIAIOSFODNN7EXAMPLE", aws_secret_access_key="any").list_queues()

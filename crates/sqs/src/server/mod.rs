@@ -56,9 +56,7 @@ impl Protocol for Sqs {
     }
 
     fn methods(&self) -> Vec<String> {
-        let operations = [Service::Sqs, Service::Sns]
-            .into_iter()
-            .flat_map(Service::operations);
+        let operations = Service::ALL.into_iter().flat_map(Service::operations);
         operations
             .map(|operation| operation.method.to_owned())
             .collect()

@@ -1,9 +1,9 @@
-//! The operations of SQS, and which service a request is for.
+//! The operations of SQS and STS, and which service a request is for.
 
 use futures::future::BoxFuture;
 use ticketrail_broker::CallKind::{Publish, Read, Receive, Settle, Topology};
 
-use crate::context::Operation;
+use crate::context::{ACCOUNT, Context, Operation};
 use crate::error::Result;
 use crate::queues::settle::Settling::{ChangeVisibility, Delete};
 use crate::queues::{configure, listing, moves, receive, send, settle, tags};
@@ -38,6 +38,20 @@ const SQS: &[Operation] = &[
     Operation::new("sqs/CancelMessageMoveTask", Topology, |c, p, a| Box::pin(moves::cancel(c, p, a))),
 ];
 
+/// Terraform and the CDK ask for their account before they do anything else.
+#[rustfmt::skip]
+const STS: &[Operation] = &[
+    Operation::new("sts/GetCallerIdentity", Read, |c, _, a| Box::pin(caller_identity(c, a))),
+];
+
+async fn caller_identity(context: &Context<'_>, answer: &mut Writer) -> Result<()> {
+    let user = context.broker.caller().name();
+    answer.text("Arn", &format!("arn:aws:iam::{ACCOUNT}:user/{user}"));
+    answer.text("UserId", user);
+    answer.text("Account", ACCOUNT);
+    Ok(())
+}
+
 fn no_result<'a>(
     answer: &mut Writer,
     run: impl Future<Output = Result<()>> + Send + 'a,
@@ -50,16 +64,19 @@ fn no_result<'a>(
 pub(super) enum Service {
     Sqs,
     Sns,
+    Sts,
 }
 
 impl Service {
-    /// The service of a form. Both have some actions, so its version decides if it has one.
+    pub(super) const ALL: [Self; 3] = [Self::Sqs, Self::Sns, Self::Sts];
+
+    /// The service of a form. SQS and SNS share some actions, so its version decides if it has one.
     pub(super) fn of_form(version: Option<&str>, action: &str) -> Self {
-        let is_only_sns = || Self::Sqs.find(action).is_none() && Self::Sns.find(action).is_some();
-        if version == Some("2010-03-31") || is_only_sns() {
-            Self::Sns
-        } else {
-            Self::Sqs
+        let has_action = |service: &Self| service.find(action).is_some();
+        match version {
+            Some("2010-03-31") => Self::Sns,
+            Some("2011-06-15") => Self::Sts,
+            _ => Self::ALL.into_iter().find(has_action).unwrap_or(Self::Sqs),
         }
     }
 
@@ -67,6 +84,7 @@ impl Service {
         match self {
             Self::Sqs => SQS,
             Self::Sns => sns::OPERATIONS,
+            Self::Sts => STS,
         }
     }
 
@@ -80,6 +98,7 @@ impl Service {
         match self {
             Self::Sqs => "http://queue.amazonaws.com/doc/2012-11-05/",
             Self::Sns => "http://sns.amazonaws.com/doc/2010-03-31/",
+            Self::Sts => "https://sts.amazonaws.com/doc/2011-06-15/",
         }
     }
 }
