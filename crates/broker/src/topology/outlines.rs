@@ -27,6 +27,18 @@ pub struct QueueOutline {
 }
 
 impl AuthorizedBroker {
+    /// Whether all nodes know what came with this version of the state machine.
+    #[must_use]
+    pub fn is_upgraded_to(&self, version: u32) -> bool {
+        self.log().state_version() >= version
+    }
+
+    /// Whether the caller's connection may carry a secret: it has TLS, or stays on this machine.
+    #[must_use]
+    pub fn has_private_connection(&self) -> bool {
+        self.caller().is_private()
+    }
+
     /// Reads a queue from this node's local state. The read is linearizable only if the queue seems to be missing, or if the answer
     /// `must_be_fresh`.
     ///

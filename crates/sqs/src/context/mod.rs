@@ -37,6 +37,8 @@ pub(crate) struct Context<'a> {
     pub(crate) connection: &'a Connection,
     pub(crate) settings: &'a Settings,
     pub(crate) broker: AuthorizedBroker,
+    /// The [`Operation::method`] of the request.
+    pub(crate) method: &'static str,
     pub(crate) namespace: &'a str,
     /// The region in the ARNs of the answer.
     pub(crate) region: &'a str,

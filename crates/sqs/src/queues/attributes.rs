@@ -214,7 +214,7 @@ impl Changes {
             }
             (_, "") | ("SqsManagedSseEnabled", "false") => {}
             ("RedriveAllowPolicy", _) => _ = AllowPolicy::parse(value)?,
-            ("Policy", _) => check_policy(value)?,
+            ("Policy", _) => check_policy(context, value)?,
             ("FifoQueue", "false") => {
                 return Err(invalid_attribute(
                     name,

@@ -111,10 +111,8 @@ pub(crate) async fn get_url(
     answer: &mut Writer,
 ) -> Result<()> {
     let queue = Queue::find(context, params.required("QueueName")?, Right::Watch).await?;
-    answer.text(
-        "QueueUrl",
-        &context.queue_url(&queue.ok_or_else(Error::no_queue)?.name),
-    );
+    let queue = queue.ok_or_else(Error::no_queue)?.admitted(context).await?;
+    answer.text("QueueUrl", &context.queue_url(&queue.name));
     Ok(())
 }
 

@@ -10,7 +10,9 @@ pub(crate) mod receive;
 pub(crate) mod send;
 pub(crate) mod settle;
 pub(crate) mod tags;
+mod tls_policy;
 
 pub(crate) use self::policies::check_policy;
 pub(crate) use self::queue::{Queue, is_fifo};
 pub(crate) use self::tags::check_tag;
+pub(crate) use self::tls_policy::check_transport;

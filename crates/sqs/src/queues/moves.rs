@@ -155,11 +155,12 @@ async fn queue_of(
     let arn = params.required(parameter)?;
     let name = name_in_arn(arn, "sqs")
         .ok_or_else(|| Error::invalid_value(parameter, arn, "It must be the ARN of a queue"))?;
-    Queue::find(context, name, needs).await?.ok_or_else(|| {
+    let queue = Queue::find(context, name, needs).await?.ok_or_else(|| {
         let message =
             format!("The resource that you specified for the {parameter} parameter doesn't exist.");
         Error::new(Kind::RESOURCE_NOT_FOUND, message)
-    })
+    })?;
+    queue.admitted(context).await
 }
 
 /// The redrives of a queue, the newest first, without those of an earlier queue of its name.

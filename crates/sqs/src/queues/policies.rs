@@ -5,8 +5,11 @@ use std::fmt::Display;
 use serde_json::{Map, Value, json};
 use ticketrail_core::Right;
 use ticketrail_core::limits::MAX_DELIVERIES_DEFAULT;
+use ticketrail_core::version::RELEASE_0_5_0;
+use ticketrail_proto::error::Problem;
 
 use super::queue::{Queue, is_fifo};
+use super::tls_policy::{actions_that_need_tls, items};
 use crate::context::{Context, NOTICES, name_in_arn};
 use crate::error::{Error, Kind, Result, quoted};
 use crate::limits::{ALLOWED_SOURCES_MAX, RECEIVE_COUNT};
@@ -18,28 +21,31 @@ pub(super) fn invalid_attribute(name: &str, why: impl Display) -> Error {
     )
 }
 
-/// Accepts a `Policy` that only allows. It grants nothing, which is safe; to ignore one that denies would not be.
-pub(crate) fn check_policy(text: &str) -> Result<()> {
+/// Accepts a `Policy` that only allows, or requires TLS. It grants nothing, which is safe; to ignore another `Deny` would not be.
+pub(crate) fn check_policy(context: &Context<'_>, text: &str) -> Result<()> {
     let wrong = |why| invalid_attribute("Policy", why);
     let policy =
         object(text).ok_or_else(|| wrong("It must be a JSON object of less than 32 KiB"))?;
-    let statements = match policy.get("Statement") {
-        None => &[],
-        Some(Value::Array(statements)) => statements.as_slice(),
-        Some(statement) => std::slice::from_ref(statement),
-    };
-    for statement in statements {
+    for statement in items(policy.get("Statement").unwrap_or(&Value::Null)) {
         match statement["Effect"].as_str() {
-            Some("Allow") => {}
+            Some("Allow") => {
+                NOTICES
+                    .once("a Policy is kept, but grants nothing: `ticketrail user` gives rights");
+            }
+            Some("Deny") if actions_that_need_tls(statement).is_some() => {
+                // An older node would not enforce it.
+                if !context.broker.is_upgraded_to(RELEASE_0_5_0) {
+                    return Err(Problem::being_upgraded("a Policy that requires TLS").into());
+                }
+            }
             Some("Deny") => {
                 return Err(wrong(
-                    "Ticketrail cannot enforce a statement with the Effect Deny. Leave it out, and limit users with `ticketrail user`",
+                    "Ticketrail enforces a statement with the Effect Deny only if its Principal is * and its Condition is that aws:SecureTransport is false. Leave it out, and limit users with `ticketrail user`",
                 ));
             }
             _ => return Err(wrong("Each statement must have the Effect Allow")),
         }
     }
-    NOTICES.once("a Policy is kept, but grants nothing: `ticketrail user` gives rights");
     Ok(())
 }
 

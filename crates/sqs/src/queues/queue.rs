@@ -6,6 +6,7 @@ use ticketrail_broker::{Name, QueueOutline, Resource};
 use ticketrail_core::Right;
 use ticketrail_proto::public::duration_to_proto;
 
+use super::tls_policy::check_transport;
 use crate::context::{Context, name_in_url};
 use crate::error::{Error, Result};
 use crate::wire::Params;
@@ -66,9 +67,24 @@ impl Queue {
             path if path != "/" && !params.has("QueueUrl") => path,
             _ => params.required("QueueUrl")?,
         };
-        Self::find(context, &name_in_url(url), needs)
-            .await?
-            .ok_or_else(Error::no_queue)
+        let queue = Self::find(context, &name_in_url(url), needs).await?;
+        queue.ok_or_else(Error::no_queue)?.admitted(context).await
+    }
+
+    /// The queue with each change that was confirmed before.
+    pub(super) async fn refreshed(&self, context: &Context<'_>) -> Result<Self> {
+        let fresh = Self::find(context, &self.name, Right::Watch).await?;
+        fresh.ok_or_else(Error::no_queue)
+    }
+
+    /// The queue, unless its policy denies this request.
+    pub(super) async fn admitted(self, context: &Context<'_>) -> Result<Self> {
+        if check_transport(context, self.label("Policy")).is_ok() {
+            return Ok(self);
+        }
+        let fresh = self.refreshed(context).await?;
+        check_transport(context, fresh.label("Policy"))?;
+        Ok(fresh)
     }
 
     pub(super) fn valid_name<'a>(&'a self, context: &Context<'a>) -> Result<Name<'a>> {

@@ -176,6 +176,7 @@ impl Request<'_> {
             gateway: &port.gateway,
             connection,
             settings: &port.settings,
+            method: operation.method,
             namespace: caller.namespace().unwrap_or(&port.settings.namespace),
             broker: admitted.broker,
             region: login.region().unwrap_or(DEFAULT_REGION),

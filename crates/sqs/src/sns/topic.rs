@@ -10,6 +10,7 @@ use ticketrail_proto::v1;
 use super::errors::{NOT_FOUND, invalid, unless_missing};
 use crate::context::{Context, name_in_arn};
 use crate::error::{Error, Result};
+use crate::queues::check_transport;
 use crate::wire::Params;
 
 /// What the name of an attribute follows in the label of a topic or a subscription.
@@ -41,10 +42,12 @@ impl Topic {
         })
     }
 
-    /// Reads this node's local state, which may lag.
+    /// Reads this node's local state, which may lag. `None` also if its policy denies this request.
     pub(super) fn known(context: &Context<'_>, name: &str) -> Option<Self> {
         let exchange = exchange(context, name).ok()?;
-        Self::of(context.broker.known_exchange(exchange).ok()?)
+        let topic = Self::of(context.broker.known_exchange(exchange).ok()?)?;
+        check_transport(context, topic.attribute("Policy")).ok()?;
+        Some(topic)
     }
 
     /// Reads linearizably. A caller without any right on the topic is told the one that its request `needs`.
@@ -56,7 +59,12 @@ impl Topic {
         let exchange = exchange(context, name)?;
         context.broker.require_any_right(exchange, needs).await?;
         let found = context.broker.exchange(exchange, context.deadline).await;
-        Ok(unless_missing(found)?.and_then(Self::of))
+        let topic = unless_missing(found)?.and_then(Self::of);
+        check_transport(
+            context,
+            topic.as_ref().and_then(|it| it.attribute("Policy")),
+        )?;
+        Ok(topic)
     }
 
     pub(super) async fn existing(context: &Context<'_>, name: &str, needs: Right) -> Result<Self> {

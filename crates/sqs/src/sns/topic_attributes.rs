@@ -52,7 +52,7 @@ pub(super) fn check(
             return Ok(None);
         }
         ("DisplayName", _) => check_line(value).map_err(|why| invalid_attribute(name, why))?,
-        ("Policy", _) => check_policy(value)?,
+        ("Policy", _) => check_policy(context, value)?,
         // It concerns only subscribers over HTTP, at Amazon too.
         ("DeliveryPolicy", _) => drop(json_object(name, value)?),
         ("KmsMasterKeyId", _) if context.settings.keep_encryption_attributes => {}
