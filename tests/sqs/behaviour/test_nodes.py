@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import signal
 
 import aws
 import pytest
@@ -58,6 +59,21 @@ def test_each_request_sees_what_another_node_has_answered(cluster, node, at):
         a.delete_queue()
         with refused("NonExistentQueue"):
             b.send()
+
+
+@pytest.mark.parametrize("strict", [{"MaximumMessageSize": 1024}, {"ContentBasedDeduplication": False}], ids=str)
+def test_a_node_that_lags_refuses_no_send_that_a_change_has_allowed(cluster, node, create, at, http, strict):
+    lenient = {"MaximumMessageSize": 4096, "ContentBasedDeduplication": True}
+    fifo, at_leader = create("jobs.fifo", **lenient | strict), at(cluster.leader(), "jobs.fifo")
+    # The connection exists before the node stands still.
+    assert http.json("GetQueueUrl", {"QueueName": fifo.name}).status == 200
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        at_leader.set(**lenient)
+        http.begin_json("SendMessage", {"QueueUrl": fifo.url, "MessageBody": "a" * 2000, "MessageGroupId": "a"})
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+    assert (http.answer().status, fifo.counts()) == (200, (1, 0, 0))
 
 
 def test_a_receive_may_be_repeated_at_another_node(cluster, create, at):

@@ -58,10 +58,13 @@ async fn send(
     queue: &Queue,
     entries: Vec<Result<Entry<'_>>>,
 ) -> Result<Vec<Result<Sent>>> {
-    let fifo = queue.is_fifo().then(|| Fifo {
-        by_content: queue.label("ContentBasedDeduplication") == Some("true"),
-        per_group: queue.label("DeduplicationScope") == Some("messageGroup"),
-    });
+    // The local state will do for good messages. A refusal must not rest on attributes that another node has just changed.
+    let fresh = match entries.iter().flatten().all(|entry| entry.fits(queue)) {
+        true => None,
+        false => Some(queue.refreshed(context).await?),
+    };
+    let queue = fresh.as_ref().unwrap_or(queue);
+    let (fifo, bytes_max) = (fifo_of(queue), bytes_max_of(queue));
     // As at Amazon, a missing id fails the whole batch.
     if let Some(fifo) = fifo {
         entries
@@ -69,9 +72,6 @@ async fn send(
             .flatten()
             .try_for_each(|entry| entry.draft.check_fifo(fifo))?;
     }
-    let bytes_max = queue
-        .number("MaximumMessageSize")
-        .unwrap_or(MESSAGE_BYTES_MAX);
     let checksums: Vec<_> = entries
         .iter()
         .map(|entry| entry.as_ref().map(Entry::checksums).unwrap_or_default())
@@ -85,6 +85,18 @@ async fn send(
         .zip(checksums)
         .map(|(id, checksums)| Ok(Sent { id: id?, checksums }))
         .collect())
+}
+
+fn fifo_of(queue: &Queue) -> Option<Fifo> {
+    queue.is_fifo().then(|| Fifo {
+        by_content: queue.label("ContentBasedDeduplication") == Some("true"),
+        per_group: queue.label("DeduplicationScope") == Some("messageGroup"),
+    })
+}
+
+fn bytes_max_of(queue: &Queue) -> u32 {
+    let given = queue.number("MaximumMessageSize");
+    given.unwrap_or(MESSAGE_BYTES_MAX)
 }
 
 /// A message of a request.
@@ -143,6 +155,12 @@ impl<'a> Entry<'a> {
             system_attributes,
             delay_seconds: params.integer("DelaySeconds", DELAY_SECONDS)?,
         })
+    }
+
+    /// Whether the queue's attributes allow it.
+    fn fits(&self, queue: &Queue) -> bool {
+        self.draft.bytes() <= bytes_max_of(queue) as usize
+            && fifo_of(queue).is_none_or(|fifo| self.draft.check_fifo(fifo).is_ok())
     }
 
     fn checksums(&self) -> Checksums {
