@@ -106,7 +106,9 @@ pub use contents::leases::LeaseHolders;
 pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
 pub use contents::reader::PeekFilter;
 pub use contents::search::{Offered, SearchCursor, SearchProgress, SearchScope};
-pub use dead_letters::{DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacement};
+pub use dead_letters::{
+    DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacement, receive_count,
+};
 pub use hub::counts::SKIP_REASONS;
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;

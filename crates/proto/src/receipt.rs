@@ -61,7 +61,9 @@ impl ReceiptKey {
         Self(cluster_id ^ user_key)
     }
 
-    fn sign(self, body: &[u8]) -> u64 {
+    /// The signature of these bytes.
+    #[must_use]
+    pub fn sign(self, body: &[u8]) -> u64 {
         SipHasher13::new_with_keys((self.0 >> 64) as u64, self.0 as u64).hash(body)
     }
 }

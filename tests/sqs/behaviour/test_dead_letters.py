@@ -6,7 +6,7 @@ import time
 import aws
 import pytest
 from aws import refused
-from queues import attribute, bodies
+from queues import attribute, bodies, entries, outcomes
 from support import objects, wait_for
 
 pytestmark = aws.FORMS_ARE_SLOW
@@ -63,6 +63,74 @@ def test_the_last_receive_may_still_delete(jobs, dead):
     jobs.send()
     jobs.delete(jobs.one())
     assert jobs.counts() == dead.counts() == (0, 0, 0)
+
+
+def test_each_receive_counts_once_in_the_dead_letter_queue_too(create, dead):
+    jobs = create("jobs", RedrivePolicy=redrive(dead, 2))
+    jobs.send()
+    received = [queue.one(VisibilityTimeout=0) for queue in (jobs, jobs, dead, dead, dead)]
+    assert [int(message["Attributes"]["ApproximateReceiveCount"]) for message in received] == [1, 2, 3, 4, 5]
+
+
+def test_a_delete_after_the_last_timeout_leaves_no_dead_letter(jobs, dead):
+    jobs.send()
+    late = jobs.one(VisibilityTimeout=1)
+    wait_for(lambda: dead.counts() == (1, 0, 0))
+    jobs.delete(late, late)
+    assert jobs.counts() == dead.counts() == (0, 0, 0)
+
+
+def test_a_batch_deletes_its_dead_letters_behind_many_others(jobs, dead):
+    jobs.send_all("a", "b")
+    late = jobs.receive(VisibilityTimeout=0)
+    bury(jobs, *range(300))
+    handles = ({"ReceiptHandle": message["ReceiptHandle"]} for message in late)
+    assert outcomes(jobs.delete_message_batch(Entries=entries(*handles))) == ["ok", "ok"]
+    assert (dead.counts(), dead.one()["Body"]) == ((300, 0, 0), "0")
+
+
+def test_a_handle_deletes_no_dead_letter_that_was_received_after_it(sqs, create, dead):
+    jobs = create("jobs", RedrivePolicy=redrive(dead, 2))
+    jobs.send()
+    older, newest = (jobs.one(VisibilityTimeout=0) for _ in range(2))
+    jobs.delete(older)
+    dead.one(VisibilityTimeout=0)
+    jobs.delete(newest)
+    sqs.start_message_move_task(SourceArn=dead.arn)
+    _, again = (jobs.one(VisibilityTimeout=0) for _ in range(2))
+    jobs.delete(newest)
+    assert dead.counts() == (1, 0, 0)
+    jobs.delete(again)
+    assert dead.counts() == (0, 0, 0)
+
+
+def test_a_handle_that_is_made_of_two_deletes_nothing(jobs, dead):
+    jobs.send_all("a", "b")
+    first, second = (message["ReceiptHandle"].partition(".") for message in jobs.receive(VisibilityTimeout=0))
+    with refused("InvalidParameterValue", "receipt"):
+        jobs.delete({"ReceiptHandle": f"{first[0]}.{second[2]}"})
+    assert dead.counts() == (2, 0, 0)
+
+
+@pytest.mark.parametrize("scope", ["queue", "messageGroup"])
+def test_a_script_can_send_a_fifo_dead_letter_back_with_its_ids(create, scope):
+    dead = create("dead.fifo")
+    jobs = create("jobs.fifo", DeduplicationScope=scope, RedrivePolicy=redrive(dead))
+    jobs.send(MessageGroupId="a", MessageDeduplicationId="7")
+    for _ in range(2):
+        jobs.one(VisibilityTimeout=0)
+        letter = dead.one()
+        ids = {name: letter["Attributes"][name] for name in ("MessageGroupId", "MessageDeduplicationId")}
+        jobs.send(**ids)
+        dead.delete(letter)
+        assert (ids["MessageDeduplicationId"], jobs.counts()) == (letter["MessageId"], (1, 0, 0))
+
+
+def test_a_fifo_message_that_an_operator_has_moved_has_a_new_deduplication_id(create, cli):
+    jobs, aside = create("jobs.fifo"), create("aside.fifo")
+    sent = jobs.send(MessageGroupId="a", MessageDeduplicationId="7")
+    cli("message", "move", jobs.name, sent["MessageId"], "--to", aside.name, "--yes")
+    assert aside.one()["Attributes"]["MessageDeduplicationId"] == sent["MessageId"]
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::{QueueId, QueueView, Right, State, UserRow, pattern_matches, split_group};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::receipt::{Receipt, ReceiptKey};
+use ticketrail_proto::receipt::{Receipt, ReceiptKey, SIGNED_RECEIPT_BYTES};
 use tokio::time::Instant;
 
 use super::authorized::AuthorizedBroker;
@@ -49,6 +49,14 @@ impl AuthorizedBroker {
             }
         };
         read.ok_or_else(|| Problem::invalid_field("receipt", must))
+    }
+
+    /// Signs a receipt together with more bytes. With a plain receipt, the signature is as easy to forge as that receipt.
+    pub(crate) fn sign_with_receipt(&self, receipt: &[u8], more: &[u8]) -> u64 {
+        let cluster_id = self.broker().parts.cluster.cluster_id;
+        let key = self.caller().key();
+        let key = key.filter(|_| receipt.len() == SIGNED_RECEIPT_BYTES);
+        ReceiptKey::new(cluster_id, key.unwrap_or(0)).sign(&[receipt, more].concat())
     }
 
     /// Whether [`Self::settle`] accepts a receipt for this queue. For a protocol that answers each item of a batch by itself.

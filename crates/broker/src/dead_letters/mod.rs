@@ -7,6 +7,7 @@
 mod forwarding;
 mod job;
 mod jobs;
+mod late_ack;
 mod progress;
 mod public_form;
 mod rate_limiter;
@@ -16,6 +17,7 @@ mod tried;
 mod worker;
 
 pub use self::jobs::JobRequest;
+pub use self::late_ack::receive_count;
 pub use self::replace::Replacement;
 pub use self::summary::{DeadLetterGroup, DeadLetterSummary, FailureGroup};
 pub(crate) use self::worker::work;

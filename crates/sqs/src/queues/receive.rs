@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
-use ticketrail_broker::{Bound, ReceiveRequest, Received, Wanted};
+use ticketrail_broker::{Bound, ReceiveRequest, Received, Wanted, receive_count};
 use ticketrail_core::Right;
 use ticketrail_gateway::Route;
 use ticketrail_proto::v1;
@@ -96,11 +96,11 @@ pub(crate) async fn receive(
                 false => context.id_of_copy(delivery.message_id, first_queue),
             };
             answer.text("MessageId", &id);
-            answer.text("ReceiptHandle", &handle_of(&delivery.receipt));
+            answer.text("ReceiptHandle", &handle_of(context, &queue, delivery));
             answer.text("MD5OfBody", &md5_of(&content.body));
             answer.text("Body", &content.body);
             if !asked.system.is_empty() {
-                let all = system_attributes(context, &queue, delivery, message, &content);
+                let all = system_attributes(context, &queue, delivery, message, &content, &id);
                 let chosen: Vec<_> = all
                     .iter()
                     .filter(|(name, text)| !text.is_empty() && asked.has_system(name))
@@ -129,6 +129,12 @@ fn first_queue<'a>(delivery: &'a v1::Delivery, queue: &'a Queue) -> &'a str {
     let deaths = delivery.deaths.iter();
     let first = deaths.min_by_key(|death| milliseconds(death.first_time));
     first.map_or(&queue.name, |death| &death.queue)
+}
+
+/// Whether a message has been a dead letter, or an operator has moved it here from the queue that it was sent to.
+fn has_moved(delivery: &v1::Delivery, queue: &Queue) -> bool {
+    let is_direct = delivery.exchange.is_empty() && !delivery.routing_key.is_empty();
+    !delivery.deaths.is_empty() || is_direct && delivery.routing_key != queue.name
 }
 
 /// Leases messages, and waits for them until a time. It waits in this node's line, so that one message does not send every long poll
@@ -212,16 +218,11 @@ fn system_attributes(
     delivery: &v1::Delivery,
     message: &v1::Message,
     Content { stored, .. }: &Content,
+    id: &str,
 ) -> [(&'static str, String); 9] {
     let or = |text: &str, other: &str| if text.is_empty() { other } else { text }.to_owned();
     let sent = milliseconds(delivery.published_at);
-    // A dead letter goes on counting, as at Amazon.
-    let receives = delivery.delivery_count.saturating_add(
-        delivery
-            .failures
-            .as_ref()
-            .map_or(0, |failures| failures.count),
-    );
+    let receives = receive_count(delivery);
     // The cluster does not keep the time of the first receive.
     let first_receive = match receives {
         1 => sent.max(milliseconds(Some(SystemTime::now().into()))),
@@ -235,6 +236,11 @@ fn system_attributes(
         .properties
         .as_ref()
         .map_or("", |properties| &properties.deduplication_id);
+    // Scripts send a dead letter back with this id, and its first queue may still remember the sender's. Amazon replaces it, too.
+    let deduplication_id = match !deduplication_id.is_empty() && has_moved(delivery, queue) {
+        true => id.to_owned(),
+        false => or(&stored.deduplication_id, deduplication_id),
+    };
     [
         ("SenderId", or(&stored.sender, ACCOUNT)),
         ("SentTimestamp", sent.to_string()),
@@ -244,10 +250,7 @@ fn system_attributes(
             first_receive.to_string(),
         ),
         ("MessageGroupId", group_id_of(message).to_owned()),
-        (
-            "MessageDeduplicationId",
-            or(&stored.deduplication_id, deduplication_id),
-        ),
+        ("MessageDeduplicationId", deduplication_id),
         (
             "SequenceNumber",
             if queue.is_fifo() {

@@ -30,9 +30,10 @@ pub(crate) async fn one(
         _ => error,
     })?;
     let results = settle(context, &queue, vec![item], context.deadline).await?;
-    results
-        .iter()
-        .try_for_each(|result| judge(&queue, params, settling, result.outcome()))
+    for result in results {
+        finish(context, &queue, params, settling, result.outcome()).await?;
+    }
+    Ok(())
 }
 
 pub(crate) async fn batch(
@@ -61,19 +62,34 @@ pub(crate) async fn batch(
         ));
     }
     let settled = settle(context, &queue, items, context.deadline).await?;
-    let valid = results
-        .iter_mut()
-        .zip(&batch)
-        .filter(|((_, result), _)| result.is_ok());
-    for (((_, result), (_, entry)), settled) in valid.zip(settled) {
-        *result = judge(&queue, *entry, settling, settled.outcome());
+    let mut settled = settled.into_iter();
+    for ((_, result), (_, entry)) in results.iter_mut().zip(&batch) {
+        if result.is_ok()
+            && let Some(settled) = settled.next()
+        {
+            *result = finish(context, &queue, *entry, settling, settled.outcome()).await;
+        }
     }
     answer.batch_results((result_entry, "BatchResultErrorEntry"), results, |_, ()| {});
     Ok(())
 }
 
-pub(super) fn handle_of(receipt: &[u8]) -> String {
-    URL_SAFE_NO_PAD.encode(receipt)
+/// A delivery's receipt. If the message can become a dead letter, a dot and the tracer follow, by which a delete still finds it.
+pub(super) fn handle_of(context: &Context<'_>, queue: &Queue, delivery: &v1::Delivery) -> String {
+    let mut handle = URL_SAFE_NO_PAD.encode(&delivery.receipt);
+    if queue.outline.settings.dead_letter.is_some()
+        && let Some(tracer) = context.broker.tracer(delivery)
+    {
+        handle.push('.');
+        URL_SAFE_NO_PAD.encode_string(tracer, &mut handle);
+    }
+    handle
+}
+
+/// The receipt and the tracer of a handle. What is missing or unreadable is empty.
+fn parts_of(handle: &str) -> [Vec<u8>; 2] {
+    let (receipt, tracer) = handle.split_once('.').unwrap_or((handle, ""));
+    [receipt, tracer].map(|part| URL_SAFE_NO_PAD.decode(part).unwrap_or_default())
 }
 
 /// Hides a message for this time from now on. With 0 it is ready at once, and its delivery counts.
@@ -130,7 +146,7 @@ fn item(
             Some(time.ok_or_else(|| Error::missing("VisibilityTimeout"))?)
         }
     };
-    let receipt = URL_SAFE_NO_PAD.decode(handle).unwrap_or_default();
+    let [receipt, _] = parts_of(handle);
     if !context
         .broker
         .accepts_receipt(context.namespace, &queue.name, &receipt)
@@ -149,6 +165,30 @@ fn item(
             ..Default::default()
         },
     })
+}
+
+/// Completes a settlement. Amazon moves a message to the dead-letter queue only at the next receive, so until then a delete counts.
+async fn finish(
+    context: &Context<'_>,
+    queue: &Queue,
+    params: Params<'_>,
+    settling: Settling,
+    outcome: SettleOutcome,
+) -> Result<()> {
+    let has_left = matches!(
+        outcome,
+        SettleOutcome::NotFound | SettleOutcome::AlreadySettled
+    );
+    if settling == Settling::Delete && has_left {
+        let [receipt, tracer] = parts_of(params.required("ReceiptHandle")?);
+        if !tracer.is_empty() {
+            let (broker, name) = (&context.broker, queue.valid_name(context)?);
+            broker
+                .ack_dead_letter(name, &receipt, &tracer, context.deadline)
+                .await?;
+        }
+    }
+    judge(queue, params, settling, outcome)
 }
 
 /// What a client is told of a settlement. An old handle has changed nothing, whatever the answer.
