@@ -183,6 +183,10 @@ class Client(Connection):
         topics = [{"name": topic, "partitions": [{"partition_index": partition, "timestamp": time_ms}]}]
         return self.call("ListOffsets", replica_id=-1, topics=topics).topics[0].partitions[0]
 
+    def end_of_epoch(self, topic: str, epoch: int) -> Any:
+        topics = [{"topic": topic, "partitions": [{"partition": 0, "leader_epoch": epoch}]}]
+        return self.call("OffsetForLeaderEpoch", topics=topics).topics[0].partitions[0]
+
     def bounds(self, topic: str, partition: int = 0) -> tuple[int, ...]:
         return tuple(ok(self.list_offset(topic, which, partition)).offset for which in (EARLIEST, LATEST))
 

@@ -61,6 +61,7 @@ pub use apply::entry::{EntryEffects, Halt};
 pub use checkpoint::overdue::Overdue;
 pub use checkpoint::restore::{RestoreError, Restoring};
 pub use command::{Command, Entry, Stamps, StreamPosition};
+pub use data::ancestor::Ancestor;
 pub use data::audit::{Act, AuditRow};
 pub use data::event::{Event, GivenUp};
 pub use data::exchange::{
@@ -79,12 +80,13 @@ pub use data::membership::{
 };
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 pub use data::partitions::{
-    KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey, SequenceRow,
-    SequencedBatch,
+    KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey, SequenceLosses,
+    SequenceRow, SequencedBatch,
 };
 pub use data::permission::{Permission, Right, pattern_matches};
 pub use data::places::{End, Located, TimedOffset};
 pub use data::quota::{Quota, QuotaUse};
+pub use data::reserved::is_reserved;
 pub use data::row::{Counters, Row, RowKey};
 pub use data::schedule::{
     OccurrenceOutcome, Occurrences, OnMissed, Recurrence, ScheduleName, ScheduleRow,

@@ -44,6 +44,7 @@ pub(crate) struct Session {
     /// Whether its client has a newer connection, so that this one closes after the current answer.
     pub(crate) is_outdated: AtomicBool,
     issued_member_id: Mutex<Option<String>>,
+    lost_group: Mutex<Option<String>>,
     kept: Mutex<Vec<Share>>,
 }
 
@@ -54,6 +55,8 @@ pub(crate) struct Call {
     pub(crate) session: Arc<Session>,
     pub(crate) version: i16,
     pub(crate) client_id: Arc<str>,
+    /// How far the log was applied when the request arrived. The node may have been frozen since it was sent.
+    pub(crate) received_at: u64,
     /// For calls of the broker. A request that names a time to wait may take longer.
     pub(crate) deadline: Instant,
 }
@@ -80,6 +83,7 @@ impl Session {
             gateway,
             connection,
             issued_member_id: Mutex::default(),
+            lost_group: Mutex::default(),
             kept: Mutex::default(),
         }
     }
@@ -87,6 +91,13 @@ impl Session {
     /// The member id that this connection was last told to join with.
     pub(crate) fn issued_member_id(&self) -> MutexGuard<'_, Option<String>> {
         self.issued_member_id
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The group in which this connection was last told that it is no member, unless it has joined since.
+    pub(crate) fn lost_group(&self) -> MutexGuard<'_, Option<String>> {
+        self.lost_group
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
     }

@@ -6,9 +6,12 @@ use std::time::Duration;
 /// A frame up to this size is read without a login and without a share of a budget. Of a larger one, this much must have arrived
 /// before it gets its share, so a length alone takes nothing from other clients.
 pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
-/// The largest frame, unless the node's limits for messages allow more. It is well above a batch's limit, so that a batch that is too
-/// large gets an error and not a closed connection.
+/// The largest frame, unless the node's limits for messages allow more.
 pub(crate) const FRAME_BYTES_MAX: usize = 16 << 20;
+/// A larger Produce request is read past and answered, up to the size that librdkafka can be set to send.
+pub(crate) const REFUSED_FRAME_BYTES_MAX: usize = 1_000_000_000;
+/// What is kept of it, which is all but its records.
+pub(crate) const OUTLINE_BYTES_MAX: usize = 256 << 10;
 /// The least room for which a connection asks its socket.
 pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
 /// How long a client may pause in the middle of a frame.
@@ -61,7 +64,9 @@ pub(crate) const TOPIC_NAME_BYTES_MAX: usize = 249;
 pub(crate) const TOPICS_TOGETHER: usize = 32;
 /// The topics that one Metadata request creates. The client asks again for the others.
 pub(crate) const AUTO_CREATED_TOPICS_MAX: usize = 100;
-/// The partitions that one answer describes.
+/// Before a topic gets this many partitions, those of all topics are counted.
+pub(crate) const COUNTED_PARTITIONS_MIN: u64 = 100;
+/// The partitions that one answer describes, and so those of all topics.
 pub(crate) const DESCRIBED_PARTITIONS_MAX: usize = 1_000_000;
 /// What a described partition is taken to need in memory.
 pub(crate) const DESCRIBED_PARTITION_BYTES: usize = 64;

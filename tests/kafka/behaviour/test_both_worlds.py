@@ -4,12 +4,14 @@ import collections
 import contextlib
 import itertools
 import random
+import re
 
 import kafka
 import pytest
 import rdkafka
 import ticketrail
-from batches import CODECS, TIME_MS, Record, batch, numbers
+from batches import CODECS, TIME_MS, Record, batch, decode, numbers
+from kafka.record import MemoryRecords
 from raw import Error, ok
 from rdkafka import kcat
 from support import PATIENCE_S, objects, wait_for
@@ -228,3 +230,51 @@ def test_consumers_pass_the_messages_that_a_redis_client_has_deleted(new_cluster
     with contextlib.closing(kafka.KafkaConsumer(topic, **options)) as consumer:
         assert next(consumer).value == b"a"
         wait_for(lambda: not consumer.poll(100) and consumer.position(kafka.TopicPartition(topic, 0)) == 3)
+
+
+def redis_cli(node, *command):
+    return output("redis-cli", "-h", node.host, "-p", str(node.redis_port), *command)
+
+
+def entry_ids(node, topic):
+    return re.findall(r"^\d+-\d+$", redis_cli(node, "XRANGE", topic, "-", "+"), re.MULTILINE)
+
+
+def test_a_deleted_record_leaves_no_marker_that_a_client_could_take_for_a_record(new_cluster, connect):
+    (node,) = new_cluster(redis=True).nodes
+    # kafka-go fetches in version 10.
+    raw, old = connect(node), connect(node, versions={"Fetch": 10})
+    topic = raw.create("events")
+    for value in numbers(5):
+        ok(raw.produce(topic, batch([value])))
+    redis_cli(node, "XDEL", topic, *(entry_ids(node, topic)[n] for n in (1, 2, 4)))
+
+    def offsets(reader, offset, **fields):
+        """Of the batches, with a marker's as a negative number."""
+        batches = MemoryRecords(bytes(ok(reader.fetch(topic, offset, **fields)).records))
+        return [-one.base_offset if one.is_control_batch else one.base_offset for one in batches]
+
+    assert [offsets(raw, offset) for offset in (0, 1, 4)] == [[0, 3, -4], [3, -4], [-4]]
+    assert [offsets(old, offset) for offset in (0, 1, 4)] == [[0, 3], [3], []]
+    assert [offsets(raw, offset, max_bytes=1) for offset in (0, 1)] == [[0], [3]]
+
+
+def test_deleted_records_are_gone_for_all_readers(new_cluster, connect):
+    cluster = new_cluster(redis=True)
+    raw = connect(*cluster.nodes)
+    topic, records = raw.create("events", 2), [Record(value, time_ms=TIME_MS) for value in numbers(12_000)]
+    ok(raw.produce(topic, batch([b"oldest"])))
+    ok(raw.produce(topic, batch(records), 1))
+    ok(raw.delete_records(topic, 11_999, 1))
+    assert len(entry_ids(raw.node, topic)) == 2
+    with cluster.client() as client:
+        assert [message.body for message in client.read_stream(topic)] == [b"oldest", b"11999"]
+    assert decode(raw.fetch(topic, 11_999, 1).records)[11_999] == records[-1]
+
+
+def test_no_header_of_a_copied_record_acts_as_a_command(raw, client, name):
+    client.publish(raw.create(name), b"job", deduplication_id="once", headers={"x-deduplication-id": "once", "x-delay": 9999})
+    (copy,) = raw.records(name)
+    for _ in range(2):
+        ok(raw.produce(name, batch([copy])))
+    assert raw.records(name) == [copy] * 3

@@ -201,6 +201,19 @@ def test_a_node_that_was_held_back_denies_nothing_that_is_confirmed(cluster, con
     wait_for(node.serves)
 
 
+def test_a_commit_without_a_member_that_was_held_up_moves_nothing_back(cluster, connect, node, raw, topic, group):
+    held, other = connect(node), connect(cluster.leader())
+    with frozen(node):
+        held.send("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": [{"committed_offset": 5}]}])
+        ok(other.commit(group, topic, 9))
+    with contextlib.suppress(ConnectionError):
+        assert held.receive().topics[0].partitions[0].error_code == Error.NOT_COORDINATOR
+    wait_for(node.serves)
+    assert raw.position(group, topic) == 9
+    # A tool may go back, however old its connection is.
+    ok(raw.commit(group, topic, 2))
+
+
 @pytest.mark.slow
 def test_a_node_without_a_majority_confirms_and_denies_nothing(new_cluster, connect):
     cluster = new_cluster(3)

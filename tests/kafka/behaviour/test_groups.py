@@ -211,3 +211,19 @@ def test_a_repeated_commit_keeps_a_position_from_expiring(new_cluster, connect):
         return has_expired
 
     wait_for(unused_has_expired)
+
+
+@pytest.mark.parametrize("offset", [-2, -1])
+def test_a_negative_offset_resets_a_group(cluster, raw, topic, group, offset):
+    ok(raw.produce(topic, batch(numbers(3))))
+    for one in (2, offset):
+        ok(raw.commit(group, topic, one))
+    assert raw.position(group, topic) == offset
+    assert cluster.cli("group", "show", topic, group).stdout.count("no commit") == 3
+
+
+def test_a_position_keeps_its_leader_epoch(raw, topic, group):
+    for epoch in (0, -1):
+        part = {"partition_index": 0, "committed_offset": 1, "committed_leader_epoch": epoch}
+        raw.call("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": [part]}])
+        assert raw.positions(group, topic, [0])[0].committed_leader_epoch == epoch

@@ -44,6 +44,18 @@ def test_a_sequence_outlives_its_records_but_not_its_topic(raw, topic):
     assert raw.values(topic) == [b"a"]
 
 
+def test_a_producer_goes_on_in_a_topic_that_was_created_again(raw, topic):
+    old = raw.new_producer()
+    ok(raw.produce(topic, batch([b"a"], producer=old)))
+    ok(raw.delete(topic))
+    raw.create(topic)
+    errors = [raw.produce(topic, batch([b"b"], producer=old, sequence=n)).error_code for n in (1, 3, 2)]
+    assert errors == [0, GAP, 0]
+    new = raw.new_producer()
+    for where in (topic, raw.create(f"{topic}-first")):
+        assert raw.produce(where, batch([b"c"], producer=new, sequence=1)).error_code == UNKNOWN
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_200_000_producers_of_one_record_lock_nobody_out(new_cluster, connect):

@@ -1,15 +1,21 @@
 """Tools create, change and delete topics. Each setting works, is harmless, or is refused by its name."""
 
+import time
+
 import pytest
 import rdkafka
-from batches import batch
+from batches import Record, batch
 from confluent_kafka import TopicCollection
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource, NewPartitions, NewTopic
+from members import Member, form
 from raw import TOPIC_RESOURCE, Error, ok
+from support import objects
 
 # Each setting with a value that is not its default. This file and `test_records.py` test those that work.
 WORKING = {
     "max.message.bytes": "2000000",
+    "message.timestamp.after.max.ms": "3600000",
+    "message.timestamp.before.max.ms": "7",
     "message.timestamp.type": "LogAppendTime",
     "retention.bytes": "5000000",
     "retention.ms": "-1",
@@ -21,19 +27,23 @@ HARMLESS = {
     **dict.fromkeys(["file.delete.delay.ms", "flush.messages", "flush.ms", "index.interval.bytes"], "7"),
     **dict.fromkeys(["local.retention.bytes", "local.retention.ms", "min.insync.replicas"], "2"),
     **dict.fromkeys(["preallocate", "remote.log.copy.disable", "remote.log.delete.on.disable"], "true"),
+    "compression.type": "zstd",
     "min.cleanable.dirty.ratio": "0.1",
     "unclean.leader.election.enable": "true",
 }
 REFUSED = {
     "cleanup.policy": "compact",
-    "compression.type": "gzip",
     "follower.replication.throttled.replicas": "*",
     "leader.replication.throttled.replicas": "*",
-    "message.timestamp.after.max.ms": "7",
-    "message.timestamp.before.max.ms": "7",
     "remote.storage.enable": "true",
 }
-INVALID = {"retention.msec": "1", "retention.ms": "soon", "retention.bytes": "-7", "max.message.bytes": 2**31 - 1}
+INVALID = {"retention.msec": "1", "retention.ms": "soon", "retention.bytes": "-7", "max.message.bytes": 2**31}
+# These are shown only if they are set.
+OF_KAFKA_3 = {
+    "message.downconversion.enable": "false",
+    "message.format.version": "2.8-IV1",
+    "message.timestamp.difference.max.ms": "7",
+}
 
 
 def test_a_tool_creates_changes_enlarges_and_deletes_a_topic(node, client, name):
@@ -58,10 +68,10 @@ def test_a_tool_creates_changes_enlarges_and_deletes_a_topic(node, client, name)
 def test_accepted_settings_are_shown_until_they_are_deleted_or_replaced(raw, topic):
     defaults = raw.configs(topic)
     assert defaults.keys() == {*WORKING, *HARMLESS, *REFUSED}
-    ok(raw.alter(topic, WORKING | HARMLESS))
+    ok(raw.alter(topic, WORKING | HARMLESS | OF_KAFKA_3))
     changed = raw.configs(topic)
-    assert changed == defaults | WORKING | HARMLESS == raw.configs(raw.create(f"{topic}-copy", 1, changed))
-    ok(raw.alter(topic, dict.fromkeys(WORKING)))
+    assert changed == defaults | WORKING | HARMLESS | OF_KAFKA_3 == raw.configs(raw.create(f"{topic}-copy", 1, changed))
+    ok(raw.alter(topic, dict.fromkeys(WORKING | OF_KAFKA_3)))
     assert raw.configs(topic) == defaults | HARMLESS
     ok(*raw.call("AlterConfigs", resources=[{"resource_type": TOPIC_RESOURCE, "resource_name": topic}]).responses)
     assert raw.configs(topic) == defaults
@@ -76,7 +86,7 @@ def test_other_settings_are_refused_by_name_and_change_nothing(raw, topic):
     assert (raw.configs(topic), raw.describe(new).error_code) == (defaults, Error.UNKNOWN_TOPIC_OR_PARTITION)
 
 
-def test_max_message_bytes_bounds_a_batch_and_the_node_bounds_a_record(raw, client, topic):
+def test_max_message_bytes_bounds_a_batch(raw, client, topic):
     large = batch([bytes(750_000)] * 2)
     assert raw.produce(topic, large).error_code == Error.MESSAGE_SIZE_TOO_LARGE
     for bound, error in [(len(large) - 1, Error.MESSAGE_SIZE_TOO_LARGE), (len(large), 0)]:
@@ -84,8 +94,64 @@ def test_max_message_bytes_bounds_a_batch_and_the_node_bounds_a_record(raw, clie
         assert raw.produce(topic, large).error_code == error
     assert raw.fetch(topic).records == large
     assert [len(message.body) for message in client.read_stream(topic)] == [750_000] * 2
-    refusal = raw.produce(topic, batch([bytes(1_400_000)]))
-    assert refusal.error_code == Error.MESSAGE_SIZE_TOO_LARGE and "limits.body_bytes_max" in refusal.error_message
+
+
+@pytest.mark.parametrize("size, codec", [(5_000_000, "none"), (16_000_000, "zstd")])
+def test_no_setting_of_the_node_bounds_a_record(raw, client, name, size, codec):
+    ok(raw.produce(raw.create(name, 1, {"max.message.bytes": 10 << 20}), batch([bytes(size)], codec)))
+    client.create_group(name, "billing", start="earliest")
+    for messages in (client.read_stream(name), client.receive(name, group="billing", wait=10)):
+        assert [len(message.body) for message in messages] == [size]
+    ok(raw.delete(name))
+
+
+@pytest.mark.parametrize("version", [3, 9])
+def test_a_request_beyond_the_largest_frame_is_answered(connect, node, name, version):
+    raw = connect(node, versions={"Produce": version})
+    raw.create(name, 3, {"max.message.bytes": 2**31 - 1})
+    raw.send_produce(name, {2: bytes(17 << 20), 0: batch([b"a"])})
+    too_large = Error.MESSAGE_SIZE_TOO_LARGE
+    assert [(part.index, part.error_code) for part in raw.produced()] == [(2, too_large), (0, too_large)]
+    assert ok(raw.produce(name, batch([b"b"]))).base_offset == 0
+
+
+def test_the_times_of_records_are_bounded(raw, name):
+    hour_ms, wrong = 3_600_000, Error.INVALID_TIMESTAMP
+
+    def errors():
+        now_ms = int(time.time() * 1000)
+        pairs = ([Record(b"", time_ms=now_ms + hours * hour_ms) for hours in (0, off)] for off in (-4, -2, 0, 2))
+        return [raw.produce(name, batch(pair)).error_code for pair in pairs]
+
+    raw.create(name, 1, {"message.timestamp.after.max.ms": hour_ms})
+    assert errors() == [0, 0, 0, wrong]
+    ok(raw.alter(name, {"message.timestamp.difference.max.ms": 3 * hour_ms}))
+    assert errors() == [wrong, 0, 0, wrong]
+    ok(raw.produce(name, batch([Record(b"no time", time_ms=-1)])))
+    ok(raw.alter(name, {"message.timestamp.type": "LogAppendTime"}))
+    assert errors() == [0] * 4
+
+
+@pytest.mark.parametrize("partitions, configs", [(3, {"cleanup.policy": "compact"}), (10_001, {})])
+def test_a_refused_topic_is_not_created_by_its_first_use(cluster, connect, raw, name, partitions, configs):
+    for _ in range(2):
+        assert raw.try_create(name, partitions, configs).error_code
+    for node in cluster.nodes:
+        assert connect(node).describe(name, create=True).error_code == Error.UNKNOWN_TOPIC_OR_PARTITION
+    assert [row["name"] for row in objects(cluster.cli, "audit") if row["action"] == "RefuseTopic"].count(name) == 1
+    ok(raw.delete(raw.create(name)))
+    assert raw.try_create(name, partitions, configs, validate_only=True).error_code
+    ok(raw.describe(name, create=True))
+
+
+def test_only_the_names_in_use_are_reserved(cluster, raw, name):
+    ok(raw.produce(topic := ok(raw.describe(f"tr.{name}", create=True)).name, batch([b"a"])))
+    (member,) = form(Member(raw, "tr.com.shop.billing", topic))
+    assert (member.commit(1), raw.position(member.group, topic)) == (0, 1)
+    cluster.cli("group", "create", topic, "audit", "--from=earliest")
+    for ours in ("tr.other", "tr.exclusive.1", "tr.delayed.a", "__consumer_offsets", "__transaction_state"):
+        assert raw.try_create(ours).error_code == Error.INVALID_TOPIC
+    assert raw.describe("__consumer_offsets", create=True).error_code == Error.UNKNOWN_TOPIC_OR_PARTITION
 
 
 def test_mistakes_and_validations_change_nothing(raw, topic):
@@ -139,6 +205,20 @@ def test_one_request_serves_10_000_partitions(raw, name, group):
     raw.call("OffsetCommit", group_id=group, topics=[{"name": name, "partitions": positions}])
     assert {part.committed_offset for part in raw.positions(group, name, partitions)} == {1}
     ok(raw.delete(name))
+
+
+@pytest.mark.slow
+def test_metadata_is_answered_however_many_partitions_there_are(new_cluster, connect):
+    cluster = new_cluster()
+    raw = connect(*cluster.nodes)
+    topics = [{"name": f"t{n:03}", "num_partitions": 10_000, "replication_factor": 1} for n in range(101)]
+    errors = [topic.error_code for topic in raw.call("CreateTopics", topics=topics).topics]
+    assert sorted(errors) == [0] * 100 + [Error.POLICY_VIOLATION]
+    with cluster.client() as client:
+        client.create_stream("t999", keep_forever=True)
+    # Decoding it all would take Python a minute.
+    raw.send("Metadata", 1, topics=None)
+    assert raw.read_frame().endswith(b"\0\x2c\0\4t999\0\0\0\0\0")
 
 
 @pytest.mark.slow

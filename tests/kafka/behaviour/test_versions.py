@@ -42,6 +42,16 @@ def test_all_calls(cluster, node, name, group, version):
         assert raw.called == set(raw.versions) and max(high for _, high in raw.listed.values()) == NEWEST
 
 
+def test_the_versions_that_kafka_4_has_dropped_are_served(raw):
+    calls = ["OffsetCommit", "OffsetFetch", "CreateTopics", "DeleteTopics", "DescribeConfigs", "DescribeLogDirs"]
+    assert {call: raw.listed[ApiKey[call]][0] for call in calls} == dict.fromkeys(calls, 0)
+
+
+def test_a_member_commits_in_version_1(connect, node, topic, group):
+    (member,) = form(Member(connect(node, versions={"OffsetCommit": 1}), group, topic))
+    assert (member.commit(2), member.raw.position(group, topic)) == (0, 2)
+
+
 def greet(raw, cluster):
     listed = ok(raw.call("ApiVersions", client_software_name="raw", client_software_version="1")).api_keys
     assert {row.api_key: (row.min_version, row.max_version) for row in listed} == raw.listed
@@ -66,6 +76,7 @@ def use_topic(raw, topic):
     ok(raw.produce(topic, batch(numbers(3), producer=raw.new_producer()), 1))
     assert ok(raw.delete_records(topic, 1, 1)).low_watermark == 1
     assert raw.values(topic, 1) == numbers(1, 3)
+    assert ok(raw.end_of_epoch(topic, 0)).end_offset == 0
     (folder,) = raw.call("DescribeLogDirs", topics=[{"topic": topic, "partitions": [1]}]).results
     assert [(one.name, one.partitions[0].partition_size > 0) for one in ok(folder).topics] == [(topic, True)]
 
@@ -73,6 +84,10 @@ def use_topic(raw, topic):
 def use_group(raw, topic, group):
     answer = raw.call("FindCoordinator", key=group, coordinator_keys=[group])
     found = ok(answer.coordinators[0] if answer.coordinators else answer)
+    # Version 0 names no member.
+    if raw.versions["OffsetCommit"] == 0:
+        ok(raw.commit(group, topic, 1))
+        raw.versions["OffsetCommit"] = 1
     (member,) = form(Member(raw, group, topic))
     assert (member.heartbeat(), member.commit(2), raw.position(group, topic)) == (0, 0, 2)
     described = ok(raw.describe_group(group))

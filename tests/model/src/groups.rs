@@ -5,7 +5,7 @@ use ticketrail_core::event::Event;
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Fence, Offset, QueueId, join_group};
 
-use super::queues::{check_name, queue_answer};
+use super::queues::queue_answer;
 use super::settings::check_group_settings;
 use super::state::{Message, Model, Phase, Queue};
 use super::{Answer, normal::invalid};
@@ -23,8 +23,8 @@ pub struct Group {
 
 impl Model {
     pub(super) fn create_group(&mut self, c: &CreateGroup) -> Answer {
-        check_name("stream", &c.stream)?;
-        check_name("group", &c.group)?;
+        self.check_queue_name("stream", &c.stream)?;
+        self.check_queue_name("group", &c.group)?;
         check_group_settings(&c.stream, &c.settings, self.version)?;
         let stream = self.need_stream(&c.namespace, &c.stream)?;
         let name = join_group(&c.stream, &c.group);

@@ -225,7 +225,7 @@ impl Model {
             Command::RenewMember(c) => self.renew_member(c),
             Command::LeaveGroup(c) => self.leave_group(c),
             Command::DeleteMembership(c) => self.delete_membership(c),
-            Command::CommitPositions(c) => self.commit_positions(c),
+            Command::CommitPositions(c) => self.commit_positions(position.index, c),
             Command::DeletePositions(c) => self.delete_positions(c),
             Command::NodeBooted(c) => self.node_booted(c),
             Command::SessionsLost(c) => self.sessions_lost(c),

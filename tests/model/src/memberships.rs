@@ -6,13 +6,14 @@ use ticketrail_core::{
     GroupName, GroupPhase, LeaseTime, MemberRef, MemberRefusal, limits, split_group,
 };
 
-use super::queues::{check_length, check_name};
+use super::queues::check_length;
 use super::rebalances::Membership;
 use super::state::Model;
 use super::{Answer, normal::invalid};
 
 impl Model {
     pub(super) fn join_group(&mut self, c: &JoinGroup) -> Answer {
+        self.check_queue_name("group", &c.group.name)?;
         check_join(c)?;
         self.need_namespace(&c.group.namespace)?;
         let mut group = self.memberships.get(&c.group).cloned().unwrap_or_default();
@@ -167,7 +168,6 @@ fn check_join(c: &JoinGroup) -> Result<(), Rejection> {
         true => Err(Rejection::InvalidName { field, must: "" }),
         false => check_length(field, text),
     };
-    check_name("group", &c.group.name)?;
     check_text("member", &c.member)?;
     if let Some(instance) = &c.profile.instance {
         check_text("instance", instance)?;

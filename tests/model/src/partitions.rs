@@ -75,6 +75,7 @@ impl Model {
         let id = self.need_partitions(&c.namespace, &c.stream, [c.partition])?;
         let sequence = c.sequence.map(|it| (sequence_key(id, c.partition, it), it));
         if let Some((key, sequence)) = sequence
+            && (self.sequences.contains_key(&key) || !self.may_have_forgotten(id, sequence))
             && let Some(offset) = check_sequence(self.sequences.get(&key), sequence, c.count)?
         {
             self.reached("duplicate batch");
@@ -107,6 +108,14 @@ impl Model {
             offset,
             duplicate: false,
         })
+    }
+
+    fn may_have_forgotten(&self, stream: QueueId, sequence: BatchSequence) -> bool {
+        let began_at = sequence.began_at(self.wall_now);
+        let began_by = |time: Option<WallTime>| time.is_some_and(|it| began_at <= it);
+        let losses = self.sequence_losses;
+        began_by(losses.forgotten_through)
+            || began_by(losses.stream_deleted_at) && began_by(self.queues[&stream].created_at)
     }
 
     fn remember_batch(
@@ -147,9 +156,13 @@ impl Model {
         let mut idle = Vec::from_iter(self.sequences.iter().map(|(key, row)| (row.used_at, *key)));
         idle.retain(|(at, _)| at.plus_ms(limits::SEQUENCE_MEMORY_MS) <= self.wall_now);
         idle.sort_unstable();
-        for (_, key) in idle.iter().take(limits::EXPIRIES_PER_ENTRY_MAX) {
+        for (at, key) in idle.iter().take(limits::EXPIRIES_PER_ENTRY_MAX) {
             self.reached("producer of a partition forgotten");
             self.sequences.remove(key);
+            if self.version >= 5 {
+                let through = &mut self.sequence_losses.forgotten_through;
+                *through = Some(at.plus_ms(limits::SEQUENCE_USE_STEP_MS)).max(*through);
+            }
         }
     }
 
@@ -278,9 +291,9 @@ fn check_sequence(
     };
     let is_same =
         |it: &&SequencedBatch| (it.first_sequence, it.count) == (sequence.first_sequence, count);
-    let next = batches
-        .last()
-        .map_or(0, |last| (last.first_sequence + last.count) % (1 << 31));
+    let next = batches.last().map_or(0, |last| {
+        last.first_sequence.wrapping_add(last.count) % (1 << 31)
+    });
     match batches.iter().find(is_same) {
         Some(batch) => Ok(Some(batch.offset)),
         None if sequence.first_sequence == next => Ok(None),

@@ -1,6 +1,6 @@
 //! Groups that have positions in partitions instead of messages.
 
-use ticketrail_core::command::{CommitPositions, CreateGroup, DeletePositions};
+use ticketrail_core::command::{CommitPositions, CreateGroup, DeletePositions, NewPosition};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
     GroupName, MemberRefusal, MemberRow, Offset, PositionRow, QueueId, QueueSettings,
@@ -8,7 +8,6 @@ use ticketrail_core::{
 };
 
 use super::partitions::check_list;
-use super::queues::check_name;
 use super::state::{Message, Model, Queue};
 use super::streams::Stream;
 use super::{Answer, normal::invalid};
@@ -39,9 +38,9 @@ impl Queue {
 }
 
 impl Model {
-    pub(super) fn commit_positions(&mut self, c: &CommitPositions) -> Answer {
+    pub(super) fn commit_positions(&mut self, index: u64, c: &CommitPositions) -> Answer {
         let GroupName { namespace, name } = &c.group;
-        check_name("group", name)?;
+        self.check_queue_name("group", name)?;
         check_list("positions", c.positions.len())?;
         if c.positions
             .iter()
@@ -61,12 +60,13 @@ impl Model {
             .is_some_and(|it| it.connected_at > c.connected_at);
         if let Some(there) = self.queue(namespace, &full_name) {
             there.need_positions(true)?;
-            let stored = |partition| there.positions.get(&partition).map(|it| it.offset);
-            if is_old
-                && c.positions
-                    .iter()
-                    .any(|it| Some(it.offset) < stored(it.partition))
-            {
+            let is_overtaken = |new: &NewPosition| {
+                there.positions.get(&new.partition).is_some_and(|old| {
+                    new.offset < old.offset
+                        && (is_old || c.member.is_none() && old.committed_at > c.connected_at)
+                })
+            };
+            if c.positions.iter().any(is_overtaken) {
                 return Err(MemberRefusal::OldConnection.into());
             }
         } else {
@@ -83,7 +83,7 @@ impl Model {
         }
         let id = self.need_queue(namespace, &full_name)?.id;
         for new in &c.positions {
-            let passed = self.move_position(id, new.partition, new.offset, &new.metadata);
+            let passed = self.move_position(id, new, if self.version >= 5 { index } else { 0 });
             self.queue_mut(id).tally.acknowledged += passed;
         }
         if let Some(member) = self.committer(c) {
@@ -100,11 +100,14 @@ impl Model {
     }
 
     /// Counts what is replayed, and answers how many messages the position has passed.
-    fn move_position(&mut self, id: QueueId, partition: u32, offset: u64, metadata: &str) -> u64 {
+    fn move_position(&mut self, id: QueueId, new: &NewPosition, committed_at: u64) -> u64 {
+        let (partition, offset) = (new.partition, new.offset);
         let kept = self.stream_of(&self.queues[&id]).partition(partition);
         let row = PositionRow {
             offset,
-            metadata: metadata.to_owned(),
+            metadata: new.metadata.clone(),
+            epoch: new.epoch,
+            committed_at,
             cut_from: offset.max(kept.start),
         };
         self.use_queue(id);
@@ -127,8 +130,13 @@ impl Model {
             .first_unread(queue)
             .map_or(self.stream(stream).end, |m| m.offset);
         for partition in 0..self.queues[&stream].partition_count() {
-            let to = self.stream(stream).in_partition(partition, offset);
-            let passed = self.move_position(id, partition, to, "");
+            let new = NewPosition {
+                partition,
+                offset: self.stream(stream).in_partition(partition, offset),
+                metadata: String::new(),
+                epoch: None,
+            };
+            let passed = self.move_position(id, &new, 0);
             self.queue_mut(id).tally.skipped += passed;
         }
         let after = self.queues[&id].tally;

@@ -149,8 +149,21 @@ impl Model {
         Ok(Outcome::Done)
     }
 
+    /// Refuses a name that no queue, stream or group may have.
+    pub(super) fn check_queue_name(
+        &self,
+        field: &'static str,
+        name: &str,
+    ) -> Result<(), Rejection> {
+        let is_free = self.version >= 5 && !ticketrail_core::is_reserved(name);
+        match name.strip_prefix("tr.").filter(|_| is_free) {
+            Some(rest) => check_name(field, &format!("tr-{rest}")),
+            None => check_name(field, name),
+        }
+    }
+
     pub(super) fn create_queue(&mut self, c: &CreateQueue) -> Answer {
-        check_name("queue", &c.queue)?;
+        self.check_queue_name("queue", &c.queue)?;
         if c.settings.kind == QueueKind::Stream && self.version < 3 {
             return Err(invalid("settings.kind"));
         }
@@ -349,6 +362,9 @@ impl Model {
         for session in self.sessions_on(id) {
             self.tell_lost(session);
             self.forget_session(session, SessionEnd::QueueDeleted);
+        }
+        if self.version >= 5 && self.queues[&id].settings.kind == QueueKind::Stream {
+            self.sequence_losses.stream_deleted_at = Some(self.wall_now);
         }
         let Queue {
             namespace, name, ..

@@ -71,6 +71,7 @@ pub struct Model {
     pub(super) memberships: BTreeMap<GroupName, Membership>,
     /// What partitions remember of their producers.
     pub(super) sequences: BTreeMap<SequenceKey, SequenceRow>,
+    pub(super) sequence_losses: ticketrail_core::SequenceLosses,
     /// The result or traceback of the settlement that is being applied.
     pub(super) output: Option<Output>,
     /// During a `Settle`: the cut messages that their groups drop after it. Until then, a late settlement still finds them.

@@ -14,7 +14,7 @@ const GUARANTEES: &str = "tests/guarantees.md";
 const LIMITS_PAGE: &str = "docs/limits.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 /// Where the limits are.
-const LIMITS: [&str; 7] = [
+const LIMITS: [&str; 8] = [
     "crates/broker/src/input/limits.rs",
     "crates/core/src/data/limits.rs",
     "crates/gateway/src/limits.rs",
@@ -22,6 +22,7 @@ const LIMITS: [&str; 7] = [
     "crates/server/src/limits.rs",
     "crates/redis/src/limits.rs",
     "crates/sqs/src/limits.rs",
+    "crates/kafka/src/limits.rs",
 ];
 /// Where tests are.
 const TESTED: [&str; 3] = ["crates", "tests", "jepsen-like"];

@@ -179,6 +179,14 @@ pub(crate) fn new_name(text: &str, field: &str) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Like [`new_name`], for a name that a program brings from another broker. Only the names that we use are refused.
+pub(crate) fn foreign_name(text: &str, field: &str) -> Result<(), Problem> {
+    match ticketrail_core::is_reserved(text) {
+        true => new_name(text, field),
+        false => name(text, field),
+    }
+}
+
 /// Checks a request's namespace. Empty is allowed, and means the default namespace.
 pub(crate) fn namespace(text: &str) -> Result<(), Problem> {
     if text.is_empty() {

@@ -22,7 +22,9 @@ pub const HEADER_VALUE_BYTES_MAX: usize = 4 << 10;
 pub const HEADERS_BYTES_MAX: usize = 32 << 10;
 /// The headers of one record in a batch.
 pub const RECORD_HEADERS_MAX: u32 = 10_000;
-/// How many times its size a record batch may unpack to, beyond what its stream accepts uncompressed.
+/// The largest record, and the largest batch as it is sent. The libraries of all releases take an answer with a message of this size.
+pub const RECORD_BYTES_MAX: usize = 16 << 20;
+/// How many times its size a record batch may unpack to, beyond [`RECORD_BYTES_MAX`].
 pub const UNPACKED_RATIO_MAX: usize = 256;
 /// The longest `tracestate` that is passed on; W3C asks for at least this.
 pub const TRACESTATE_BYTES_MAX: usize = 512;

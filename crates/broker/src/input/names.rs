@@ -105,6 +105,15 @@ impl<'a> Name<'a> {
         check::new_name(name, "name").map(|()| Self { namespace, name })
     }
 
+    /// Like [`Self::to_create`], for a queue, a stream or a group of another broker's client, which knows nothing of our prefix.
+    ///
+    /// # Errors
+    /// A name is invalid, or [one that we use](ticketrail_core::is_reserved).
+    pub fn foreign(namespace: &'a str, name: &'a str) -> Result<Self, Problem> {
+        let Namespace(namespace) = Namespace::new(namespace)?;
+        check::foreign_name(name, "name").map(|()| Self { namespace, name })
+    }
+
     pub(crate) fn parts(self) -> (&'a str, &'a str) {
         (self.namespace, self.name)
     }

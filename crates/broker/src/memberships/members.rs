@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_core::command::{JoinGroup, LeaveGroup, RenewMember, SyncGroup};
-use ticketrail_core::limits::LEASE_STEP_MS_MAX;
+use ticketrail_core::limits::{LEASE_STEP_MS_MAX, QUEUES_MAX};
 use ticketrail_core::{
     Command, GroupName, GroupPhase, MemberProfile, MemberRef, MemberRefusal, MemberRow,
     MembershipRow, Outcome, Rejection, Right, State, join_group,
@@ -63,7 +63,7 @@ impl AuthorizedBroker {
     /// A member may become the leader, and then decides for all. So it needs `consume` on the streams of the others, too.
     ///
     /// # Errors
-    /// A right is missing; a stream's group of this name leases; the rejections of [`JoinGroup`]; no leader by `deadline`.
+    /// A right is missing; a stream's group of this name leases, or there is no room for it; the rejections of [`JoinGroup`]; no leader by `deadline`.
     pub async fn join(
         &self,
         group: &GroupName,
@@ -80,7 +80,8 @@ impl AuthorizedBroker {
             self.check_not_foreign(Right::Consume, group)?;
         }
         self.replica()
-            .with_state(|state| check_no_leases(state, group, &profile.streams))?;
+            .with_state(|state| check_can_commit(state, group, &profile.streams))
+            .map_err(|rejection| Problem::from(&rejection))?;
         let command = Command::JoinGroup(JoinGroup {
             group: group.clone(),
             member: id.clone(),
@@ -287,17 +288,36 @@ fn session_ms(profile: &MemberProfile) -> u32 {
     timeout_ms.saturating_add(timeout_ms.saturating_sub(EXACT_SESSION_MS_MAX) / 4)
 }
 
-/// Refuses a member that could read but never commit.
-fn check_no_leases(state: &State, group: &GroupName, streams: &[String]) -> Result<(), Problem> {
-    let leases = |stream: &&String| {
-        let found = state.find_queue(&group.namespace, &join_group(stream, &group.name));
-        found.is_ok_and(|id| state.positions(id).next().is_none())
-    };
-    streams.iter().find(leases).map_or(Ok(()), |stream| {
-        Err(Problem::from(&Rejection::WrongGroupType {
-            stream: stream.clone(),
-            group: group.name.clone(),
-            has_positions: false,
-        }))
-    })
+/// Refuses a member that could read but never commit. Clients report a refused join, but hardly a refused commit.
+fn check_can_commit(state: &State, group: &GroupName, streams: &[String]) -> Result<(), Rejection> {
+    let (namespace, mut missing) = (&group.namespace, 0);
+    for stream in streams {
+        match state.find_queue(namespace, &join_group(stream, &group.name)) {
+            Ok(id) if state.positions(id).next().is_none() => {
+                return Err(Rejection::WrongGroupType {
+                    stream: stream.clone(),
+                    group: group.name.clone(),
+                    has_positions: false,
+                });
+            }
+            Ok(_) => {}
+            Err(_) => missing += usize::from(state.find_stream_id(namespace, stream).is_ok()),
+        }
+    }
+    let (quota, used) = state.quota(namespace).unwrap_or_default();
+    match missing {
+        0 => Ok(()),
+        _ if state.queue_count() + missing > QUEUES_MAX => Err(Rejection::TooMany {
+            what: "queues",
+            limit: QUEUES_MAX as u64,
+        }),
+        _ if quota.max_queues > 0 && used.queues + missing as u64 > quota.max_queues => {
+            Err(Rejection::QuotaExceeded {
+                namespace: namespace.clone(),
+                quota: "max_queues",
+                limit: quota.max_queues,
+            })
+        }
+        _ => Ok(()),
+    }
 }

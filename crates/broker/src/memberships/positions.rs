@@ -1,8 +1,9 @@
 //! Commits and deletes a group's positions. [`CommitPositions`] has the rules.
 
-use ticketrail_core::command::{CommitPositions, DeletePositions, NewPosition};
+use ticketrail_core::command::{CommitPositions, DeletePositions, LeaveGroup, NewPosition};
+use ticketrail_core::version::RESTORE_EPOCHS;
 use ticketrail_core::{Command, Right, State, join_group};
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::GroupError;
@@ -44,6 +45,9 @@ impl AuthorizedBroker {
             self.renew_if_overdue(&commit.group, member, deadline)
                 .await?;
         }
+        if self.log().state_version() < RESTORE_EPOCHS {
+            commit.positions.iter_mut().for_each(|new| new.epoch = None);
+        }
         let look = |state: &State| {
             let stream = state.find_stream_id(&commit.group.namespace, &commit.stream);
             (
@@ -62,10 +66,32 @@ impl AuthorizedBroker {
         }
         commit.positions.retain(|new| new.partition < partitions);
         if !is_stored && !commit.positions.is_empty() {
-            self.submit_for_group(Command::CommitPositions(commit), Urgency::Now, deadline)
-                .await?;
+            self.submit_commit(commit, deadline).await?;
         }
         Ok(partitions)
+    }
+
+    /// A member that can never commit is removed, so that its next join is refused and its program is told.
+    async fn submit_commit(
+        &self,
+        commit: CommitPositions,
+        deadline: Instant,
+    ) -> Result<(), GroupError> {
+        let leave = commit.member.as_ref().map(|member| LeaveGroup {
+            group: commit.group.clone(),
+            member: member.id.clone(),
+        });
+        let submit = |command| self.submit_for_group(command, Urgency::Now, deadline);
+        let answer = submit(Command::CommitPositions(commit)).await;
+        if let (Err(GroupError::Problem(problem)), Some(leave)) = (&answer, leave)
+            && matches!(
+                problem.reason(),
+                Reason::QuotaExceeded | Reason::TooManyQueues | Reason::WrongGroupType
+            )
+        {
+            submit(Command::LeaveGroup(leave)).await?;
+        }
+        answer.map(drop)
     }
 
     /// Removes positions.
@@ -98,9 +124,9 @@ fn changes_nothing(state: &State, commit: &CommitPositions) -> bool {
         return false;
     };
     let is_same = |new: &NewPosition| {
-        state
-            .position(id, new.partition)
-            .is_some_and(|old| (old.offset, &old.metadata) == (new.offset, &new.metadata))
+        state.position(id, new.partition).is_some_and(|old| {
+            (old.offset, &old.metadata, old.epoch) == (new.offset, &new.metadata, new.epoch)
+        })
     };
     commit.positions.iter().all(is_same)
         && state.check_commit(&commit.group, commit.member.as_ref()).is_ok()

@@ -8,8 +8,8 @@ use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
     ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
     LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, RELEASE_0_4_0,
-    RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
-    TRANSACTIONS, USERS,
+    RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS,
+    TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -111,8 +111,10 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::RenewMember(RenewMember { group: _, member: _, session_ms: _ })
         | Command::LeaveGroup(LeaveGroup { group: _, member: _ })
         | Command::DeleteMembership(DeleteMembership { group: _ })
-        | Command::CommitPositions(CommitPositions { group: _, member: _, stream: _, positions: _, idle_expiry_ms: _, connected_at: _ })
         | Command::DeletePositions(DeletePositions { group: _, stream: _, partitions: _ }) => OVER_KAFKA,
+        Command::CommitPositions(CommitPositions { group: _, member: _, stream: _, positions, idle_expiry_ms: _, connected_at: _ }) => {
+            OVER_KAFKA.and(each(positions, |NewPosition { partition: _, offset: _, metadata: _, epoch }| since(RESTORE_EPOCHS, "a position's leader epoch").when(epoch.is_some())))
+        }
 
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })

@@ -38,6 +38,7 @@ pub(super) struct Assembly<'a> {
     bodies: &'a Bodies,
     until: Instant,
     fixed_rate: Option<u64>,
+    leader_epoch: i32,
     /// The entry that was read last, with its index.
     last: Option<(u64, Entry)>,
     read_bytes: usize,
@@ -85,6 +86,7 @@ impl<'a> Assembly<'a> {
             bodies: broker.broker().delivered(),
             until,
             fixed_rate: admission.config().backlog_bytes_per_second,
+            leader_epoch: request.leader_epoch,
             last: None,
             read_bytes: 0,
             bytes: 0,
@@ -156,9 +158,10 @@ impl<'a> Assembly<'a> {
         &Planned { stream, run, .. }: &Planned,
         to: &mut Partition,
     ) -> Result<bool, NotRead> {
+        let epoch = self.leader_epoch;
         let Some(body) = run.body else {
             to.writer
-                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out))
+                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out).in_epoch(epoch))
                 .skip(run.count);
             return Ok(true);
         };
@@ -171,7 +174,7 @@ impl<'a> Assembly<'a> {
             }
             let entry = self.entry(body, true).await?;
             let (_, batch) = entry.messages.batch(place).ok_or_else(missing)?;
-            batch.write_at(run.offset - u64::from(body.item), &mut to.out);
+            batch.write_at(run.offset - u64::from(body.item), epoch, &mut to.out);
             let bytes = batch.bytes().len();
             self.note_added(
                 to,
@@ -190,7 +193,7 @@ impl<'a> Assembly<'a> {
             let (before, len_max) = (to.out.len(), self.len_max(to));
             let writer = to
                 .writer
-                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out));
+                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out).in_epoch(epoch));
             if !writer.push(&message, run.published_at.0 as i64, len_max, &mut to.out) {
                 return Ok(false);
             }
@@ -248,14 +251,20 @@ impl<'a> Assembly<'a> {
 }
 
 impl Partition {
+    /// Ends the batch before a record, which takes a consumer past any gap.
     fn end_batch(&mut self) {
-        if let Some(writer) = self.writer.take() {
+        if let Some(mut writer) = self.writer.take() {
+            writer.drop_gap();
             writer.finish(None, &mut self.out);
         }
     }
 
     fn finish(mut self) -> Result<Bytes, Problem> {
-        self.end_batch();
+        if self.is_closed {
+            self.end_batch();
+        } else if let Some(writer) = self.writer {
+            writer.finish(None, &mut self.out);
+        }
         self.error.map_or(Ok(self.out.into()), Err)
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use ticketrail_core::{PartitionView, QueueId, Right, State};
+use ticketrail_core::{PartitionRun, PartitionView, QueueId, Right, State};
 use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, sleep_until};
 
@@ -24,6 +24,8 @@ use crate::overload::{Bound, Share};
 
 /// The batches and publishes that one answer reads, unless it has more partitions.
 const RUNS_MAX: usize = 4_096;
+/// How often a partition is asked for that many more, while all are deleted.
+const GAP_PAGES_MAX: usize = 16;
 /// How often a fetch that has some records looks whether it has `bytes_min`.
 const RECOUNT_EVERY: Duration = Duration::from_millis(5);
 
@@ -38,6 +40,10 @@ pub struct Fetch<'a> {
     pub bytes_max: usize,
     /// How long it waits.
     pub wait: Duration,
+    /// Whether the client skips a transaction's marker, which takes it past the deleted records at a partition's end.
+    pub skips_markers: bool,
+    /// What the batches tell as their leader epoch.
+    pub leader_epoch: i32,
 }
 
 /// Where a fetch reads one partition.
@@ -205,20 +211,32 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
         let part = from
             .bytes_max
             .min(bytes_max.saturating_sub(bytes) / (count - before));
-        let mut runs = state.partition_runs(
-            stream,
-            from.partition.partition,
-            from.offset,
-            part as u64,
-            RUNS_MAX.div_ceil(count),
-        );
-        plan.is_enough |= runs
-            .last()
-            .is_some_and(|last| last.offset + u64::from(last.count) < view.end);
-        bytes += runs.iter().map(|run| run.bytes as usize).sum::<usize>();
+        let (partition, runs_max) = (from.partition.partition, RUNS_MAX.div_ceil(count));
+        let page = |at, max| state.partition_runs(stream, partition, at, part as u64, max);
+        let mut runs = page(from.offset, runs_max);
+        for _ in 0..GAP_PAGES_MAX {
+            match runs.last().map(end_of).filter(|end| *end < view.end) {
+                Some(end) if runs.iter().all(is_deleted) => runs = page(end, RUNS_MAX),
+                _ => break,
+            }
+        }
+        let first_kept = runs.iter().position(|run| !is_deleted(run));
+        runs.drain(..first_kept.unwrap_or(0));
+        let has_more = runs.last().is_some_and(|last| end_of(last) < view.end);
+        // Some clients take a marker for a record. So a gap gets one only where no record can take the consumer past it.
+        let needs_marker = match has_more {
+            true => first_kept.is_none(),
+            false => request.skips_markers && runs.last().is_some_and(is_deleted),
+        };
+        plan.is_enough |= has_more || needs_marker;
+        let kept = runs.iter().filter(|run| !is_deleted(run));
+        bytes += kept.map(|run| run.bytes as usize).sum::<usize>();
         // The answer is filled in the order of the log, so an excess would always be cut from the partition with the newest records.
         let is_full = bytes >= bytes_max;
         if bytes > bytes_max && plan.runs.len() + runs.len() > 1 {
+            runs.pop();
+        }
+        while !needs_marker && runs.last().is_some_and(is_deleted) {
             runs.pop();
         }
         plan.runs
@@ -228,4 +246,12 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
         }
     }
     plan.is_enough |= bytes >= request.bytes_min.min(bytes_max.max(1));
+}
+
+fn end_of(run: &PartitionRun) -> u64 {
+    run.offset + u64::from(run.count)
+}
+
+fn is_deleted(run: &PartitionRun) -> bool {
+    run.body.is_none()
 }

@@ -1,19 +1,22 @@
 //! Record batches in the partitions of streams, as Kafka's clients write and read them. Any node serves each call.
 //!
 //! `produce` stores batches. `fetch` chooses what an answer gets, and `assemble` reads it. `offsets` finds and trims offsets. `keys` is the
-//! leader's work for the groups that lease such records.
+//! leader's work for the groups that lease such records. `refusals` remembers the topics that must not be created by their first use.
 
 mod assemble;
 mod fetch;
 pub(crate) mod keys;
 mod offsets;
 mod produce;
+mod refusals;
 
+use ticketrail_core::version::RESTORE_EPOCHS;
 use ticketrail_core::{Offset, PartitionView, QueueId, Rejection, State};
 
 pub use self::fetch::{Fetch, FetchFrom, Fetched, PartitionRecords};
 pub use self::offsets::{FoundOffset, OffsetQuery, Offsets};
 pub use self::produce::{BatchPublisher, BatchRefusal, BatchRules, SentBatch};
+use crate::broker::AuthorizedBroker;
 
 /// A partition of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,6 +42,17 @@ impl PartitionRef<'_> {
             partition,
         };
         Ok((id, state.partition(id, partition).ok_or_else(missing)?))
+    }
+}
+
+impl AuthorizedBroker {
+    /// The leader epoch of all partitions, which only a restore raises. It is -1 during an upgrade, since older nodes tell none.
+    #[must_use]
+    pub fn leader_epoch(&self) -> i32 {
+        self.replica().with_state(|state| match state.epoch() {
+            0 if state.version() < RESTORE_EPOCHS => -1,
+            epoch => epoch.cast_signed(),
+        })
     }
 }
 

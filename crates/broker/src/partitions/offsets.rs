@@ -1,6 +1,7 @@
 //! Finds offsets in partitions, also by the producers' times, and trims partitions.
 
-use ticketrail_core::command::TrimPartitions;
+use ticketrail_core::command::{DeleteFromStream, TrimPartitions};
+use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{BodyRef, Command, PartitionRun, QueueId, Rejection, Right, State};
 use ticketrail_proto::batch::{Records, UNPACKED_BYTES_MAX};
 use ticketrail_proto::error::Problem;
@@ -85,6 +86,24 @@ impl Offsets<'_> {
         found.map_err(NotRead::into_problem)
     }
 
+    /// The newest leader epoch up to `epoch`, and the offset at which it ended; `None` if `epoch` has not begun.
+    ///
+    /// # Errors
+    /// The caller may not watch the stream; no such partition.
+    pub fn end_of_epoch(
+        &self,
+        at: PartitionRef<'_>,
+        epoch: u32,
+    ) -> Result<Option<(u32, u64)>, Problem> {
+        self.broker
+            .caller()
+            .check(Right::Watch, Resource::name(at.namespace, at.stream))?;
+        self.broker.replica().with_state(|state| {
+            let (stream, _) = at.find(state).map_err(|missing| Problem::from(&missing))?;
+            Ok(state.end_of_epoch(stream, at.partition, epoch))
+        })
+    }
+
     /// Removes the records before an offset from partitions of one stream; `None` stands for a partition's end. Returns their new starts.
     ///
     /// # Errors
@@ -122,7 +141,7 @@ impl Offsets<'_> {
                 .replica()
                 .with_state(|state| resolve(state, start))
         });
-        let resolved = resolved
+        let resolved: Vec<_> = resolved
             .map(|start| start.map_err(|why: Rejection| Problem::from(&why)))
             .collect();
         if !trim.starts.is_empty() {
@@ -135,7 +154,45 @@ impl Offsets<'_> {
                 )
                 .await?;
         }
+        // An older node could not pass on a batch whose first records are deleted.
+        if self.broker.log().state_version() >= RELEASE_0_5_0 {
+            for (&(partition, _), start) in starts.iter().zip(&resolved) {
+                let at = PartitionRef {
+                    namespace,
+                    stream,
+                    partition,
+                };
+                if start.is_ok() {
+                    self.delete_trimmed(at).await?;
+                }
+            }
+        }
         Ok(resolved)
+    }
+
+    /// A stream keeps trimmed records while another partition has older ones. This hides them from its other readers. After an error, the
+    /// client's next try does the rest.
+    async fn delete_trimmed(&self, at: PartitionRef<'_>) -> Result<(), Problem> {
+        let step = |from| {
+            self.broker.replica().with_state(|state| {
+                let stream = state.find_stream_id(at.namespace, at.stream).ok()?;
+                state.trimmed_messages(stream, at.partition, from)
+            })
+        };
+        let mut from = 0;
+        while let Some((messages, next)) = step(from) {
+            if !messages.is_empty() {
+                let delete = Command::DeleteFromStream(DeleteFromStream {
+                    namespace: at.namespace.to_owned(),
+                    stream: at.stream.to_owned(),
+                    messages,
+                });
+                self.broker.log().submit(&delete, self.deadline).await?;
+            }
+            from = next;
+            tokio::task::consume_budget().await;
+        }
+        Ok(())
     }
 
     /// The state knows the greatest time of whole batches only. If the record with that time is gone, this bisects the times below it.

@@ -1,5 +1,7 @@
 //! Checks record batches, and stores them as they came, in the order in which they were sent.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use bytes::Bytes;
 use ticketrail_core::command::{BatchSequence, Produce};
 use ticketrail_core::limits::BATCH_RECORDS_MAX;
@@ -13,7 +15,9 @@ use super::PartitionRef;
 use crate::access::Resource;
 use crate::bodies::with_records;
 use crate::broker::AuthorizedBroker;
-use crate::input::limits::{HEADERS_BYTES_MAX, RECORD_HEADERS_MAX, UNPACKED_RATIO_MAX};
+use crate::input::limits::{
+    BODY_BYTES_DEFAULT, RECORD_BYTES_MAX, RECORD_HEADERS_MAX, UNPACKED_RATIO_MAX,
+};
 use crate::log::submit::{stopped, unexpected};
 use crate::publishing::pipeline::Pipeline;
 
@@ -24,6 +28,19 @@ pub struct BatchRules {
     pub bytes_max: usize,
     /// Whether the time of arrival replaces the producer's times.
     pub has_log_append_time: bool,
+    /// How far a producer's time may be behind this node's clock.
+    pub past_ms_max: i64,
+    /// How far it may be ahead.
+    pub future_ms_max: i64,
+}
+
+impl BatchRules {
+    /// A time in the batch that is out of bounds.
+    fn wrong_time(self, batch: &Summary, now_ms: i64) -> Option<i64> {
+        let (oldest, newest) = batch.times_ms.filter(|_| !self.has_log_append_time)?;
+        let old = (now_ms.saturating_sub(oldest) > self.past_ms_max).then_some(oldest);
+        old.or((newest.saturating_sub(now_ms) > self.future_ms_max).then_some(newest))
+    }
 }
 
 /// Why a batch is not stored.
@@ -44,6 +61,11 @@ pub enum BatchRefusal {
         /// What to do.
         remedy: &'static str,
     },
+    /// A record has this time, which is too far from the node's.
+    #[error(
+        "a record's time {0} is beyond the topic's `message.timestamp.before.max.ms` or `message.timestamp.after.max.ms`; check the producer's clock"
+    )]
+    Time(i64),
     /// The cause is not in the batch.
     #[error(transparent)]
     Problem(#[from] Problem),
@@ -69,16 +91,23 @@ pub struct BatchPublisher(Option<Pipeline>);
 #[derive(Default)]
 struct Summary {
     max_time_ms: Option<i64>,
+    /// The least and the greatest time of the records that have one.
+    times_ms: Option<(i64, i64)>,
     has_keys: bool,
     record_bytes: usize,
     headers: u32,
 }
 
 impl AuthorizedBroker {
-    /// A random id for an idempotent producer of batches. Nothing is stored until its first batch.
+    /// An id for an idempotent producer of batches, made of the time, the node and a count. Nothing is stored until its first batch.
     #[must_use]
     pub fn new_producer_id(&self) -> i64 {
-        self.broker().random() as i64 & i64::MAX
+        const COUNTS: u64 = 1 << 11;
+        const NODES: u64 = (1 << BatchSequence::SERIAL_BITS) / COUNTS;
+        static ISSUED: AtomicU64 = AtomicU64::new(0);
+        let count = ISSUED.fetch_add(1, Ordering::Relaxed) % COUNTS;
+        let serial = self.log().node().0 % NODES * COUNTS + count;
+        (self.log().wall_now().0 << BatchSequence::SERIAL_BITS | serial).cast_signed() & i64::MAX
     }
 }
 
@@ -103,14 +132,14 @@ impl BatchPublisher {
             to.find(state)
                 .map(|(id, view)| (rules(&state.labels(&LabelsOf::Queue(id))), view))
         };
-        let (rules, view) = match broker.replica().with_state(look) {
+        // A refusal must not come from a state that lags.
+        let current = || async move {
+            let found = broker.broker().read(deadline, look).await?;
+            found.map_err(|missing| Problem::from(&missing))
+        };
+        let (mut rules, view) = match broker.replica().with_state(look) {
             Ok((rules, view)) if batch.len() <= rules.bytes_max => (rules, view),
-            // A refusal must not come from a state that lags.
-            _ => broker
-                .broker()
-                .read(deadline, look)
-                .await?
-                .map_err(|missing| Problem::from(&missing))?,
+            _ => current().await?,
         };
         at_most(
             "the size of the batch",
@@ -120,10 +149,15 @@ impl BatchPublisher {
         )?;
         let mut batch = Batch::new(batch)?;
         let producer = batch.check()?;
-        let summary = check_records(broker, &batch, rules).await?;
-        let append_time_ms = rules
-            .has_log_append_time
-            .then(|| broker.log().wall_now().0 as i64);
+        let summary = check_records(broker, &batch).await?;
+        let now_ms = broker.log().wall_now().0 as i64;
+        if rules.wrong_time(&summary, now_ms).is_some() {
+            rules = current().await?.0;
+        }
+        if let Some(time_ms) = rules.wrong_time(&summary, now_ms) {
+            return Err(BatchRefusal::Time(time_ms));
+        }
+        let append_time_ms = rules.has_log_append_time.then_some(now_ms);
         if let Some(time_ms) = append_time_ms {
             batch = batch.with_append_time(time_ms);
         }
@@ -165,30 +199,31 @@ impl BatchPublisher {
 }
 
 /// Walks through all records, since the state trusts their count, and every consumer must be able to read them.
-async fn check_records(
-    broker: &AuthorizedBroker,
-    batch: &Batch,
-    rules: BatchRules,
-) -> Result<Summary, BatchRefusal> {
-    let unpacked_max = rules
-        .bytes_max
-        .max(batch.bytes().len() * UNPACKED_RATIO_MAX)
-        .min(UNPACKED_BYTES_MAX);
-    let summary = with_records(broker.replica(), batch, unpacked_max, summarize)
-        .await
-        .ok_or_else(stopped)??;
+async fn check_records(broker: &AuthorizedBroker, batch: &Batch) -> Result<Summary, BatchRefusal> {
+    let usual_max =
+        (batch.bytes().len() * UNPACKED_RATIO_MAX).clamp(BODY_BYTES_DEFAULT, UNPACKED_BYTES_MAX);
+    let summary = with_records(broker.replica(), batch, usual_max, summarize).await;
+    let summary = match summary.ok_or_else(stopped)? {
+        // So high a ratio takes the whole budget for unpacking, or many small batches could fill the memory.
+        Err(BatchError::TooLarge(_)) if usual_max < RECORD_BYTES_MAX => {
+            let batch = batch.clone();
+            let read = move || summarize(&batch.unpack(RECORD_BYTES_MAX)?);
+            let alone = broker.replica().unpack(UNPACKED_BYTES_MAX, read);
+            alone.await.map_err(|_| stopped())??
+        }
+        summary => summary?,
+    };
     at_most(
         "the number of records in the batch",
         batch.count() as usize,
         BATCH_RECORDS_MAX as usize,
         "lower the producer's `batch.size`",
     )?;
-    let record_max = broker.admission().config().body_bytes_max + HEADERS_BYTES_MAX;
     at_most(
         "the size of a record",
         summary.record_bytes,
-        record_max,
-        "raise `limits.body_bytes_max` on the nodes",
+        RECORD_BYTES_MAX,
+        "split it, or store it elsewhere and send a reference",
     )?;
     at_most(
         "the number of a record's headers",
@@ -203,6 +238,10 @@ fn summarize(records: &Records) -> Result<Summary, BatchError> {
     let mut all = Summary::default();
     records.each(|record| {
         all.max_time_ms = all.max_time_ms.max(Some(record.time_ms));
+        if record.time_ms != -1 {
+            let (oldest, newest) = all.times_ms.unwrap_or((i64::MAX, i64::MIN));
+            all.times_ms = Some((oldest.min(record.time_ms), newest.max(record.time_ms)));
+        }
         all.has_keys |= record.key.is_some_and(|key| !key.is_empty());
         all.record_bytes = all.record_bytes.max(record.bytes);
         all.headers = all.headers.max(record.header_count);

@@ -16,9 +16,10 @@ pub(super) fn add_positions(state: &State, id: QueueId, group: &mut v1::Group) {
     let positions = (0..).map_while(|partition| {
         let offset = state.position(id, partition).map(|row| row.offset);
         let PartitionView { start, end } = state.partition(stream, partition)?;
+        // A client takes a negative offset for none.
         Some(v1::PartitionPosition {
             partition,
-            offset: offset.map_or(-1, u64::cast_signed),
+            offset: offset.map_or(-1, |it| it.cast_signed().max(-1)),
             first_offset: start,
             end_offset: end,
             lag: end.saturating_sub(offset.unwrap_or(end).max(start)),

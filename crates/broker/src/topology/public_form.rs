@@ -6,7 +6,7 @@ use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::{public, v1};
 
 use super::changes::{Changed, Subject, TopologyChange};
-use crate::input::check::new_name;
+use crate::input::check::{foreign_name, new_name};
 use crate::input::limits::TOPOLOGY_BYTES_MAX;
 use crate::input::names::QueueName;
 use crate::input::queue_settings;
@@ -39,7 +39,12 @@ impl Valid<DeclaredTopology> {
         let own = problems.checked(Valid::labels(&wire.labels, "topology.labels"));
         labelled(Subject::Namespace, own.unwrap_or_else(Valid::no_labels));
         for (place, queue) in wire.queues.into_iter().enumerate() {
-            let checked = new_name(&queue.name, "name");
+            // An exported file must apply, also with a stream that a Kafka client has named.
+            let kind = queue.settings.as_ref().map(v1::QueueSettings::kind);
+            let checked = match kind {
+                Some(v1::QueueKind::Stream) => foreign_name(&queue.name, "name"),
+                _ => new_name(&queue.name, "name"),
+            };
             let checked = checked.and_then(|()| queue_settings::of_queue(queue.settings.as_ref()));
             let checked = checked.and_then(|it| Ok((it, Valid::labels(&queue.labels, "labels")?)));
             let checked = checked.map_err(|problem| problem.inside(&at("queues", place)));

@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::{Answer, check_name};
+use super::Answer;
 use crate::command::CreateGroup;
 use crate::data::group_name::join_group;
 use crate::data::id::QueueId;
@@ -15,8 +15,8 @@ use crate::state::State;
 
 impl State {
     pub(super) fn create_group(&mut self, command: &CreateGroup) -> Answer {
-        check_name("stream", &command.stream)?;
-        check_name("group", &command.group)?;
+        self.check_queue_name("stream", &command.stream)?;
+        self.check_queue_name("group", &command.group)?;
         self.check_group_settings(&command.stream, &command.settings)?;
         let (stream, source) = self.find_stream(&command.namespace, &command.stream)?;
         let name = join_group(&command.stream, &command.group);

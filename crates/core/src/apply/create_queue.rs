@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 
-use super::{Answer, check_cap, check_name};
+use super::{Answer, check_cap};
 use crate::command::CreateQueue;
 use crate::data::id::{QueueId, SessionId};
 use crate::data::limits;
@@ -15,7 +15,7 @@ use crate::state::State;
 
 impl State {
     pub(super) fn create_queue(&mut self, command: &CreateQueue) -> Answer {
-        check_name("queue", &command.queue)?;
+        self.check_queue_name("queue", &command.queue)?;
         self.check_queue_settings(&command.settings)?;
         let mut settings = command.settings.clone();
         if !self.has(CAREFUL_DELIVERY) {

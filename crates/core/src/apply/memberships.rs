@@ -2,7 +2,7 @@
 
 use alloc::string::String;
 
-use super::{Answer, check, check_cap, check_client_name, check_name};
+use super::{Answer, check, check_cap, check_client_name};
 use crate::command::{DeleteMembership, JoinGroup, LeaveGroup, RenewMember, SyncGroup};
 use crate::context::memberships::Memberships;
 use crate::data::limits;
@@ -12,6 +12,7 @@ use crate::state::State;
 
 impl State {
     pub(super) fn join_group(&mut self, command: &JoinGroup) -> Answer {
+        self.check_queue_name("group", &command.group.name)?;
         check_fields(command)?;
         self.find_namespace(&command.group.namespace)?;
         let all = &mut self.context.memberships;
@@ -85,7 +86,6 @@ impl State {
 
 fn check_fields(command: &JoinGroup) -> Result<(), Rejection> {
     let profile = &command.profile;
-    check_name("group", &command.group.name)?;
     check_client_name("member", &command.member)?;
     profile
         .instance

@@ -68,7 +68,9 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::Position;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
+use crate::data::reserved::is_reserved;
 use crate::data::settings::DeadLetter;
+use crate::data::version::RELEASE_0_5_0;
 use crate::state::State;
 
 pub(crate) type Answer = Result<Outcome, Rejection>;
@@ -146,7 +148,7 @@ impl State {
             Command::RenewMember(command) => self.renew_member(command),
             Command::LeaveGroup(command) => self.leave_group(command),
             Command::DeleteMembership(command) => self.delete_membership(command),
-            Command::CommitPositions(command) => self.commit_positions(command),
+            Command::CommitPositions(command) => self.commit_positions(at.index, command),
             Command::DeletePositions(command) => self.delete_positions(command),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
@@ -161,6 +163,15 @@ impl State {
             Command::SetQuota(command) => self.set_quota(command),
             Command::Note => Ok(Outcome::Done),
         }
+    }
+
+    /// Checks the name of a queue, a stream or a group.
+    fn check_queue_name(&self, field: &'static str, name: &str) -> Result<(), Rejection> {
+        let is_free = self.has(RELEASE_0_5_0) && !is_reserved(name);
+        check_name(field, name).or_else(|refusal| match is_free {
+            true => check_client_name(field, name).map_err(|_| refusal),
+            false => Err(refusal),
+        })
     }
 }
 

@@ -37,8 +37,10 @@ impl State {
                 claim,
             )
         });
+        let now = self.context.wall_now;
+        let created_at = self.queues.get(&stream).and_then(|it| it.created_at);
         if let Some((key, claim)) = claim
-            && let Some(offset) = self.sequences.check(key, &claim, count)?
+            && let Some(offset) = self.sequences.check(key, &claim, count, created_at, now)?
         {
             return Ok(Outcome::Produced {
                 offset,
@@ -46,7 +48,6 @@ impl State {
             });
         }
         self.check_byte_quota(&command.namespace, bytes)?;
-        let now = self.context.wall_now;
         let run = Run {
             count,
             first_message_id: self.take_ids(count),
@@ -63,7 +64,8 @@ impl State {
                 count,
                 offset,
             };
-            self.sequences.remember(key, claim.epoch, batch, now);
+            self.sequences
+                .remember(key, claim.epoch, batch, &self.context);
         }
         Ok(Outcome::Produced {
             offset,

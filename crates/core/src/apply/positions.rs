@@ -1,6 +1,6 @@
 //! `CommitPositions`, `DeletePositions`, and the seek of a group with positions. The tests are in `stories/positions.rs`.
 
-use super::{Answer, check, check_cap, check_name, check_places};
+use super::{Answer, check, check_cap, check_places};
 use crate::command::{CommitPositions, DeletePositions, NewPosition};
 use crate::context::positions::position_bytes;
 use crate::data::group_name::join_group;
@@ -10,12 +10,13 @@ use crate::data::membership::MemberRefusal;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Counters, CursorRow};
 use crate::data::settings::QueueSettings;
+use crate::data::version::RELEASE_0_5_0;
 use crate::state::State;
 
 impl State {
-    pub(super) fn commit_positions(&mut self, command: &CommitPositions) -> Answer {
+    pub(super) fn commit_positions(&mut self, index: u64, command: &CommitPositions) -> Answer {
         let (group, positions) = (&command.group, &command.positions);
-        check_name("group", &group.name)?;
+        self.check_queue_name("group", &group.name)?;
         check_places("positions", positions.len())?;
         let is_short = |new: &NewPosition| new.metadata.len() <= POSITION_METADATA_BYTES_MAX;
         check(
@@ -51,7 +52,8 @@ impl State {
                 self.add_group(&group.namespace, &name, settings, cursor, source)?
             }
         };
-        self.set_positions(id, positions, |counters| &mut counters.acknowledged);
+        let index = if self.has(RELEASE_0_5_0) { index } else { 0 };
+        self.set_positions(id, positions, index, |counters| &mut counters.acknowledged);
         if let Some(member) = &command.member {
             self.context
                 .memberships
@@ -86,21 +88,24 @@ impl State {
         let partitions = self.partition_count(self.context.messages[queue.source].owner);
         let positions = queue.positions_at(to, partitions, &self.context);
         self.check_room_for(id, &positions)?;
-        self.set_positions(id, &positions, |counters| &mut counters.skipped);
+        self.set_positions(id, &positions, 0, |counters| &mut counters.skipped);
         Ok(())
     }
 
-    /// Whether a commit might undo a later one of its member.
+    /// Whether a commit might undo one that was sent later.
     fn is_overtaken(&self, id: QueueId, commit: &CommitPositions) -> bool {
-        let goes_back = |new: &NewPosition| {
+        let mut undone = commit.positions.iter().filter_map(|new| {
             self.position(id, new.partition)
-                .is_some_and(|old| new.offset < old.offset)
-        };
+                .filter(|old| new.offset < old.offset)
+        });
         let all = &self.context.memberships;
-        commit.positions.iter().any(goes_back)
-            && commit.member.iter().any(|member| {
-                all.has_newer_connection(&commit.group, &member.id, commit.connected_at)
-            })
+        match &commit.member {
+            Some(member) => {
+                undone.next().is_some()
+                    && all.has_newer_connection(&commit.group, &member.id, commit.connected_at)
+            }
+            None => undone.any(|old| old.committed_at > commit.connected_at),
+        }
     }
 
     /// `counter` chooses what the passed messages count as.
@@ -108,11 +113,12 @@ impl State {
         &mut self,
         id: QueueId,
         positions: &[NewPosition],
+        committed_at: u64,
         counter: fn(&mut Counters) -> &mut u64,
     ) {
         if let Some((queue, context)) = self.change(id) {
             for new in positions {
-                let passed = queue.set_position(new.partition, Some(new), context);
+                let passed = queue.set_position(new.partition, Some((new, committed_at)), context);
                 let counter = counter(&mut queue.counters);
                 *counter = counter.saturating_add(passed);
             }

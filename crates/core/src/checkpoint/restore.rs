@@ -294,7 +294,7 @@ impl Restoring {
         }
         let state = &mut self.state;
         set_meta(state, meta);
-        if state.users.rows.keys().any(|id| *id > meta.last_user) {
+        if state.users.rows.keys().any(|id| *id > state.users.last_id) {
             return Err(error("a user has an id that was not given out"));
         }
         for (id, row) in self.groups {
@@ -400,6 +400,8 @@ fn set_meta(state: &mut State, meta: MetaRow) {
     state.unroutable = meta.unroutable;
     state.requests.reprieve = meta.reprieve;
     state.users.last_id = meta.last_user;
+    state.ancestors = meta.ancestors;
+    state.sequences.losses = meta.sequence_losses;
 }
 
 fn put_queue(state: &mut State, id: QueueId, row: QueueRow) -> bool {

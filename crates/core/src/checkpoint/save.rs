@@ -253,6 +253,8 @@ impl State {
             unroutable: self.unroutable,
             reprieve: self.requests.reprieve,
             last_user: self.users.last_id,
+            ancestors: self.ancestors.clone(),
+            sequence_losses: self.sequences.losses,
         })
     }
 }

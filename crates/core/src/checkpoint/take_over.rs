@@ -5,16 +5,22 @@ use alloc::vec::Vec;
 
 use crate::apply::entry::Halt;
 use crate::context::timer::Timer;
+use crate::data::ancestor::Ancestor;
 use crate::data::event::SessionEnd;
-use crate::data::id::{JobId, NodeId, Offset, QueueId, SessionId};
+use crate::data::id::{JobId, NodeId, Offset, QueueId, SessionId, WallTime};
 use crate::data::job::JobState;
 use crate::data::{digest, limits};
 use crate::state::State;
+
+/// The beginning of 2025, from which [`State::date_epoch`] counts.
+const EPOCHS_FROM: WallTime = WallTime(1_735_689_600_000);
 
 impl State {
     /// Turns the state from another cluster's backup into the first state of `cluster_id`. Queues, messages, producers and clocks stay.
     ///
     /// * Node ids are free again, and sessions end.
+    /// * Groups lose their members, which must join again and so go back to the restored positions.
+    /// * A new epoch begins, and the other cluster becomes an [`Ancestor`].
     /// * Leases fail in the order of their deadlines, since this cluster refuses the old receipts.
     /// * Jobs are paused: they might move or delete the very messages that the backup is restored for.
     /// * Message ids skip far ahead of those that the other cluster may still give out.
@@ -26,9 +32,17 @@ impl State {
         let halt = |reason: &str| Halt {
             reason: String::from(reason),
         };
-        if self.bootstrap.is_none() {
+        let Some(ancestor) = self.cluster_id() else {
             return Err(halt("the state belongs to no cluster yet"));
-        }
+        };
+        // No new message may have the time of an old one, even if the new cluster's clock is behind.
+        self.context.wall_now = self.context.wall_now.plus_ms(1);
+        self.ancestors.push(Ancestor {
+            cluster_id: ancestor,
+            next_message_id: self.next_message_id,
+            until: self.context.wall_now,
+            next_epoch: self.epoch().saturating_add(1),
+        });
         self.context.hash_seed = hash_seed;
         self.bootstrap = Some((cluster_id, hash_seed));
         for half in [cluster_id as u64, (cluster_id >> 64) as u64] {
@@ -48,6 +62,7 @@ impl State {
             self.set_job_state(job, JobState::Paused);
         }
         self.end_all_leases();
+        self.remove_all_members();
         let sessions: Vec<SessionId> = self.context.sessions.keys().copied().collect();
         for session in sessions {
             self.end_session(session, SessionEnd::GraceOver, false);
@@ -57,6 +72,23 @@ impl State {
         self.context.events.clear();
         self.context.trace.clear();
         ended
+    }
+
+    /// Raises the epoch that [`Self::take_over`] has begun to the seconds since 2025. So it also exceeds the epochs of earlier restores
+    /// that the backup does not know of.
+    pub fn date_epoch(&mut self, now: WallTime) {
+        let seconds = i32::try_from(now.0.saturating_sub(EPOCHS_FROM.0) / 1_000);
+        if let (Some(last), Ok(seconds)) = (self.ancestors.last_mut(), seconds) {
+            last.next_epoch = last.next_epoch.max(seconds.unsigned_abs());
+        }
+    }
+
+    fn remove_all_members(&mut self) {
+        let all = &mut self.context.memberships;
+        for (group, id) in all.members.keys().cloned().collect::<Vec<_>>() {
+            all.leave(&group, &id, self.context.lease_now);
+        }
+        self.use_emptied_groups();
     }
 
     fn end_all_leases(&mut self) {
@@ -203,6 +235,8 @@ mod tests {
         let peeked = script.state.peek(queue, None, Offset(0), 9);
         let ids: vec::Vec<u64> = peeked.iter().map(|peeked| peeked.message_id.0).collect();
         assert_eq!(ids, vec![1, 2, 3 + limits::MESSAGE_ID_GAP]);
+        let is_new = |it: &Peeked| script.state.cluster_of_message(it.message_id) == Some(NEW);
+        assert!(peeked.iter().map(is_new).eq([false, false, true]));
     }
 
     #[test]

@@ -18,7 +18,7 @@ use crate::data::membership::{GroupName, MemberProfile, MemberRef};
 /// The checks, in order:
 ///
 /// * `InvalidName` for `group`, `member`, `instance` and `protocol_type`, unless they are 1 to 255 bytes without control characters. Like
-///   other names, the group's must not begin with `tr.`.
+///   other names, the group's must not be [reserved](crate::is_reserved).
 /// * `InvalidField` for `protocols`: there must be 1 to 16, with names of up to 255 bytes, in a profile of up to 1 MiB. `NamespaceNotFound`.
 /// * Unless it `is_new`, the member is looked up. A new one *replaces* the member with its instance name or else with its id, if there is one.
 ///   `Fenced` if those are two members.
@@ -124,7 +124,8 @@ pub struct DeleteMembership {
 /// * `InvalidName` for `group`; `InvalidField` for `positions` (1 to 10,000) and for `positions.metadata`.
 /// * The member is looked up, and gets `Rebalancing` while the group is `Syncing`. Without a member, the group must have none, else `Unknown`.
 /// * The stream and the partitions, as for [`super::Produce`].
-/// * `OldConnection` if the member has a newer connection, and any offset is below the stored position.
+/// * `OldConnection` if the member has a newer connection, and any offset is below the stored position. Without a member: if any offset is
+///   below a stored position whose [`crate::PositionRow::committed_at`] exceeds `connected_at`.
 /// * `TooMany` for `bytes of positions`, if they would grow beyond the limit.
 /// * `WrongGroupType` if the stream's group of this name leases. If there is none, the checks of [`super::CreateGroup`].
 ///
@@ -156,7 +157,7 @@ pub struct CommitPositions {
     pub positions: Vec<NewPosition>,
     /// The idle expiry that the stream's group gets if this command creates it.
     pub idle_expiry_ms: Option<u64>,
-    /// When the request's connection began.
+    /// When the request's connection began. Without a member: when its node received the request.
     pub connected_at: u64,
 }
 
@@ -169,6 +170,8 @@ pub struct NewPosition {
     pub offset: u64,
     /// The client's text, of up to [`crate::limits::POSITION_METADATA_BYTES_MAX`].
     pub metadata: String,
+    /// The [epoch](crate::State::epoch) in which the client says that it got there. Requires state version 5.
+    pub epoch: Option<u32>,
 }
 
 /// Removes a group's positions in partitions of one stream. Their lag counts as `skipped`. The stream's group is deleted with its last

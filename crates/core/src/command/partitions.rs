@@ -12,7 +12,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use crate::data::id::{KeyHash, Offset, QueueId, UserId};
+use crate::data::id::{KeyHash, Offset, QueueId, UserId, WallTime};
 
 /// Stores one record batch in a partition. Its records become messages of the stream, as if they were one run of a publish to it by the
 /// default exchange. Answer: `Produced`.
@@ -41,7 +41,8 @@ pub struct Produce {
 
 /// The place of a batch among those that its producer sends to the partition.
 ///
-/// * If the partition does not remember the producer, only sequence 0 is accepted, else `UnknownProducer`.
+/// * If the partition does not remember the producer, only sequence 0 is accepted, else `UnknownProducer`. From state version 5 on, any is
+///   accepted from a producer that it may have forgotten.
 /// * An older epoch is `ProducerFenced`. A newer one must begin at sequence 0, else `OutOfSequence`.
 /// * A batch with the sequence and the count of one of the epoch's last [`crate::limits::SEQUENCE_BATCHES`] is a `duplicate`. It gets that
 ///   batch's offset, and changes nothing.
@@ -50,6 +51,10 @@ pub struct Produce {
 /// A producer is forgotten [`crate::limits::SEQUENCE_MEMORY_MS`] of wall time after its [`crate::SequenceRow::used_at`], at the end of an entry.
 /// One entry forgets up to [`crate::limits::EXPIRIES_PER_ENTRY_MAX`], by that time and their key. At [`crate::limits::SEQUENCES_MAX`], a new
 /// producer displaces the first in that order.
+///
+/// From version 5 on, [`crate::SequenceLosses`] are kept. Forgetting a producer raises `forgotten_through` to its `used_at` plus
+/// [`crate::limits::SEQUENCE_USE_STEP_MS`], but not beyond now. A producer *may have been forgotten* if it [began](Self::began_at) no later
+/// than that, or no later than both `stream_deleted_at` and the creation of its stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchSequence {
     /// The publishing user.
@@ -60,6 +65,18 @@ pub struct BatchSequence {
     pub epoch: u32,
     /// The sequence of the first record.
     pub first_sequence: u32,
+}
+
+impl BatchSequence {
+    /// The low bits of a producer's id, which make it unique. Those above are the wall time at which it was given out.
+    pub const SERIAL_BITS: u32 = 21;
+
+    /// When the producer got its id. Release 0.4.0 gave out random ids, so one from the future counts as the oldest.
+    #[must_use]
+    pub fn began_at(&self, now: WallTime) -> WallTime {
+        let time = WallTime(self.producer >> Self::SERIAL_BITS);
+        if time <= now { time } else { WallTime(0) }
+    }
 }
 
 /// Moves the starts of partitions forward, but not beyond their ends. The stream is then purged up to the oldest message that any partition

@@ -2,6 +2,7 @@
 //!
 //! Nothing here depends on the [`State`](crate::State). Start with `id`, then `outcome` and `event`.
 
+pub(crate) mod ancestor;
 pub(crate) mod audit;
 pub mod digest;
 pub mod event;
@@ -21,6 +22,7 @@ pub(crate) mod partitions;
 pub(crate) mod permission;
 pub(crate) mod places;
 pub(crate) mod quota;
+pub(crate) mod reserved;
 pub mod row;
 pub(crate) mod schedule;
 pub(crate) mod session_mode;

@@ -93,6 +93,15 @@ pub struct SequenceRow {
     pub batches: Vec<SequencedBatch>,
 }
 
+/// The times by which a partition tells whether it can have forgotten a producer: see [`crate::command::BatchSequence`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SequenceLosses {
+    /// No producer that was forgotten had stored a batch after this time.
+    pub forgotten_through: Option<WallTime>,
+    /// When a stream was last deleted.
+    pub stream_deleted_at: Option<WallTime>,
+}
+
 /// A batch that an idempotent producer has stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SequencedBatch {
@@ -113,6 +122,10 @@ pub struct PositionRow {
     pub metadata: String,
     /// The offset, or the partition's start at the commit if that was later. Messages that are removed from here on count as `cut`.
     pub cut_from: u64,
+    /// See [`crate::command::NewPosition::epoch`].
+    pub epoch: Option<u32>,
+    /// The log index of its commit; 0 after a seek, and before state version 5.
+    pub committed_at: u64,
 }
 
 /// Whether a group's consumers wait for keys: see [`crate::command::LoadKeys`].

@@ -25,6 +25,7 @@ pub use self::publishers::{
     WindowId,
 };
 pub use self::queues::{Allowance, Counters, CursorRow, QueueRow, StreamRow};
+use crate::data::ancestor::Ancestor;
 use crate::data::audit::AuditRow;
 use crate::data::exchange::{BindingRule, ExchangeType};
 use crate::data::history::History;
@@ -35,7 +36,7 @@ use crate::data::id::{
 use crate::data::job::JobRow;
 use crate::data::labels::Labels;
 use crate::data::membership::{GroupName, MemberRow, MembershipRow};
-use crate::data::partitions::{Piece, PositionRow, SequenceKey, SequenceRow};
+use crate::data::partitions::{Piece, PositionRow, SequenceKey, SequenceLosses, SequenceRow};
 use crate::data::quota::Quota;
 use crate::data::schedule::{ScheduleName, ScheduleRow};
 use crate::data::status::StatusRecord;
@@ -300,7 +301,7 @@ pub struct NodeRow {
 }
 
 /// The cluster as a whole.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MetaRow {
     /// The index of the last log entry that the rows reflect.
     pub applied_index: u64,
@@ -328,6 +329,10 @@ pub struct MetaRow {
     pub reprieve: Option<Reprieve>,
     /// The highest id that a user ever had.
     pub last_user: UserId,
+    /// The clusters from whose backups this one descends, oldest first.
+    pub ancestors: Vec<Ancestor>,
+    /// When partitions last forgot producers.
+    pub sequence_losses: SequenceLosses,
 }
 
 /// A namespace.

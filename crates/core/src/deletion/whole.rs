@@ -54,6 +54,9 @@ impl State {
     }
 
     fn remove_queue(&mut self, queue: Queue) {
+        if queue.is_stream() {
+            self.sequences.note_deleted_stream(&self.context);
+        }
         queue.dismantle(&mut self.context);
         if let Some(cursor) = &queue.group.cursor {
             self.unlist_group(queue.source, queue.id, cursor.listed);

@@ -1,5 +1,6 @@
 //! Reading the state without changing it. The answers are in `data/view.rs`.
 
+mod ancestors;
 mod batch_keys;
 pub(crate) mod explain_route;
 mod groups;

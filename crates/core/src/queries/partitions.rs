@@ -3,8 +3,10 @@
 use alloc::vec::Vec;
 
 use crate::data::id::{QueueId, WallTime, saturating_u32};
+use crate::data::limits::{PLACES_PER_COMMAND_MAX, ROWS_PER_HOLD};
 use crate::data::outcome::Rejection;
 use crate::data::partitions::{PartitionRun, PartitionView};
+use crate::data::places::TimedOffset;
 use crate::data::row::share;
 use crate::messages::Messages;
 use crate::state::State;
@@ -55,9 +57,11 @@ impl State {
         let mut has_room = runs_max > 0;
         for piece in messages.pieces(partition, from) {
             let (mut at, end) = (piece.in_stream(from), piece.stream_end());
-            // A batch of which a message is deleted cannot be passed on as it is.
-            let is_batch =
-                piece.is_batch && messages.deleted().alike(piece.stream_offset, end) == (None, end);
+            // A batch of which a message is deleted cannot be passed on as it is, unless that is before the partition's start.
+            let is_whole = |first| messages.deleted().alike(first, end) == (None, end);
+            let is_batch = piece.is_batch
+                && (is_whole(piece.stream_offset)
+                    || is_whole(piece.in_stream(messages.partition(partition).start.min(from))));
             while at < end && has_room {
                 let (deleted, stop) = messages.deleted().alike(at, end);
                 messages.runs.each_run_in(at, stop, |start, run| {
@@ -88,6 +92,34 @@ impl State {
             }
         }
         found
+    }
+
+    /// Some of the messages before a partition's start that its stream still shows, from an offset of the partition on. Also returns the
+    /// offset from which to look for more; `None` if there are no more.
+    #[must_use]
+    pub fn trimmed_messages(
+        &self,
+        stream: QueueId,
+        partition: u32,
+        from: u64,
+    ) -> Option<(Vec<TimedOffset>, u64)> {
+        let messages = self.kept_by(stream)?;
+        let (start, mut found, mut next) = (messages.partition(partition).start, Vec::new(), from);
+        for piece in messages.pieces(partition, from).take(ROWS_PER_HOLD) {
+            let first = piece.in_stream(from).max(messages.first_offset);
+            let end = piece.in_stream(start).min(piece.stream_end());
+            let more = messages.undeleted(first..end, false, PLACES_PER_COMMAND_MAX - found.len());
+            found.extend(more.iter().map(|it| it.at));
+            if let Some(last) = found.get(PLACES_PER_COMMAND_MAX - 1) {
+                next = piece.in_partition(last.offset.plus(1));
+                break;
+            }
+            next = piece.end();
+            if next >= start {
+                break;
+            }
+        }
+        (from < next.min(start)).then_some((found, next))
     }
 
     /// A partition's first offset from `from` on that may have this time or a later one. In a batch, only its records tell which one does.

@@ -61,23 +61,25 @@ impl Queue {
         }
     }
 
-    /// Sets a position, or removes it. Returns how many messages the group has passed by that, which the caller must count.
+    /// Sets a position with its `committed_at`, or removes it. Returns how many messages the group has passed by that, which the caller must count.
     pub(crate) fn set_position(
         &mut self,
         partition: u32,
-        new: Option<&NewPosition>,
+        new: Option<(&NewPosition, u64)>,
         context: &mut ApplyContext,
     ) -> u64 {
         let PartitionView { start, end } = context.messages[self.source].partition(partition);
-        let row = new.map(|new| PositionRow {
+        let row = new.map(|(new, committed_at)| PositionRow {
             offset: new.offset,
             metadata: new.metadata.clone(),
             cut_from: new.offset.max(start),
+            epoch: new.epoch,
+            committed_at,
         });
         let Some(old) = context.positions.set((self.id, partition), row) else {
             return 0;
         };
-        let [from, to] = [old.offset, new.map_or(end, |new| new.offset)]
+        let [from, to] = [old.offset, new.map_or(end, |(new, _)| new.offset)]
             .map(|offset| offset.max(start).min(end));
         let counters = &mut self.counters;
         counters.cut = counters
@@ -99,6 +101,7 @@ impl Queue {
             partition,
             offset: stream.partition_offset(partition, to),
             metadata: String::new(),
+            epoch: None,
         };
         (0..partitions).map(position).collect()
     }

@@ -21,10 +21,12 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
+use alloc::vec::Vec;
 use core::fmt;
 
 use crate::collections::tracked::Tracked;
 use crate::context::ApplyContext;
+use crate::data::ancestor::Ancestor;
 use crate::data::audit::AuditRow;
 use crate::data::id::{
     ExchangeId, JobId, LeaseTime, MessageId, NodeId, ProducerId, QueueId, WallTime,
@@ -50,6 +52,8 @@ pub struct State {
     pub(crate) digest: u64,
     /// The pair (cluster id, hash seed); `None` before bootstrap.
     pub(crate) bootstrap: Option<(u128, u64)>,
+    /// Oldest first.
+    pub(crate) ancestors: Vec<Ancestor>,
     pub(crate) next_queue: QueueId,
     pub(crate) next_exchange: ExchangeId,
     pub(crate) next_message_id: MessageId,

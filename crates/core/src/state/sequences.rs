@@ -5,18 +5,21 @@ use alloc::vec;
 
 use crate::collections::tracked::Tracked;
 use crate::command::BatchSequence;
+use crate::context::ApplyContext;
 use crate::data::id::WallTime;
 use crate::data::limits::{
     EXPIRIES_PER_ENTRY_MAX, SEQUENCE_BATCHES, SEQUENCE_MEMORY_MS, SEQUENCE_USE_STEP_MS,
     SEQUENCES_MAX,
 };
 use crate::data::outcome::Rejection;
-use crate::data::partitions::{SequenceKey, SequenceRow, SequencedBatch};
+use crate::data::partitions::{SequenceKey, SequenceLosses, SequenceRow, SequencedBatch};
+use crate::data::version::FORGOTTEN_PRODUCERS;
 
 #[derive(Default)]
 pub(crate) struct Sequences {
     pub(crate) rows: Tracked<SequenceKey, SequenceRow>,
     by_use: BTreeSet<(WallTime, SequenceKey)>,
+    pub(crate) losses: SequenceLosses,
 }
 
 impl Sequences {
@@ -26,8 +29,13 @@ impl Sequences {
         key: SequenceKey,
         claim: &BatchSequence,
         count: u32,
+        stream_created_at: Option<WallTime>,
+        now: WallTime,
     ) -> Result<Option<u64>, Rejection> {
+        let recreated_at = self.losses.stream_deleted_at.min(stream_created_at);
+        let lost_through = self.losses.forgotten_through.max(recreated_at);
         let batches = match self.rows.get(&key) {
+            None if Some(claim.began_at(now)) <= lost_through => return Ok(None),
             None if claim.first_sequence > 0 => return Err(Rejection::UnknownProducer),
             Some(row) if claim.epoch < row.epoch => {
                 return Err(Rejection::ProducerFenced {
@@ -59,12 +67,13 @@ impl Sequences {
         key: SequenceKey,
         epoch: u32,
         batch: SequencedBatch,
-        now: WallTime,
+        context: &ApplyContext,
     ) {
+        let now = context.wall_now;
         let used_at = WallTime(now.0 - now.0 % SEQUENCE_USE_STEP_MS);
         let Some(row) = self.rows.get_mut(&key) else {
             if self.rows.len() >= SEQUENCES_MAX {
-                self.forget_first();
+                self.forget_first(context);
             }
             self.by_use.insert((used_at, key));
             self.rows.insert(
@@ -92,20 +101,32 @@ impl Sequences {
         (row.epoch, row.used_at) = (epoch, used_at);
     }
 
-    pub(crate) fn forget_due(&mut self, now: WallTime) {
+    pub(crate) fn forget_due(&mut self, context: &ApplyContext) {
+        let now = context.wall_now;
         for _ in 0..EXPIRIES_PER_ENTRY_MAX {
             match self.by_use.first() {
                 Some((used_at, _)) if used_at.plus_ms(SEQUENCE_MEMORY_MS) <= now => {
-                    self.forget_first()
+                    self.forget_first(context)
                 }
                 _ => return,
             }
         }
     }
 
-    fn forget_first(&mut self) {
-        if let Some((_, key)) = self.by_use.pop_first() {
-            self.rows.remove(&key);
+    fn forget_first(&mut self, context: &ApplyContext) {
+        let Some((used_at, key)) = self.by_use.pop_first() else {
+            return;
+        };
+        self.rows.remove(&key);
+        if context.has(FORGOTTEN_PRODUCERS) {
+            let last_use = used_at.plus_ms(SEQUENCE_USE_STEP_MS).min(context.wall_now);
+            self.losses.forgotten_through = self.losses.forgotten_through.max(Some(last_use));
+        }
+    }
+
+    pub(crate) fn note_deleted_stream(&mut self, context: &ApplyContext) {
+        if context.has(FORGOTTEN_PRODUCERS) {
+            self.losses.stream_deleted_at = Some(context.wall_now);
         }
     }
 

@@ -215,3 +215,48 @@ fn sequences_wrap() {
         }
     );
 }
+
+#[test]
+fn each_epoch_ends_where_its_backup_did() {
+    let mut script = topic(2, for_ever());
+    for (count, now_ms) in [(10, 1_735_689_605_000), (3, 0)] {
+        script.produce(batch(1, count));
+        script.state.take_over(count.into(), 1).unwrap();
+        script.state.date_epoch(WallTime(now_ms));
+        script.state = State::restore(script.state.rows()).unwrap();
+    }
+    script.produce(batch(1, 7));
+    let ends = [0, 4, 5, 6, 7].map(|epoch| script.state.end_of_epoch(QueueId(1), 1, epoch));
+    let known = [(0, 10), (0, 10), (5, 13), (6, 20)].map(Some);
+    assert_eq!((&ends[..4], ends[4]), (&known[..], None));
+}
+
+#[test]
+fn only_a_producer_that_may_have_been_forgotten_begins_anywhere() {
+    let mut script = topic(1, for_ever());
+    let by = |began_at: WallTime, first_sequence| {
+        Command::Produce(Produce {
+            sequence: Some(BatchSequence {
+                user: UserId::ANONYMOUS,
+                producer: began_at.0 << BatchSequence::SERIAL_BITS,
+                epoch: 0,
+                first_sequence,
+            }),
+            ..batch(0, 1)
+        })
+    };
+    let old = script.state.wall_now();
+    script.run(by(old, 0));
+    let new = old.plus_ms(limits::SEQUENCE_MEMORY_MS + 1);
+    let stamps = Stamps {
+        lease_now: script.state.lease_now(),
+        wall_now: new,
+    };
+    script.entry(stamps, vec![]);
+    script.state = State::restore(script.state.rows()).unwrap();
+    assert_eq!(script.state.sequences(), 0);
+    assert_eq!(script.refused(by(new, 1)), Rejection::UnknownProducer);
+    script.run(by(old, 1));
+    let expected = Rejection::OutOfSequence { expected: 2 };
+    assert_eq!(script.refused(by(old, 3)), expected);
+}

@@ -15,14 +15,16 @@ fn commit(member: Option<MemberRef>, partition: u32, offset: u64) -> Command {
         partition,
         offset,
         metadata: String::new(),
+        epoch: None,
     }];
+    let connected_at = if member.is_some() { 0 } else { u64::MAX };
     Command::CommitPositions(CommitPositions {
         group: g(),
         member,
         stream: "s".into(),
         positions,
         idle_expiry_ms: None,
-        connected_at: 0,
+        connected_at,
     })
 }
 

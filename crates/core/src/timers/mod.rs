@@ -230,7 +230,7 @@ impl State {
             left = left.saturating_sub(forgotten);
         }
         self.forget_transactions();
-        self.sequences.forget_due(self.context.wall_now);
+        self.sequences.forget_due(&self.context);
     }
 
     /// Forgets up to `max` rows by one cleanup. Returns the work done, at least 1.

@@ -47,6 +47,7 @@ fn the_most_partitions() {
             partition,
             offset,
             metadata: String::new(),
+            epoch: None,
         })
         .collect();
     let group = GroupName::new(NAMESPACE, "g");

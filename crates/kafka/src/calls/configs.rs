@@ -181,6 +181,7 @@ fn of_topic(shown: Shown) -> DescribedConfig {
     let own = shown.own.iter().map(|it| synonym(it, FROM_TOPIC));
     DescribedConfig {
         name,
+        is_default: shown.own.is_none(),
         source: source(&shown),
         synonyms: own.chain([synonym(&shown.default, FROM_DEFAULT)]).collect(),
         value: shown.own.unwrap_or(shown.default),

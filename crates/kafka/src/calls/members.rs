@@ -85,6 +85,7 @@ async fn joined(call: &Call, request: &mut JoinGroupRequest) -> Result<Membershi
         .join(&group, join, call.deadline)
         .await
         .map_err(|error| closing_code_of(call, error))?;
+    call.session.lost_group().take_if(|it| *it == group.name);
     call.reserve_answer(
         joined
             .members
@@ -211,8 +212,10 @@ pub(crate) async fn heartbeat(call: &Call, request: HeartbeatRequest) -> Heartbe
             .await
             .map_err(code_of)
     };
+    let refusal = heard.await.err();
+    note_if_lost(call, &request.group_id, refusal);
     HeartbeatResponse {
-        error_code: heard.await.err().unwrap_or_default(),
+        error_code: refusal.unwrap_or_default(),
         ..Default::default()
     }
 }
@@ -267,8 +270,8 @@ async fn left(call: &Call, group: &str, id: &str, instance: Option<&str>) -> Res
 
 /// Refuses a name that no group can have.
 pub(super) fn group_name(call: &Call, id: &str) -> Result<GroupName, Code> {
-    if Name::to_create(call.namespace(), id).is_err() {
-        NOTICES.once("a `group.id` must be 1 to 255 bytes without control characters, and not begin with `tr.`");
+    if Name::foreign(call.namespace(), id).is_err() {
+        NOTICES.once("a `group.id` must be 1 to 255 bytes without control characters, and neither be `tr.other` nor begin with `tr.exclusive.` or `tr.delayed.`");
         return Err(Code::InvalidGroupId);
     }
     Ok(GroupName::new(call.namespace(), id))
@@ -280,6 +283,12 @@ pub(super) fn member_ref(id: String, instance: Option<String>, generation: i32) 
         id,
         instance,
         generation: generation as u32,
+    }
+}
+
+pub(super) fn note_if_lost(call: &Call, group: &str, refusal: Option<Code>) {
+    if let Some(Code::UnknownMemberId | Code::IllegalGeneration) = refusal {
+        *call.session.lost_group() = Some(group.to_owned());
     }
 }
 

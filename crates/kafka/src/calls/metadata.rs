@@ -11,8 +11,8 @@ use super::operations;
 use crate::addresses::{Broker, Brokers};
 use crate::call::{Call, NOTICES};
 use crate::error::{Code, Subject};
-use crate::limits::AUTO_CREATED_TOPICS_MAX;
-use crate::topics::{Configs, Topics};
+use crate::limits::{AUTO_CREATED_TOPICS_MAX, DESCRIBED_PARTITIONS_MAX};
+use crate::topics::{Configs, Topics, is_internal};
 use crate::wire::{
     DescribedPartition, DescribedTopic, EqualPartitions, MetadataBroker, MetadataRequest,
     MetadataResponse, MetadataTopic,
@@ -29,7 +29,7 @@ pub(crate) async fn metadata(
 ) -> Result<MetadataResponse, Problem> {
     let (topics, brokers) = (Topics::read(call).await?, call.brokers().await?);
     // Version 0 has no null, and asks for all topics with an empty list.
-    let found = match request
+    let mut found: Vec<Found> = match request
         .topics
         .filter(|it| call.version > 0 || !it.is_empty())
     {
@@ -43,16 +43,13 @@ pub(crate) async fn metadata(
             found
         }
     };
-    let count = found
-        .iter()
-        .flatten()
-        .map(|it| it.shape.partitions as usize)
-        .sum();
+    let count = refuse_excess(&mut found);
     reserve_partitions(call, found.len(), count).await?;
+    let epoch = call.broker.leader_epoch();
     let describe = |found: Found| match found {
         Ok(topic) => DescribedTopic {
             topic_id: topics.id_of(&topic),
-            partitions: partitions(&topic, &brokers),
+            partitions: partitions(&topic, &brokers, epoch),
             authorized_operations: operations::on_topic(
                 call,
                 &topic.name,
@@ -89,6 +86,25 @@ pub(crate) async fn metadata(
     })
 }
 
+/// Gives an error to each topic whose partitions do not fit into the answer. Returns the number of the other topics' partitions.
+fn refuse_excess(all: &mut [Found]) -> usize {
+    let mut count = 0;
+    for found in all {
+        let Ok(topic) = found else { continue };
+        let partitions = topic.shape.partitions as usize;
+        if count + partitions <= DESCRIBED_PARTITIONS_MAX {
+            count += partitions;
+            continue;
+        }
+        NOTICES.once(&format!(
+            "an answer describes at most {DESCRIBED_PARTITIONS_MAX} partitions; ask for the other topics by name, or delete some"
+        ));
+        let name = Some(std::mem::take(&mut topic.name));
+        *found = Err((MetadataTopic { name, topic_id: 0 }, Code::PolicyViolation));
+    }
+    count
+}
+
 /// A topic that is named several times is answered once.
 async fn find_all(
     call: &Call,
@@ -106,7 +122,7 @@ async fn find_all(
         let found = match &asked.name {
             None => topics.by_id(asked.topic_id).map_err(|it| it.code),
             Some(name) => match topics.by_name(name, Right::Watch).map_err(|it| it.code) {
-                Err(Code::UnknownTopicOrPartition) if creates => {
+                Err(Code::UnknownTopicOrPartition) if creates && !is_internal(name) => {
                     creations += 1;
                     match creations <= AUTO_CREATED_TOPICS_MAX {
                         true => create(call, topics, name).await,
@@ -124,8 +140,7 @@ async fn find_all(
 async fn create(call: &Call, topics: &Topics<'_>, name: &str) -> Result<StreamOutline, Code> {
     let shape = Configs::of(call).default_shape(call.settings().default_partitions.into());
     let valid = topics.new_name(name).map_err(|it| it.code)?;
-    let created = topics.create(valid, shape, Valid::no_labels()).await;
-    let is_new = created.map_err(|problem| match Code::of(&problem, Subject::Reading) {
+    let code_of = |problem: Problem| match Code::of(&problem, Subject::Reading) {
         Code::NotLeaderOrFollower => Code::LeaderNotAvailable,
         code => {
             NOTICES.once(&format!(
@@ -134,8 +149,21 @@ async fn create(call: &Call, topics: &Topics<'_>, name: &str) -> Result<StreamOu
             ));
             code
         }
-    })?;
-    if is_new {
+    };
+    // Only somebody who may create the topic keeps its refusal alive.
+    if let Err(error) = topics.by_name(name, Right::Configure)
+        && error.code == Code::UnknownTopicOrPartition
+    {
+        let refusal = call.broker.recall_refused_topic(valid, call.deadline);
+        if let Some(why) = refusal.await.map_err(code_of)? {
+            NOTICES.once(&format!(
+                "the topic `{name}` is not created at its first use, since its creation was refused ({why}); create it with settings that work"
+            ));
+            return Err(Code::UnknownTopicOrPartition);
+        }
+    }
+    let created = topics.create(valid, shape, Valid::no_labels()).await;
+    if created.map_err(code_of)? {
         tracing::info!(
             topic = name,
             partitions = shape.partitions,
@@ -147,7 +175,7 @@ async fn create(call: &Call, topics: &Topics<'_>, name: &str) -> Result<StreamOu
 }
 
 /// Every node has every record. The leader stands first, or tools would report that it is not the preferred one.
-fn partitions(topic: &StreamOutline, brokers: &Brokers) -> EqualPartitions {
+fn partitions(topic: &StreamOutline, brokers: &Brokers, leader_epoch: i32) -> EqualPartitions {
     let leader_id = brokers.choose(&topic.name).id;
     let others = brokers
         .all()
@@ -159,6 +187,7 @@ fn partitions(topic: &StreamOutline, brokers: &Brokers) -> EqualPartitions {
         count: topic.shape.partitions as usize,
         each: DescribedPartition {
             leader_id,
+            leader_epoch,
             isr_nodes: replica_nodes.clone(),
             replica_nodes,
             ..Default::default()

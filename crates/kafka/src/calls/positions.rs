@@ -8,7 +8,7 @@ use ticketrail_core::command::{CommitPositions, DeletePositions, NewPosition};
 use ticketrail_core::limits::POSITION_METADATA_BYTES_MAX;
 use ticketrail_core::{MemberRef, Right};
 
-use super::members::{closing_code_of, code_of, group_name, member_ref};
+use super::members::{closing_code_of, code_of, group_name, member_ref, note_if_lost};
 use crate::call::Call;
 use crate::error::{Code, Error};
 use crate::limits::{COMMITS_TOGETHER, DESCRIBED_PARTITION_BYTES, SMALL_FRAME_BYTES_MAX};
@@ -37,12 +37,21 @@ async fn commit_topic(
     member: Option<MemberRef>,
     Topic { name, partitions }: Topic<CommitPartition>,
 ) -> Topic<PartitionResult> {
+    let is_member = member.is_some();
     let committed = async {
+        // Some consumers that have lost their membership commit once more without it. After a restore, that offset would skip records.
+        let has_lost = || call.session.lost_group().as_deref() == Some(group);
+        if member.is_none() && has_lost() && call.broker.leader_epoch() > 0 {
+            return Err(Code::UnknownMemberId);
+        }
         let commit = CommitPositions {
             group: group_name(call, group)?,
+            connected_at: match member {
+                Some(_) => call.session.connected_at,
+                None => call.received_at,
+            },
             member,
             stream: name.clone(),
-            connected_at: call.session.connected_at,
             positions: partitions.iter().flat_map(position_of).collect(),
             idle_expiry_ms: call
                 .settings()
@@ -55,6 +64,9 @@ async fn commit_topic(
             .map_err(|error| closing_code_of(call, error))
     };
     let committed = committed.await;
+    if is_member {
+        note_if_lost(call, group, committed.err());
+    }
     let result = |it: &CommitPartition| {
         let exists = committed? > position_of(it)?.partition;
         exists.then_some(()).ok_or(Code::UnknownTopicOrPartition)
@@ -76,7 +88,9 @@ fn position_of(it: &CommitPartition) -> Result<NewPosition, Code> {
     }
     Ok(NewPosition {
         partition: it.index as u32,
-        offset: it.offset.try_into().map_err(|_| Code::OffsetOutOfRange)?,
+        // Clients reset a group by a negative offset. It is kept as one beyond any end, so it has no lag.
+        offset: it.offset.cast_unsigned(),
+        epoch: it.leader_epoch.try_into().ok(),
         metadata,
     })
 }
@@ -164,11 +178,13 @@ fn offsets_of(
             .positions(&group, &name, &partitions)
             .map_err(code_of)?;
         let partitions = partitions.into_iter().zip(found).map(|(index, position)| {
+            let epoch = position.as_ref().and_then(|it| it.epoch);
             let (offset, metadata) =
                 position.map_or((-1, String::new()), |it| (it.offset as i64, it.metadata));
             CommittedOffset {
                 index: index as i32,
                 offset,
+                leader_epoch: epoch.map_or(-1, u32::cast_signed),
                 metadata,
                 ..Default::default()
             }

@@ -3,7 +3,6 @@
 use std::collections::VecDeque;
 
 use ticketrail_broker::{BatchPublisher, BatchRefusal, MessageShare, Problem};
-use ticketrail_core::Labels;
 use ticketrail_proto::batch::BatchError;
 use ticketrail_proto::error::Reason;
 
@@ -163,14 +162,13 @@ impl Producing {
     ) -> Result<ProducedPartition, Error> {
         self.stopped.clone().map_or(Ok(()), Err)?;
         check_name(topic)?;
-        let rules = |labels: &Labels| batch_rules(labels, call.gateway().limits.batch_bytes_max);
         let sent = self
             .publisher
             .send(
                 &call.broker,
                 call.partition(topic, batch.index),
                 batch.records,
-                &rules,
+                &batch_rules,
                 call.deadline,
             )
             .await;
@@ -215,6 +213,7 @@ fn error_of(refusal: &BatchRefusal) -> Error {
     let code = match refusal {
         BatchRefusal::Problem(problem) => return Error::of(problem, Subject::Writing),
         BatchRefusal::Batch(BatchError::Transactional) => return unsupported::transactions(),
+        BatchRefusal::Time(_) => Code::InvalidTimestamp,
         BatchRefusal::Batch(BatchError::Checksum) => Code::CorruptMessage,
         BatchRefusal::Batch(BatchError::Codec(_)) => Code::UnsupportedCompressionType,
         BatchRefusal::Batch(BatchError::Format(_) | BatchError::Malformed(_)) => {

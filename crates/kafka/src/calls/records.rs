@@ -1,5 +1,9 @@
-//! Fetch, ListOffsets and DeleteRecords. A negative partition or offset is passed on as a huge one, which does not exist either.
+//! Fetch, ListOffsets, OffsetForLeaderEpoch and DeleteRecords. A negative partition or offset is passed on as a huge one, which does not exist
+//! either.
+//!
+//! A restore raises the leader epoch. A consumer then asks where its own epoch ended, and goes back there if it had read further.
 
+use std::cmp::Ordering;
 use std::time::Duration;
 
 use ticketrail_broker::{Fetch, FetchFrom, OffsetQuery, Problem};
@@ -8,6 +12,9 @@ use crate::call::{Call, stream_name};
 use crate::error::{Code, Subject};
 use crate::limits::{FETCH_WAIT_MAX, LARGE_FETCH_WAIT_MAX};
 use crate::wire::*;
+
+/// kafka-go, which has no later version than 10, hands a transaction's marker to its program as a record.
+const MARKERS_FROM: i16 = 11;
 
 pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchResponse, Problem> {
     // No answer opens a session, so clients always send whole requests. This client has had one with another broker.
@@ -18,14 +25,23 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
         });
     }
     let size = |number: i32| usize::try_from(number).unwrap_or(0);
+    let epoch = call.broker.leader_epoch();
+    let check = |it: &FetchPartition| check_epoch(it.current_leader_epoch, epoch);
+    let asked = || request.topics.iter().flat_map(|topic| &topic.partitions);
+    let is_outdated = asked().any(|it| check(it).is_err());
+    // Until a restore, a client that names no epoch gets each batch as its producer sent it.
+    let tells_epoch = epoch > 0 || asked().any(|it| it.current_leader_epoch >= 0);
     let partitions = request.topics.iter().flat_map(|topic| {
-        topic.partitions.iter().map(|it| FetchFrom {
+        let current = topic.partitions.iter().filter(|it| check(it).is_ok());
+        current.map(|it| FetchFrom {
             partition: call.partition(&topic.name, it.index),
             offset: it.fetch_offset as u64,
             bytes_max: size(it.max_bytes),
         })
     });
-    let wait_max = if call.session.kept().is_empty() {
+    let wait_max = if is_outdated {
+        Duration::ZERO
+    } else if call.session.kept().is_empty() {
         FETCH_WAIT_MAX
     } else {
         LARGE_FETCH_WAIT_MAX
@@ -35,6 +51,8 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
         bytes_min: size(request.min_bytes),
         bytes_max: size(request.max_bytes),
         wait: Duration::from_millis(size(request.max_wait_ms) as u64).min(wait_max),
+        skips_markers: call.version >= MARKERS_FROM,
+        leader_epoch: if tells_epoch { epoch } else { -1 },
     };
     let fetched = call
         .broker
@@ -42,27 +60,27 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
         .await?;
     fetched.share.into_iter().for_each(|share| call.keep(share));
     let mut answers = fetched.partitions.into_iter();
-    let topics = map_partitions(
-        request.topics,
-        |_, FetchPartition { index, .. }| match answers
-            .next()
-            .expect("each partition has an answer")
-        {
+    let topics = map_partitions(request.topics, |_, it| {
+        let read = check(&it).and_then(|()| {
+            let answer = answers.next().expect("each partition has an answer");
+            answer.map_err(|problem| Code::of(&problem, Subject::Reading))
+        });
+        match read {
             Ok(read) => FetchedPartition {
-                index,
+                index: it.index,
                 high_watermark: read.view.end as i64,
                 last_stable_offset: read.view.end as i64,
                 log_start_offset: read.view.start as i64,
                 records: read.batches,
                 ..Default::default()
             },
-            Err(problem) => FetchedPartition {
-                index,
-                error_code: Code::of(&problem, Subject::Reading),
+            Err(error_code) => FetchedPartition {
+                index: it.index,
+                error_code,
                 ..Default::default()
             },
-        },
-    );
+        }
+    });
     if let Some(client) = &call.session.connection.client {
         let read = topics.iter().filter(|topic| {
             topic
@@ -83,7 +101,7 @@ pub(crate) async fn list_offsets(
     request: ListOffsetsRequest,
 ) -> Result<ListOffsetsResponse, Problem> {
     let offsets = call.broker.offsets(call.deadline).await?;
-    let mut response = ListOffsetsResponse::default();
+    let (epoch, mut response) = (call.broker.leader_epoch(), ListOffsetsResponse::default());
     for Topic {
         name,
         partitions: asked,
@@ -91,7 +109,9 @@ pub(crate) async fn list_offsets(
     {
         let mut partitions = Vec::with_capacity(asked.len());
         for ListOffsetsPartition {
-            index, timestamp, ..
+            index,
+            timestamp,
+            current_leader_epoch,
         } in asked
         {
             tokio::task::consume_budget().await;
@@ -103,6 +123,7 @@ pub(crate) async fn list_offsets(
                 _ => Err(Code::UnsupportedVersion),
             };
             let found = async {
+                check_epoch(current_leader_epoch, epoch)?;
                 offsets
                     .find(call.partition(&name, index), query?)
                     .await
@@ -113,6 +134,7 @@ pub(crate) async fn list_offsets(
                     index,
                     offset: found.offset as i64,
                     timestamp: found.time_ms.unwrap_or(-1),
+                    leader_epoch: epoch,
                     ..Default::default()
                 },
                 other => ListedOffset {
@@ -125,6 +147,44 @@ pub(crate) async fn list_offsets(
         response.topics.push(Topic { name, partitions });
     }
     Ok(response)
+}
+
+pub(crate) async fn end_of_epoch(
+    call: &Call,
+    request: OffsetForLeaderEpochRequest,
+) -> Result<OffsetForLeaderEpochResponse, Problem> {
+    let offsets = call.broker.offsets(call.deadline).await?;
+    let epoch = call.broker.leader_epoch();
+    let topics = map_partitions(request.topics, |topic, it| {
+        let end = offsets.end_of_epoch(call.partition(topic, it.index), it.leader_epoch as u32);
+        let end = end.map_err(|problem| Code::of(&problem, Subject::Reading));
+        match check_epoch(it.current_leader_epoch, epoch).and(end) {
+            Ok(Some((leader_epoch, end_offset))) => EpochEnd {
+                index: it.index,
+                leader_epoch: leader_epoch as i32,
+                end_offset: end_offset as i64,
+                ..Default::default()
+            },
+            other => EpochEnd {
+                index: it.index,
+                error_code: other.err().unwrap_or_default(),
+                ..Default::default()
+            },
+        }
+    });
+    Ok(OffsetForLeaderEpochResponse {
+        topics,
+        ..Default::default()
+    })
+}
+
+/// Refuses a client whose metadata is of another epoch. A negative epoch is none.
+fn check_epoch(theirs: i32, ours: i32) -> Result<(), Code> {
+    match theirs.cmp(&ours) {
+        Ordering::Less if theirs >= 0 => Err(Code::FencedLeaderEpoch),
+        Ordering::Greater if ours >= 0 => Err(Code::UnknownLeaderEpoch),
+        _ => Ok(()),
+    }
 }
 
 pub(crate) async fn delete(

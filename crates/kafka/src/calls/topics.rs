@@ -34,11 +34,7 @@ pub(crate) async fn create(
     let asked = distinct(request.topics, |it| it.name.clone());
     let results = stream::iter(asked).map(|(new, once)| async move {
         let name = new.name.clone();
-        let created = async {
-            once?;
-            create_one(call, topics, new, request.validate_only).await
-        };
-        match created.await {
+        match create_or_note(call, topics, new, once, request.validate_only).await {
             Ok(created) => CreatedTopic {
                 name,
                 replication_factor,
@@ -127,26 +123,58 @@ pub(super) fn distinct<T>(items: Vec<T>, key: fn(&T) -> String) -> Vec<(T, Resul
     all
 }
 
-async fn create_one(
+/// Many programs ignore a refusal and go on to produce. It is recorded, so that they do not get a topic with other settings.
+async fn create_or_note(
     call: &Call,
     topics: &Topics<'_>,
     new: NewTopic,
+    once: Result<(), Error>,
     validate_only: bool,
 ) -> Result<CreatedTopic, Error> {
-    let exists = || {
-        Error::new(
-            Code::TopicAlreadyExists,
-            format!("the topic `{}` already exists", new.name),
-        )
-    };
     let name = topics.new_name(&new.name)?;
     match topics.by_name(&new.name, Right::Configure) {
-        Ok(_) => return Err(exists()),
+        Ok(_) => return once.and(Err(exists(&new.name))),
         Err(error) if error.code == Code::UnknownTopicOrPartition => {}
         Err(error) => return Err(error),
     }
-    let (partitions, configs) = (partitions_of(call, &new)?, Configs::of(call));
-    let changes = configs.replace(new.configs)?;
+    let created = match once {
+        Ok(()) => create_one(call, topics, name, &new, validate_only).await,
+        Err(error) => Err(error),
+    };
+    if let Err(Error { code, message }) = &created
+        && !validate_only
+        && !matches!(
+            code,
+            Code::TopicAlreadyExists
+                | Code::UnknownTopicOrPartition
+                | Code::NotController
+                | Code::RequestTimedOut
+        )
+    {
+        let why = message.as_deref().unwrap_or_default();
+        let noted = call.broker.note_refused_topic(name, why, call.deadline);
+        noted.await.map_err(refusal)?;
+    }
+    created
+}
+
+fn exists(name: &str) -> Error {
+    Error::new(
+        Code::TopicAlreadyExists,
+        format!("the topic `{name}` already exists"),
+    )
+}
+
+async fn create_one(
+    call: &Call,
+    topics: &Topics<'_>,
+    name: Name<'_>,
+    new: &NewTopic,
+    validate_only: bool,
+) -> Result<CreatedTopic, Error> {
+    let (partitions, configs) = (partitions_of(call, new)?, Configs::of(call));
+    let changes = configs.replace(new.configs.clone())?;
+    topics.reserve_partitions(partitions).await?;
     let shape = changes.apply(configs.default_shape(partitions));
     let labels = Valid::labels(&changes.labels().0, "configs").map_err(refusal)?;
     let config = |it: Shown| CreatedConfig {
@@ -166,7 +194,7 @@ async fn create_one(
     };
     if !validate_only {
         if !topics.create(name, shape, labels).await.map_err(refusal)? {
-            return Err(exists());
+            return Err(exists(&new.name));
         }
         created.topic_id = topics
             .by_name(&new.name, Right::Watch)
@@ -247,6 +275,7 @@ async fn enlarge_one(
     {
         return Err(wrong_assignment());
     }
+    topics.reserve_partitions(partitions - now).await?;
     // `retention.bytes` is for each partition, and stays the same.
     let enlarged = |now: StreamShape| StreamShape {
         partitions,

@@ -92,6 +92,7 @@ impl Connection {
             session: Arc::clone(session),
             version,
             client_id: Arc::clone(&self.client_id),
+            received_at: self.input.received_at,
             deadline: call.deadline,
         })
     }

@@ -1,9 +1,12 @@
 //! Reads frames, within bounds of size, memory and time.
 
+use std::sync::Arc;
+
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{Budget, CallBudgets, CallKind, MessageShare, Share};
+use ticketrail_gateway::Gateway;
 use ticketrail_gateway::limits::{CALL_TIME_MAX, DEADLINE_DEFAULT, request_bytes_max};
 use ticketrail_gateway::listen::Accepted;
 use tokio::io::{AsyncReadExt, ReadHalf};
@@ -12,7 +15,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::call::{NOTICES, Session};
 use crate::limits::{
     FRAME_BYTES_MAX, FRAME_PAUSE_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, READ_BYTES_MIN,
-    SMALL_FRAME_BYTES_MAX,
+    REFUSED_FRAME_BYTES_MAX, SMALL_FRAME_BYTES_MAX,
 };
 use crate::wire::{ProduceRequest, Request};
 
@@ -36,6 +39,8 @@ pub(super) enum FrameShare {
 pub(super) enum NoFrame {
     /// The client sends a large frame or is idle, which it may only once it [`Input::is_admitted`].
     NeedsAdmission,
+    /// A Produce request of this length is too large. It comes next, and is read with [`Input::part`].
+    Oversized(usize),
     /// The client has left, is too slow, or does not speak this protocol.
     Ended,
 }
@@ -43,7 +48,10 @@ pub(super) enum NoFrame {
 pub(super) struct Input {
     stream: ReadHalf<Accepted>,
     buffer: BytesMut,
-    frame_bytes_max: usize,
+    gateway: Arc<Gateway>,
+    /// How far the log was applied when the buffer was last empty and got bytes.
+    pub(super) received_at: u64,
+    pub(super) frame_bytes_max: usize,
     pub(super) is_admitted: bool,
     pub(super) publishes: CallBudgets,
     others: Budget,
@@ -64,6 +72,8 @@ impl Input {
         Self {
             stream,
             buffer: BytesMut::new(),
+            gateway: Arc::clone(&session.gateway),
+            received_at: session.connected_at,
             frame_bytes_max: request_bytes_max(limits.batch_bytes_max, limits.body_bytes_max)
                 .max(FRAME_BYTES_MAX),
             is_admitted: false,
@@ -103,6 +113,12 @@ impl Input {
         })
     }
 
+    /// The next bytes, whatever frame they are in.
+    pub(super) async fn part(&mut self, bytes: usize, due: Instant) -> Result<Bytes, NoFrame> {
+        self.fill(bytes, due).await?;
+        Ok(self.buffer.split_to(bytes).freeze())
+    }
+
     /// Resolves when the client has left, unless many unread requests hide that. They stay in the buffer.
     pub(super) async fn ended(&mut self) {
         while self.buffer.len() < SMALL_FRAME_BYTES_MAX {
@@ -122,7 +138,8 @@ impl Input {
     }
 
     async fn next_large(&mut self, length: usize, due: Instant) -> Result<Frame, NoFrame> {
-        if length > self.frame_bytes_max {
+        let is_oversized = length > self.frame_bytes_max;
+        if length > REFUSED_FRAME_BYTES_MAX || is_oversized && !self.is_produce(due).await? {
             NOTICES.once(&format!(
                 "a frame claims more than {} bytes: lower the client's `max.request.size`. Or the client speaks another protocol, \
                  or TLS to a node without a certificate",
@@ -133,10 +150,14 @@ impl Input {
         if !self.is_admitted {
             return Err(NoFrame::NeedsAdmission);
         }
+        if is_oversized {
+            self.buffer.advance(LENGTH_BYTES);
+            return Err(NoFrame::Oversized(length));
+        }
         if self.large.is_none() {
             self.fill(SMALL_FRAME_BYTES_MAX, due).await?;
             let others = self.others.clone();
-            let share = match (&self.buffer[LENGTH_BYTES..]).get_i16() == ProduceRequest::API.key {
+            let share = match self.is_produce(due).await? {
                 true => self
                     .publishes
                     .clone()
@@ -171,6 +192,11 @@ impl Input {
         })
     }
 
+    async fn is_produce(&mut self, due: Instant) -> Result<bool, NoFrame> {
+        self.fill(LENGTH_BYTES + size_of::<i16>(), due).await?;
+        Ok((&self.buffer[LENGTH_BYTES..]).get_i16() == ProduceRequest::API.key)
+    }
+
     async fn fill(&mut self, bytes: usize, due: Instant) -> Result<(), NoFrame> {
         while let missing @ 1.. = bytes.saturating_sub(self.buffer.len()) {
             let due = due.min(Instant::now() + FRAME_PAUSE_MAX);
@@ -190,7 +216,12 @@ impl Input {
             .read_buf(&mut (&mut self.buffer).limit(room))
             .await
         {
-            Ok(1..) => Ok(()),
+            Ok(read @ 1..) => {
+                if read == self.buffer.len() {
+                    self.received_at = self.gateway.applied_index();
+                }
+                Ok(())
+            }
             _ => Err(NoFrame::Ended),
         }
     }

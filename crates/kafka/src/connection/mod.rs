@@ -6,6 +6,7 @@ mod dispatch;
 mod greeting;
 mod input;
 mod output;
+mod oversized;
 mod pipeline;
 mod table;
 
@@ -130,6 +131,7 @@ impl Connection {
                 frame = self.input.next(), if reads => match frame {
                     Ok(frame) => self.take(frame).await?,
                     Err(NoFrame::NeedsAdmission) => drop(self.admit("kafka", CallKind::Read, 0).await.map_err(|_| Close)?),
+                    Err(NoFrame::Oversized(length)) => self.refuse_oversized(length).await?,
                     Err(NoFrame::Ended) => return Ok(()),
                 },
             }

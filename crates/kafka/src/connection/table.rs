@@ -34,6 +34,7 @@ table! {
     InitProducerIdRequest => produce::init_producer_id, Cluster, Anywhere;
     FetchRequest => records::fetch, Reading, Waiting;
     ListOffsetsRequest => records::list_offsets, Reading, Directed;
+    OffsetForLeaderEpochRequest => records::end_of_epoch, Reading, Directed;
     DeleteRecordsRequest => records::delete, Writing, Directed;
     JoinGroupRequest => members::join, Groups, Waiting;
     SyncGroupRequest => members::sync, Groups, Waiting;

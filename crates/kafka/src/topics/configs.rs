@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use ticketrail_broker::limits::RECORD_BYTES_MAX;
 use ticketrail_broker::{BatchRules, StreamShape};
 use ticketrail_core::Labels;
 use ticketrail_core::limits::{AGE_MS_MAX, AGE_MS_MIN};
 
 use super::table::{
-    CONFIGS, Config, LOG_APPEND_TIME, MAX_MESSAGE_BYTES, MAX_MESSAGE_BYTES_DEFAULT,
-    RETENTION_BYTES, RETENTION_MS, Support, TIMESTAMP_TYPE, Values,
+    AFTER_MAX, BEFORE_MAX, CONFIGS, Config, DIFFERENCE_MAX, DROPPED, LOG_APPEND_TIME,
+    MAX_MESSAGE_BYTES, MAX_MESSAGE_BYTES_DEFAULT, RETENTION_BYTES, RETENTION_MS, Support,
+    TIMESTAMP_TYPE, Values,
 };
 use crate::call::{Call, NOTICES};
 use crate::error::{Code, Error};
@@ -23,22 +25,25 @@ pub(super) const DELETE: i8 = 1;
 pub(super) const APPEND: i8 = 2;
 pub(super) const SUBTRACT: i8 = 3;
 
-/// The settings of a topic that concern a new batch. A label can also be set over gRPC, so the node's limit applies here, too.
-pub(crate) fn batch_rules(labels: &Labels, batch_bytes_max: usize) -> BatchRules {
-    let bytes_max = label(labels, MAX_MESSAGE_BYTES).and_then(|it| it.parse().ok());
+/// The settings of a topic that concern a new batch.
+pub(crate) fn batch_rules(labels: &Labels) -> BatchRules {
+    let number = |name| label(labels, name)?.parse::<i64>().ok();
+    let bytes_max = number(MAX_MESSAGE_BYTES).and_then(|it| it.try_into().ok());
+    let bound = |name| number(name).or(number(DIFFERENCE_MAX)).unwrap_or(i64::MAX);
     BatchRules {
         bytes_max: bytes_max
             .unwrap_or(MAX_MESSAGE_BYTES_DEFAULT)
-            .min(batch_bytes_max),
+            .min(RECORD_BYTES_MAX),
         has_log_append_time: label(labels, TIMESTAMP_TYPE) == Some(LOG_APPEND_TIME),
+        past_ms_max: bound(BEFORE_MAX),
+        future_ms_max: bound(AFTER_MAX),
     }
 }
 
-/// The settings of topics, with this node's default and limit.
+/// The settings of topics, with this node's default.
 #[derive(Clone, Copy)]
 pub(crate) struct Configs {
     pub(super) default_age_ms: Option<u64>,
-    pub(super) batch_bytes_max: usize,
 }
 
 /// A setting as it is shown.
@@ -63,7 +68,6 @@ impl Configs {
                 .settings()
                 .default_retention
                 .map(|it| it.as_millis() as u64),
-            batch_bytes_max: call.gateway().limits.batch_bytes_max,
         }
     }
 
@@ -79,13 +83,8 @@ impl Configs {
     /// All settings of a topic.
     pub(crate) fn show(self, shape: StreamShape, labels: &Labels) -> Vec<Shown> {
         let show = |config: &'static Config| {
-            let default = match config.name {
-                MAX_MESSAGE_BYTES => MAX_MESSAGE_BYTES_DEFAULT
-                    .min(self.batch_bytes_max)
-                    .to_string(),
-                name => retention(self.default_shape(1), name)
-                    .unwrap_or_else(|| config.default.to_owned()),
-            };
+            let default = retention(self.default_shape(1), config.name)
+                .unwrap_or_else(|| config.default.to_owned());
             // Labels and retention can also be changed over other protocols. Only what is in force is shown.
             let asked = label(labels, config.name).and_then(|it| read(config, it).ok());
             let asked = asked.filter(|it| with_value(shape, config.name, it) == shape);
@@ -96,7 +95,8 @@ impl Configs {
                 default,
             }
         };
-        CONFIGS.iter().map(show).collect()
+        let is_shown = |it: &Shown| it.own.is_some() || !DROPPED.contains(&it.config.name);
+        CONFIGS.iter().map(show).filter(is_shown).collect()
     }
 
     /// The changes that set these values, and restore the defaults of all other settings.
@@ -122,10 +122,10 @@ impl Configs {
             let config = config.ok_or_else(|| {
                 refuse(
                     Code::InvalidConfig,
-                    "is not a setting of a topic in Kafka 4; leave it out",
+                    "is not a setting of a topic in Kafka 3 or 4; leave it out",
                 )
             })?;
-            let value = self.value_after(config, &edit).map_err(|why| {
+            let value = Self::value_after(config, &edit).map_err(|why| {
                 NOTICES.once(&format!("the topic setting `{}` {why}", config.name));
                 refuse(Code::InvalidConfig, &why)
             })?;
@@ -139,7 +139,7 @@ impl Configs {
         })
     }
 
-    fn value_after(self, config: &Config, edit: &ConfigEdit) -> Result<Option<String>, String> {
+    fn value_after(config: &Config, edit: &ConfigEdit) -> Result<Option<String>, String> {
         let text = match (edit.operation, edit.value.as_deref(), config.values) {
             (DELETE, ..) => return Ok(None),
             (_, None, _) => return Err("needs a value".into()),
@@ -153,14 +153,7 @@ impl Configs {
             }
             _ => return Err("can only be set or deleted".into()),
         };
-        let value = read(config, text.trim())?;
-        let max = self.batch_bytes_max;
-        if config.name == MAX_MESSAGE_BYTES && value.parse().is_ok_and(|it: usize| it > max) {
-            return Err(format!(
-                "must be at most {max}; for more, raise `limits.batch_bytes_max` on all nodes"
-            ));
-        }
-        Ok(Some(value))
+        read(config, text.trim()).map(Some)
     }
 }
 

@@ -5,18 +5,21 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use ticketrail_broker::{
     Name, Namespace, StreamOutline, StreamOutlines, StreamShape, Valid, queue_settings,
 };
 use ticketrail_core::{Labels, QueueId, QueueSettings, Right};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::{settings, v1};
+use tokio::sync::OnceCell;
 
 pub(crate) use self::configs::{Changes, Configs, Shown, batch_rules};
 pub(crate) use self::table::Values;
 use crate::call::{Call, NOTICES};
 use crate::error::{Code, Error, Subject};
-use crate::limits::TOPIC_NAME_BYTES_MAX;
+use crate::limits::{COUNTED_PARTITIONS_MIN, DESCRIBED_PARTITIONS_MAX, TOPIC_NAME_BYTES_MAX};
 
 /// Refuses a name that Kafka does not allow for a topic.
 pub(crate) fn check_name(name: &str) -> Result<(), Error> {
@@ -33,10 +36,20 @@ pub(crate) fn check_name(name: &str) -> Result<(), Error> {
     Err(Error::new(Code::InvalidTopic, must))
 }
 
+/// Whether Kafka keeps its own state in a topic of this name. An empty one would tell a monitor that all is well.
+pub(crate) fn is_internal(name: &str) -> bool {
+    matches!(
+        name,
+        "__consumer_offsets" | "__transaction_state" | "__share_group_state" | "__cluster_metadata"
+    )
+}
+
 /// The topics, with all changes that were confirmed before a call.
 pub(crate) struct Topics<'a> {
     call: &'a Call,
     streams: StreamOutlines<'a>,
+    /// The partitions of all topics, with those that this call adds.
+    partitions: OnceCell<AtomicU64>,
 }
 
 impl<'a> Topics<'a> {
@@ -46,7 +59,11 @@ impl<'a> Topics<'a> {
             .broker
             .stream_outlines(namespace, call.deadline)
             .await?;
-        Ok(Self { call, streams })
+        Ok(Self {
+            call,
+            streams,
+            partitions: OnceCell::new(),
+        })
     }
 
     /// All topics that the caller may watch.
@@ -89,8 +106,34 @@ impl<'a> Topics<'a> {
     /// Refuses a name that no new topic can have.
     pub(crate) fn new_name(&self, name: &'a str) -> Result<Name<'a>, Error> {
         check_name(name)?;
-        Name::to_create(self.call.namespace(), name)
+        if is_internal(name) {
+            let text = format!(
+                "`{name}` is an internal topic of Kafka, which does not exist here; read positions with OffsetFetch"
+            );
+            return Err(Error::new(Code::InvalidTopic, text));
+        }
+        Name::foreign(self.call.namespace(), name)
             .map_err(|it| Error::new(Code::InvalidTopic, it.message()))
+    }
+
+    /// Refuses many new partitions if Metadata could then not describe all topics.
+    pub(crate) async fn reserve_partitions(&self, more: u64) -> Result<(), Error> {
+        if more < COUNTED_PARTITIONS_MIN {
+            return Ok(());
+        }
+        let count = || async {
+            let all = self.all().await;
+            AtomicU64::new(all.iter().map(|it| it.shape.partitions).sum())
+        };
+        let add = |now| Some(now + more).filter(|sum| *sum <= DESCRIBED_PARTITIONS_MAX as u64);
+        let counted = self.partitions.get_or_init(count).await;
+        let added = counted.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        added.map(drop).map_err(|now| {
+            let text = format!(
+                "the topics have {now} partitions, and may have {DESCRIBED_PARTITIONS_MAX} together; ask for fewer, or delete topics"
+            );
+            Error::new(Code::PolicyViolation, text)
+        })
     }
 
     /// Creates a topic unless its name is taken, and returns whether it did.

@@ -1,12 +1,19 @@
-//! All settings that a topic has on Kafka 4, and what becomes of each here.
+//! All settings that a topic has on Kafka 3 or 4, and what becomes of each here.
 
 use self::Support::{Harmless, OnlyDefault, Works};
-use self::Values::{Boolean, Int, List, Long, OneOf, Ratio};
+use self::Values::{Boolean, Int, List, Long, OneOf, Ratio, Version};
 
 pub(super) const RETENTION_MS: &str = "retention.ms";
 pub(super) const RETENTION_BYTES: &str = "retention.bytes";
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
 pub(super) const TIMESTAMP_TYPE: &str = "message.timestamp.type";
+pub(super) const BEFORE_MAX: &str = "message.timestamp.before.max.ms";
+pub(super) const AFTER_MAX: &str = "message.timestamp.after.max.ms";
+pub(super) const DIFFERENCE_MAX: &str = "message.timestamp.difference.max.ms";
+const DOWNCONVERSION: &str = "message.downconversion.enable";
+const FORMAT_VERSION: &str = "message.format.version";
+/// The settings that Kafka 4 has dropped. They are shown only if they are set.
+pub(super) const DROPPED: [&str; 3] = [DIFFERENCE_MAX, DOWNCONVERSION, FORMAT_VERSION];
 pub(super) const LOG_APPEND_TIME: &str = "LogAppendTime";
 pub(super) const MAX_MESSAGE_BYTES_DEFAULT: usize = 1_048_588;
 
@@ -29,6 +36,8 @@ pub(crate) enum Values {
     Ratio,
     OneOf(&'static [&'static str]),
     List,
+    /// A release of Kafka.
+    Version,
 }
 
 /// What a setting does here, with the sentence that says so.
@@ -51,14 +60,14 @@ const COMPACTION: Support = Harmless("no effect: it concerns compacted topics");
 const LEVEL: Support = Harmless("no effect: only producers compress");
 const TIERS: Support = Harmless("no effect: it concerns tiered storage");
 const THROTTLE: Support = OnlyDefault("replication cannot be throttled for a topic");
-const ANY_TIME: Support = OnlyDefault("a record's time is not compared with the node's clock");
+const FORMAT: Support = Harmless("no effect: all records have the format of Kafka 0.11 and later");
 
 #[rustfmt::skip]
 pub(super) static CONFIGS: &[Config] = &[
     config("cleanup.policy", List, "delete", OnlyDefault("compaction is not supported; `retention.ms=-1` keeps all records")),
     config("compression.gzip.level", Int(-1, 9), "-1", LEVEL),
     config("compression.lz4.level", Int(1, 17), "9", LEVEL),
-    config("compression.type", OneOf(CODECS), "producer", OnlyDefault("a batch is stored as it came; set the codec in the producer")),
+    config("compression.type", OneOf(CODECS), "producer", Harmless("no effect: a batch is stored with the codec of its producer")),
     config("compression.zstd.level", Int(-131_072, 22), "3", LEVEL),
     config("delete.retention.ms", Long(0), "86400000", COMPACTION),
     config("file.delete.delay.ms", Long(0), "60000", FILES),
@@ -71,8 +80,11 @@ pub(super) static CONFIGS: &[Config] = &[
     config("local.retention.ms", Long(-2), "-2", TIERS),
     config("max.compaction.lag.ms", Long(1), NEVER, COMPACTION),
     config(MAX_MESSAGE_BYTES, Int(0, i32::MAX), "1048588", Works("the largest batch, as it is sent")),
-    config("message.timestamp.after.max.ms", Long(0), NEVER, ANY_TIME),
-    config("message.timestamp.before.max.ms", Long(0), NEVER, ANY_TIME),
+    config(DOWNCONVERSION, Boolean, "true", FORMAT),
+    config(FORMAT_VERSION, Version, "3.0-IV1", FORMAT),
+    config(AFTER_MAX, Long(0), NEVER, Works("how far a record's time may be ahead of the node's clock")),
+    config(BEFORE_MAX, Long(0), NEVER, Works("how far a record's time may be behind the node's clock")),
+    config(DIFFERENCE_MAX, Long(0), NEVER, Works("the default of `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms`")),
     config(TIMESTAMP_TYPE, OneOf(&["CreateTime", LOG_APPEND_TIME]), "CreateTime", Works("whether a record has its producer's time, or that of its arrival")),
     config("min.cleanable.dirty.ratio", Ratio, "0.5", COMPACTION),
     config("min.compaction.lag.ms", Long(0), "0", COMPACTION),
@@ -117,7 +129,7 @@ impl Values {
     pub(crate) fn type_code(self) -> i8 {
         match self {
             Boolean => 1,
-            OneOf(_) => 2,
+            OneOf(_) | Version => 2,
             Int(..) => 3,
             Long(_) => 5,
             Ratio => 6,
@@ -139,7 +151,10 @@ impl Values {
                 Err("a number from 0 to 1".into())
             }
             OneOf(words) if !words.contains(&text) => Err(format!("one of {}", words.join(", "))),
-            Ratio | OneOf(_) | List => Ok(text.to_owned()),
+            Version if !text.starts_with(|it: char| it.is_ascii_digit()) => {
+                Err("a release of Kafka, such as 2.8".into())
+            }
+            Ratio | OneOf(_) | List | Version => Ok(text.to_owned()),
         }
     }
 }

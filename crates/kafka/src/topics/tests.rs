@@ -5,7 +5,6 @@ use crate::wire::ConfigEdit;
 
 const NODE: Configs = Configs {
     default_age_ms: Some(60_000),
-    batch_bytes_max: 4 << 20,
 };
 
 fn edit(name: &str, operation: i8, value: &str) -> Result<Changes, Error> {
@@ -47,8 +46,6 @@ fn what_would_be_ignored_is_refused() {
         ("cleanup.policy", SET, "compact,delete", "compaction"),
         ("cleanup.policy", APPEND, "compact", "compaction"),
         ("cleanup.policy", SUBTRACT, "delete", "retention.ms=-1"),
-        ("compression.type", SET, "gzip", "in the producer"),
-        ("max.message.bytes", SET, "5000000", "batch_bytes_max"),
         ("retention.ms", APPEND, "1", "set or deleted"),
         ("retention.hours", SET, "1", "not a setting"),
     ] {
@@ -56,25 +53,6 @@ fn what_would_be_ignored_is_refused() {
         assert_eq!(error.code, Code::InvalidConfig);
         assert!(error.message.unwrap().contains(why), "{name}={value}");
     }
-}
-
-#[test]
-fn a_low_limit_of_the_node_is_the_default_and_the_bound_of_a_batch() {
-    let node = Configs {
-        batch_bytes_max: 1_000,
-        ..NODE
-    };
-    let all = node.show(node.default_shape(1), &Labels::default());
-    let shown = all.iter().find(|it| it.config.name == "max.message.bytes");
-    assert_eq!(shown.unwrap().default, "1000");
-    let set = |value: &str| {
-        node.edit(vec![ConfigEdit {
-            name: "max.message.bytes".into(),
-            operation: SET,
-            value: Some(value.into()),
-        }])
-    };
-    assert!(set("1000").is_ok() && set("1001").is_err());
 }
 
 #[test]
@@ -107,7 +85,7 @@ fn a_change_over_another_protocol_is_shown() {
 #[test]
 fn labels_give_the_rules_for_batches() {
     let rules = |name, value| {
-        let rules = batch_rules(&topic(name, value).1, usize::MAX);
+        let rules = batch_rules(&topic(name, value).1);
         (rules.bytes_max, rules.has_log_append_time)
     };
     assert_eq!(rules("max.message.bytes", " 500"), (500, false));

@@ -250,7 +250,7 @@ responses! {
 }
 
 impl Request for DescribeLogDirsRequest {
-    const API: Api = Api::new(35, "kafka/DescribeLogDirs", 1..=4, 2);
+    const API: Api = Api::new(35, "kafka/DescribeLogDirs", 0..=4, 2);
     type Response = DescribeLogDirsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {

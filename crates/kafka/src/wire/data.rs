@@ -163,6 +163,33 @@ impl Request for ListOffsetsRequest {
 }
 
 requests! {
+    OffsetForLeaderEpochRequest { replica_id: i32 [3..], topics: Vec<Topic<EpochPartition>> }
+    EpochPartition { index: i32, current_leader_epoch: i32 [2..] = -1, leader_epoch: i32 }
+}
+
+responses! {
+    OffsetForLeaderEpochResponse { throttle_time_ms: i32 [2..], topics: Vec<Topic<EpochEnd>> }
+    EpochEnd { error_code: Code, index: i32, leader_epoch: i32 [1..] = -1, end_offset: i64 = -1 }
+}
+
+impl Request for OffsetForLeaderEpochRequest {
+    const API: Api = Api::new(23, "kafka/OffsetForLeaderEpoch", 0..=4, 4);
+    type Response = OffsetForLeaderEpochResponse;
+
+    fn refuse(self, error: &Error) -> Self::Response {
+        let refuse = |_: &str, it: EpochPartition| EpochEnd {
+            index: it.index,
+            error_code: error.code,
+            ..Default::default()
+        };
+        OffsetForLeaderEpochResponse {
+            topics: map_partitions(self.topics, refuse),
+            ..Default::default()
+        }
+    }
+}
+
+requests! {
     DeleteRecordsRequest { topics: Vec<Topic<DeleteRecordsPartition>>, timeout_ms: i32 }
     DeleteRecordsPartition { index: i32, offset: i64 }
 }

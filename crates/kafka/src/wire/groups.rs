@@ -127,13 +127,13 @@ impl Request for LeaveGroupRequest {
 requests! {
     OffsetCommitRequest {
         group_id: String,
-        generation_id: i32,
-        member_id: String,
+        generation_id: i32 [1..] = -1,
+        member_id: String [1..],
         group_instance_id: Option<String> [7..],
-        retention_time_ms: i64 [0..=4] = -1,
+        retention_time_ms: i64 [2..=4] = -1,
         topics: Vec<Topic<CommitPartition>>,
     }
-    CommitPartition { index: i32, offset: i64, leader_epoch: i32 [6..] = -1, metadata: Option<String> }
+    CommitPartition { index: i32, offset: i64, leader_epoch: i32 [6..] = -1, commit_time_ms: i64 [1] = -1, metadata: Option<String> }
 }
 
 responses! {
@@ -142,7 +142,7 @@ responses! {
 }
 
 impl Request for OffsetCommitRequest {
-    const API: Api = Api::new(8, "kafka/OffsetCommit", 2..=9, 8);
+    const API: Api = Api::new(8, "kafka/OffsetCommit", 0..=9, 8);
     type Response = OffsetCommitResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {
@@ -184,7 +184,7 @@ responses! {
 }
 
 impl Request for OffsetFetchRequest {
-    const API: Api = Api::new(9, "kafka/OffsetFetch", 1..=9, 6);
+    const API: Api = Api::new(9, "kafka/OffsetFetch", 0..=9, 6);
     type Response = OffsetFetchResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {

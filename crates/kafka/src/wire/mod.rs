@@ -85,7 +85,7 @@ pub(crate) struct Api {
     pub(crate) method: &'static str,
     pub(crate) versions: RangeInclusive<i16>,
     /// The first version with compact lengths and tagged fields.
-    flexible_from: i16,
+    pub(crate) flexible_from: i16,
 }
 
 impl Api {

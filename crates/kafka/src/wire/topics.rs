@@ -4,7 +4,7 @@ use super::{Api, Request, map};
 use crate::error::{Code, Error};
 
 requests! {
-    CreateTopicsRequest { topics: Vec<NewTopic>, timeout_ms: i32, validate_only: bool }
+    CreateTopicsRequest { topics: Vec<NewTopic>, timeout_ms: i32, validate_only: bool [1..] }
     NewTopic {
         name: String,
         partitions: i32 = -1,
@@ -17,12 +17,12 @@ requests! {
 }
 
 responses! {
-    CreateTopicsResponse { throttle_time_ms: i32, topics: Vec<CreatedTopic> }
+    CreateTopicsResponse { throttle_time_ms: i32 [2..], topics: Vec<CreatedTopic> }
     CreatedTopic {
         name: String,
         topic_id: u128 [7..],
         error_code: Code,
-        error_message: Option<String>,
+        error_message: Option<String> [1..],
         partitions: i32 [5..] = -1,
         replication_factor: i16 [5..] = -1,
         configs: Vec<CreatedConfig> [5..],
@@ -31,7 +31,7 @@ responses! {
 }
 
 impl Request for CreateTopicsRequest {
-    const API: Api = Api::new(19, "kafka/CreateTopics", 2..=7, 5);
+    const API: Api = Api::new(19, "kafka/CreateTopics", 0..=7, 5);
     type Response = CreateTopicsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {
@@ -53,12 +53,12 @@ requests! {
 }
 
 responses! {
-    DeleteTopicsResponse { throttle_time_ms: i32, results: Vec<DeletedTopic> }
+    DeleteTopicsResponse { throttle_time_ms: i32 [1..], results: Vec<DeletedTopic> }
     DeletedTopic { name: Option<String>, topic_id: u128 [6..], error_code: Code, error_message: Option<String> [5..] }
 }
 
 impl Request for DeleteTopicsRequest {
-    const API: Api = Api::new(20, "kafka/DeleteTopics", 1..=6, 4);
+    const API: Api = Api::new(20, "kafka/DeleteTopics", 0..=6, 4);
     type Response = DeleteTopicsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {
@@ -114,7 +114,7 @@ impl Request for CreatePartitionsRequest {
 }
 
 requests! {
-    DescribeConfigsRequest { resources: Vec<ConfigKeys>, include_synonyms: bool, include_documentation: bool [3..] }
+    DescribeConfigsRequest { resources: Vec<ConfigKeys>, include_synonyms: bool [1..], include_documentation: bool [3..] }
     ConfigKeys { resource_type: i8, name: String, keys: Option<Vec<String>> }
 }
 
@@ -131,9 +131,10 @@ responses! {
         name: &'static str,
         value: String,
         read_only: bool,
-        source: i8,
+        is_default: bool [0],
+        source: i8 [1..],
         is_sensitive: bool,
-        synonyms: Vec<Synonym>,
+        synonyms: Vec<Synonym> [1..],
         config_type: i8 [3..],
         documentation: Option<&'static str> [3..],
     }
@@ -141,7 +142,7 @@ responses! {
 }
 
 impl Request for DescribeConfigsRequest {
-    const API: Api = Api::new(32, "kafka/DescribeConfigs", 1..=4, 4);
+    const API: Api = Api::new(32, "kafka/DescribeConfigs", 0..=4, 4);
     type Response = DescribeConfigsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {

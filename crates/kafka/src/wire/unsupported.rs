@@ -64,7 +64,7 @@ responses! {
 }
 
 impl Request for DescribeAclsRequest {
-    const API: Api = Api::new(29, "kafka/DescribeAcls", 1..=3, 2);
+    const API: Api = Api::new(29, "kafka/DescribeAcls", 0..=3, 2);
     type Response = DescribeAclsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {
@@ -81,7 +81,7 @@ requests! {
     Acl {
         resource_type: i8,
         resource_name: Option<String>,
-        pattern_type: i8,
+        pattern_type: i8 [1..],
         principal: Option<String>,
         host: Option<String>,
         operation: i8,
@@ -95,7 +95,7 @@ responses! {
 }
 
 impl Request for CreateAclsRequest {
-    const API: Api = Api::new(30, "kafka/CreateAcls", 1..=3, 2);
+    const API: Api = Api::new(30, "kafka/CreateAcls", 0..=3, 2);
     type Response = CreateAclsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {
@@ -119,7 +119,7 @@ responses! {
 }
 
 impl Request for DeleteAclsRequest {
-    const API: Api = Api::new(31, "kafka/DeleteAcls", 1..=3, 2);
+    const API: Api = Api::new(31, "kafka/DeleteAcls", 0..=3, 2);
     type Response = DeleteAclsResponse;
 
     fn refuse(self, error: &Error) -> Self::Response {

@@ -184,11 +184,11 @@ impl Batch {
         Self(bytes.into())
     }
 
-    /// Writes the batch for a consumer. The checksum covers neither the offset nor the leader's epoch, which is always unknown.
-    pub fn write_at(&self, first_offset: u64, out: &mut Vec<u8>) {
+    /// Writes the batch for a consumer. The checksum covers neither the offset nor the leader's epoch.
+    pub fn write_at(&self, first_offset: u64, leader_epoch: i32, out: &mut Vec<u8>) {
         out.put_u64(first_offset);
         out.put_slice(&self.0[LENGTH..LEADER_EPOCH]);
-        out.put_i32(-1);
+        out.put_i32(leader_epoch);
         out.put_slice(&self.0[MAGIC..]);
     }
 

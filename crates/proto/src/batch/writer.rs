@@ -16,6 +16,7 @@ pub struct BatchWriter {
     /// Where the batch begins in the buffer.
     start: usize,
     first_offset: u64,
+    leader_epoch: i32,
     /// The offsets that the batch covers, including the skipped ones.
     offsets: u32,
     /// The skipped offsets after the last record.
@@ -33,10 +34,20 @@ impl BatchWriter {
         Self {
             start,
             first_offset,
+            leader_epoch: -1,
             offsets: 0,
             gap: 0,
             count: 0,
             times: None,
+        }
+    }
+
+    /// Gives the batch a leader epoch.
+    #[must_use]
+    pub fn in_epoch(self, leader_epoch: i32) -> Self {
+        Self {
+            leader_epoch,
+            ..self
         }
     }
 
@@ -85,12 +96,18 @@ impl BatchWriter {
         self.gap += count;
     }
 
+    /// Leaves out the gap after the last record, so that the batch needs no marker.
+    pub fn drop_gap(&mut self) {
+        self.offsets -= std::mem::take(&mut self.gap);
+    }
+
     /// Ends the batch. A gap at its end becomes a transaction's marker, which consumers skip. Without one, librdkafka's position would stay
     /// before the gap, and it would take an answer without records for a record that is too large.
     pub fn finish(self, producer: Option<BatchProducer>, out: &mut Vec<u8>) {
         self.write_header(0, producer, out);
         if self.gap > 0 {
-            let mut marker = Self::new(self.first_offset + u64::from(self.offsets) - 1, out);
+            let mut marker = Self::new(self.first_offset + u64::from(self.offsets) - 1, out)
+                .in_epoch(self.leader_epoch);
             out.put_slice(&ABORT_RECORD);
             (marker.offsets, marker.count) = (1, 1);
             let nobody = BatchProducer {
@@ -111,7 +128,7 @@ impl BatchWriter {
         let mut header = &mut out[self.start..];
         header.put_u64(self.first_offset);
         header.put_u32(0);
-        header.put_i32(-1);
+        header.put_i32(self.leader_epoch);
         header.put_u8(2);
         // The checksum.
         header.put_u32(0);

@@ -104,6 +104,7 @@ pub(super) fn commit_positions(c: &CommitPositions) -> store::CommitPositions {
         partition: it.partition,
         offset: it.offset,
         metadata: it.metadata.clone(),
+        epoch: it.epoch,
     };
     store::CommitPositions {
         group: group(&c.group),
@@ -120,6 +121,7 @@ pub(super) fn commit_positions_from(c: store::CommitPositions) -> Decoded<Commit
         partition: it.partition,
         offset: it.offset,
         metadata: it.metadata,
+        epoch: it.epoch,
     };
     Ok(CommitPositions {
         group: group_from(c.group)?,
@@ -152,6 +154,8 @@ pub(super) fn position(row: &PositionRow) -> store::PositionRow {
         offset: row.offset,
         metadata: row.metadata.clone(),
         cut_from: row.cut_from,
+        epoch: row.epoch,
+        committed_at: row.committed_at,
     }
 }
 
@@ -160,6 +164,8 @@ pub(super) fn position_from(row: store::PositionRow) -> PositionRow {
         offset: row.offset,
         metadata: row.metadata,
         cut_from: row.cut_from,
+        epoch: row.epoch,
+        committed_at: row.committed_at,
     }
 }
 

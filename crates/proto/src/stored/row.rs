@@ -8,8 +8,8 @@ use ticketrail_core::row::{
     ProducerRow, QueueRow, Remembered, Reprieve, RouteTarget, Row,
 };
 use ticketrail_core::{
-    DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, Offset, ProducerId, QueueId, Quota,
-    SessionId, UserId, WallTime,
+    Ancestor, DiskId, ExchangeId, Fence, JobId, LeaseTime, MessageId, Offset, ProducerId, QueueId,
+    Quota, SequenceLosses, SessionId, UserId, WallTime,
 };
 
 use super::error::{DecodeError, required};
@@ -105,6 +105,12 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
 }
 
 fn meta(row: &MetaRow) -> store::MetaRow {
+    let ancestor = |it: &Ancestor| store::Ancestor {
+        cluster_id: Some(id128(it.cluster_id)),
+        next_message_id: it.next_message_id.0,
+        until_ms: it.until.0,
+        next_epoch: it.next_epoch,
+    };
     store::MetaRow {
         applied_index: row.applied_index,
         lease_now_ms: row.lease_now.0,
@@ -134,6 +140,9 @@ fn meta(row: &MetaRow) -> store::MetaRow {
             until_ms: reprieve.until.0,
         }),
         last_user_id: row.last_user.0,
+        ancestors: row.ancestors.iter().map(ancestor).collect(),
+        sequences_forgotten_through_ms: row.sequence_losses.forgotten_through.map(|it| it.0),
+        stream_deleted_at_ms: row.sequence_losses.stream_deleted_at.map(|it| it.0),
     }
 }
 
@@ -310,6 +319,14 @@ fn meta_from(row: store::MetaRow) -> Result<MetaRow, DecodeError> {
         let cluster_id = required(bootstrap.cluster_id, "Bootstrap.cluster_id")?;
         Ok((id128_from(cluster_id), bootstrap.hash_seed))
     });
+    let ancestors = row.ancestors.into_iter().map(|it| {
+        Ok(Ancestor {
+            cluster_id: id128_from(required(it.cluster_id, "Ancestor.cluster_id")?),
+            next_message_id: MessageId(it.next_message_id),
+            until: WallTime(it.until_ms),
+            next_epoch: it.next_epoch,
+        })
+    });
     Ok(MetaRow {
         applied_index: row.applied_index,
         lease_now: LeaseTime(row.lease_now_ms),
@@ -327,6 +344,11 @@ fn meta_from(row: store::MetaRow) -> Result<MetaRow, DecodeError> {
             until: WallTime(reprieve.until_ms),
         }),
         last_user: UserId(row.last_user_id),
+        ancestors: ancestors.collect::<Result<_, DecodeError>>()?,
+        sequence_losses: SequenceLosses {
+            forgotten_through: row.sequences_forgotten_through_ms.map(WallTime),
+            stream_deleted_at: row.stream_deleted_at_ms.map(WallTime),
+        },
     })
 }
 

@@ -72,6 +72,7 @@ pub fn restore_backup(
     let hash_seed = first_member.disk.0 as u64;
     let taken = opened.state.take_over(first_member.cluster_id, hash_seed);
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;
+    opened.state.date_epoch(expired.now);
     begin(root)?;
     if let Err(error) = write(root, &opened, first_member) {
         // Clean up, since the restore may have filled the disk. If that fails, the folder stays marked unfinished; report the first error.

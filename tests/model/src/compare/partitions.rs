@@ -143,8 +143,11 @@ impl Pair {
                 equal("time of a run", &m.published_at, &run.published_at)?;
             }
             let batch = stream.batch_of(run.stream_offset);
-            let whole =
-                batch.filter(|it| stream.deleted.range(it.offsets.clone()).next().is_none());
+            let first = stream.rest_of(number, 0)[0];
+            let whole = batch.filter(|it| {
+                let mut deleted = stream.deleted.range(it.offsets.clone());
+                deleted.all(|at| *at < first)
+            });
             let end = run
                 .is_batch
                 .then(|| run.stream_offset.plus(run.count.into()));

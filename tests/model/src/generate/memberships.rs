@@ -55,7 +55,10 @@ impl Generator {
                     .map(|_| self.new_position(model, stream))
                     .collect(),
                 idle_expiry_ms: self.dice.maybe(3, |dice| (*dice.pick(&TIMES_MS)).into()),
-                connected_at: (!self.dice.one_in(8)).into(),
+                connected_at: match model.version >= 5 && there.members.is_empty() {
+                    true => u64::MAX * u64::from(!self.dice.one_in(8)),
+                    false => (!self.dice.one_in(8)).into(),
+                },
             }),
         }
     }
@@ -140,6 +143,7 @@ impl Generator {
             partition,
             offset,
             metadata,
+            epoch: (model.version >= 5 && offset % 2 == 1).then_some(partition),
         }
     }
 }

@@ -82,6 +82,10 @@ impl Generator {
             epoch: 0,
             first_sequence: 0,
         };
+        if sequence.producer == 1 && model.version >= 5 {
+            // It got its id within the last minutes, so before some losses and after others.
+            sequence.producer = (model.wall_now.0 >> 18 << 18) << BatchSequence::SERIAL_BITS;
+        }
         if let Some(row) = model
             .sequences
             .get(&sequence_key(stream.id, partition, sequence))
@@ -95,10 +99,14 @@ impl Generator {
                 1 => (row.epoch.saturating_sub(1), 0, count),
                 2 => (row.epoch, any.first_sequence, count),
                 3 | 4 => (row.epoch, any.first_sequence, any.count),
-                _ => (row.epoch, last.first_sequence + last.count, count),
+                _ => (
+                    row.epoch,
+                    last.first_sequence.wrapping_add(last.count),
+                    count,
+                ),
             };
         }
-        sequence.first_sequence += u32::from(self.wrong());
+        sequence.first_sequence = sequence.first_sequence.wrapping_add(self.wrong().into());
         Command::Produce(Produce {
             namespace: stream.namespace.clone(),
             stream: stream.name.clone(),

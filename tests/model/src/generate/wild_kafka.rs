@@ -68,6 +68,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
                 partition: partition(dice),
                 offset: number(dice),
                 metadata: name(dice),
+                epoch: dice.maybe(4, |dice| dice.below(3) as u32),
             }),
             idle_expiry_ms: dice.maybe(4, number),
             connected_at: dice.below(3),

@@ -59,13 +59,14 @@ pub(super) fn many_pieces() -> Played {
     stage.end()
 }
 
-/// A producer's last five batches are duplicates until the very moment at which it is forgotten.
+/// A producer's last five batches are duplicates until the very moment at which it is forgotten. It then goes on, but a newer
+/// producer must begin at 0.
 pub(super) fn idle_producer() -> Played {
     let mut stage = with_stream(None)?;
-    let numbered = |first_sequence| {
+    let by = |producer, first_sequence| {
         let sequence = BatchSequence {
             user: UserId::ANONYMOUS,
-            producer: 7,
+            producer,
             epoch: 0,
             first_sequence,
         };
@@ -74,6 +75,7 @@ pub(super) fn idle_producer() -> Played {
             ..batch(0, 1)
         })
     };
+    let numbered = |first_sequence| by(7, first_sequence);
     stage.play((0..6).map(numbered).collect())?;
     assert_eq!(
         stage.one(numbered(0))?,
@@ -89,9 +91,18 @@ pub(super) fn idle_producer() -> Played {
             }
         );
     }
+    let newer = stage.pair.model.wall_now.0 << BatchSequence::SERIAL_BITS;
     assert_eq!(
-        stage.one(numbered(6))?,
+        stage.one(by(newer, 6))?,
         Outcome::Rejected(Rejection::UnknownProducer)
+    );
+    // It would be a duplicate if its producer were remembered.
+    assert_eq!(
+        stage.one(numbered(1))?,
+        Outcome::Produced {
+            offset: 6,
+            duplicate: false
+        }
     );
     stage.end()
 }

@@ -71,6 +71,7 @@ impl Generator {
                     partition,
                     offset,
                     metadata: self.random.pick(&["", "note"]).into(),
+                    epoch: None,
                 }],
                 idle_expiry_ms: self.random.one_in(3).then(|| self.number(60_000)),
                 connected_at: (!self.random.one_in(8)).into(),

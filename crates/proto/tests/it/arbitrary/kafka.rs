@@ -105,12 +105,14 @@ pub(super) fn command() -> BoxedStrategy<Command> {
             session_ms,
         });
     let leave = (group(), name()).prop_map(|(group, member)| LeaveGroup { group, member });
-    let position =
-        (any::<(u32, u64)>(), name()).prop_map(|((partition, offset), metadata)| NewPosition {
+    let position = (any::<(u32, u64, Option<u32>)>(), name()).prop_map(
+        |((partition, offset, epoch), metadata)| NewPosition {
+            epoch,
             partition,
             offset,
             metadata,
-        });
+        },
+    );
     let commit = (
         group(),
         of(member()),
@@ -201,12 +203,15 @@ pub(super) fn row() -> BoxedStrategy<Row> {
             used_at: WallTime(at),
             batches,
         });
-    let position =
-        (any::<(u64, u64)>(), name()).prop_map(|((offset, cut_from), metadata)| PositionRow {
+    let position = (any::<(u64, u64, Option<u32>, u64)>(), name()).prop_map(
+        |((offset, cut_from, epoch, committed_at), metadata)| PositionRow {
+            epoch,
+            committed_at,
             offset,
             metadata,
             cut_from,
-        });
+        },
+    );
     let member = (profile(), bytes(), any::<(bool, u64, u64)>()).prop_map(
         |(profile, assignment, (has_joined, at, connected_at))| MemberRow {
             connected_at,

@@ -166,6 +166,18 @@ fn cluster_row() -> impl Strategy<Value = Row> {
                     next_message_id: MessageId(id),
                     unroutable: lost,
                     last_user: UserId(lost / 5),
+                    ancestors: Vec::from_iter(boot.map(|(cluster_id, seed)| {
+                        ticketrail_core::Ancestor {
+                            cluster_id,
+                            next_message_id: MessageId(seed),
+                            until: WallTime(lease),
+                            next_epoch: version,
+                        }
+                    })),
+                    sequence_losses: ticketrail_core::SequenceLosses {
+                        forgotten_through: (id % 2 == 1).then_some(WallTime(lost)),
+                        stream_deleted_at: (queue % 2 == 1).then_some(WallTime(id)),
+                    },
                     reprieve: (lost % 2 == 1).then_some(ticketrail_core::row::Reprieve {
                         stored_from: WallTime(lost / 3),
                         until: WallTime(lost),

@@ -98,6 +98,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             partition: 5,
             offset: 900,
             metadata: "note".to_owned(),
+            epoch: None,
         }],
         idle_expiry_ms: Some(604_800_000),
         connected_at: 77,
@@ -107,6 +108,8 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         stream: "events".to_owned(),
         partitions: vec![5, 0],
     };
+    let mut with_epoch = commit.clone();
+    with_epoch.positions[0].epoch = Some(0);
     let others = [
         ("trim_partitions", Command::TrimPartitions(trim)),
         ("load_keys", Command::LoadKeys(load)),
@@ -117,6 +120,10 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         ("leave_group", Command::LeaveGroup(leave)),
         ("delete_membership", Command::DeleteMembership(forget)),
         ("commit_positions", Command::CommitPositions(commit)),
+        (
+            "commit_positions_with_epoch",
+            Command::CommitPositions(with_epoch),
+        ),
         ("delete_positions", Command::DeletePositions(delete)),
     ];
     let batch = produce("events", &["one", "two"]);
@@ -207,6 +214,8 @@ pub(super) fn group_rows() -> Vec<(&'static str, RowKey, Row)> {
         offset: 900,
         metadata: "note".to_owned(),
         cut_from: 901,
+        epoch: None,
+        committed_at: 0,
     };
     let membership = MembershipRow {
         phase: GroupPhase::Joining,
@@ -229,6 +238,32 @@ pub(super) fn group_rows() -> Vec<(&'static str, RowKey, Row)> {
         with_cursor("group_with_positions", 40, KeyWait::No, true),
         with_cursor("group_waiting_for_keys", 41, KeyWait::Waiting, false),
         with_cursor("group_with_loaded_keys", 42, KeyWait::Loaded, false),
+        (
+            "position_with_epoch",
+            RowKey::Position(QueueId(40), 6),
+            Row::Position(PositionRow {
+                epoch: Some(0),
+                committed_at: 6_000,
+                ..position.clone()
+            }),
+        ),
+        (
+            "meta_after_restore",
+            RowKey::Meta,
+            Row::Meta(ticketrail_core::row::MetaRow {
+                ancestors: vec![ticketrail_core::Ancestor {
+                    cluster_id: 77 << 64 | 1,
+                    next_message_id: ticketrail_core::MessageId(1_000),
+                    until: WallTime(1_790_000_000_001),
+                    next_epoch: 54_310_400,
+                }],
+                sequence_losses: ticketrail_core::SequenceLosses {
+                    forgotten_through: Some(WallTime(1_790_000_001_000)),
+                    stream_deleted_at: Some(WallTime(1_790_000_002_000)),
+                },
+                ..super::rows::meta()
+            }),
+        ),
         (
             "position",
             RowKey::Position(QueueId(40), 5),

@@ -311,6 +311,7 @@ pub(super) fn meta() -> MetaRow {
         unroutable: 5,
         reprieve: None,
         last_user: UserId::ANONYMOUS,
+        ..MetaRow::default()
     }
 }
 

@@ -220,6 +220,7 @@ fn commit_of(member: MemberRef, positions: &Positions) -> CommitPositions {
                 partition,
                 offset,
                 metadata: String::new(),
+                epoch: None,
             })
             .collect(),
         idle_expiry_ms: None,

@@ -90,6 +90,8 @@ fn rules(_: &Labels) -> BatchRules {
     BatchRules {
         bytes_max: 1 << 20,
         has_log_append_time: false,
+        past_ms_max: i64::MAX,
+        future_ms_max: i64::MAX,
     }
 }
 

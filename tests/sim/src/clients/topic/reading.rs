@@ -66,6 +66,8 @@ impl Client {
                 .collect(),
             bytes_min: self.dice.below(200) as usize,
             bytes_max: 2 * bytes_max,
+            skips_markers: true,
+            leader_epoch: -1,
             wait: Duration::from_millis(self.dice.below(200)),
         };
         let answers = self

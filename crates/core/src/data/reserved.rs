@@ -1,0 +1,12 @@
+//! The names that belong to the broker.
+
+use crate::data::limits::EXCLUSIVE_PREFIX;
+
+/// Whether the broker needs this name for a queue of its own, or for the sum of many in its metrics.
+///
+/// From state version 5 on, a queue, a stream or a group may have any other name that begins with [`crate::limits::RESERVED_PREFIX`], as on
+/// other brokers.
+#[must_use]
+pub fn is_reserved(name: &str) -> bool {
+    name.starts_with(EXCLUSIVE_PREFIX) || name.starts_with("tr.delayed.") || name == "tr.other"
+}

@@ -1,0 +1,76 @@
+"""At a full quota or a short disk, a program waits or gets an error."""
+
+import pytest
+import rdkafka
+from batches import batch
+from confluent_kafka import KafkaError, KafkaException
+from members import Member, form
+from raw import Error, ok
+from support import PATIENCE_S, wait_for
+
+SHORT_DISK = "limits.disk_free_bytes_min = 1_000_000_000_000_000\n"
+
+
+def test_a_group_that_could_never_commit_cannot_join(new_cluster, connect):
+    cluster = new_cluster()
+    raw = connect(*cluster.nodes)
+    ok(raw.produce(topic := raw.create("events"), batch([b"a"])))
+    cluster.cli("namespace", "quota", "default", "--max-queues=2")
+    first, late = (form(Member(connect(raw.node), name, topic))[0] for name in ("first", "late"))
+    assert (first.commit(1), late.commit(1)) == (0, Error.POLICY_VIOLATION)
+    assert (late.heartbeat(), late.join().error_code) == (Error.UNKNOWN_MEMBER_ID, Error.POLICY_VIOLATION)
+    ok(first.join())
+    with rdkafka.consumer(cluster, "new") as consumer, pytest.raises(KafkaException) as refusal:
+        consumer.subscribe([topic])
+        rdkafka.consume(consumer, 1)
+    assert refusal.value.args[0].code() == KafkaError.POLICY_VIOLATION
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("idempotent", [True, False])
+def test_each_record_is_read_or_its_producer_got_an_error(new_cluster, connect, idempotent):
+    cluster = new_cluster()
+    (node,) = cluster.nodes
+    topic, roomy = connect(node).create("events", 3), node.config
+    quick = {"reconnect.backoff.max.ms": 200}
+    producer = rdkafka.producer(cluster, quick | {"enable.idempotence": idempotent, "message.timeout.ms": 8_000})
+    outcomes, read = {}, set()
+
+    def send(phase, count=100, size=1000):
+        """Returns the keys."""
+        keys = [f"{phase}-{n}".encode() for n in range(count)]
+        for key in keys:
+            producer.produce(topic, bytes(size), key, on_delivery=lambda error, one: outcomes.update({one.key(): error}))
+        return keys
+
+    def settle(keys):
+        """Returns how many got an error, once all others are read."""
+
+        def is_done():
+            producer.poll(0)
+            read.update(one.key() for one in consumer.consume(1000, 0.1) if not one.error())
+            return all(key in outcomes and (outcomes[key] or key in read) for key in keys)
+
+        wait_for(is_done, within=2 * PATIENCE_S)
+        return sum(outcomes[key] is not None for key in keys)
+
+    with rdkafka.consumer(cluster, "billing", quick | {"auto.commit.interval.ms": 100}) as consumer:
+        consumer.subscribe([topic])
+        cluster.cli("namespace", "quota", "default", "--max-bytes=200KiB")
+        assert settle(send("before")) == 0
+        assert settle(send("full", 300)) > 0
+        waiting = send("freed")
+        cluster.cli("namespace", "quota", "default", "--max-bytes=100MiB")
+        settle(waiting)
+
+        waiting, node.config = send("stopping"), SHORT_DISK + roomy
+        node.stop()
+        node.launch()
+        assert settle(send("short")) == 100
+        settle(waiting)
+
+        waiting, node.config = send("killed"), roomy
+        node.kill()
+        node.start()
+        settle(waiting)
+        assert settle(send("after")) == 0
