@@ -72,7 +72,7 @@ names! {
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
     RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
     DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
-    Expire, AsConsumer, AcknowledgePending, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
+    Expire, AsConsumer, AcknowledgePending, Together, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
     UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions
 }
@@ -353,6 +353,8 @@ const REDIS_PLACES: &[&str] = &[
     "popped into its own queue",
     "popped with a key",
     "push that deletes its queue again",
+    "put back at the exit of a list",
+    "members use the room that they free",
     "read by name",
     "read by name in several turns",
 ];

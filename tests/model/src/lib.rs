@@ -74,6 +74,7 @@ mod streams;
 mod timers;
 mod times;
 mod tls;
+mod together;
 mod trace;
 mod transactions;
 mod turns;
@@ -109,10 +110,16 @@ impl Model {
         (self.shed, self.accepted, self.began_short) = (0, 0, self.has_short_entries());
         self.move_clocks(entry.stamps);
         self.deal_everywhere();
-        let (mut outcomes, mut routine) = (Vec::new(), Vec::new());
-        for (place, command) in entry.commands.iter().enumerate() {
+        let (mut outcomes, mut routine, mut verdicts) = (Vec::new(), Vec::new(), Vec::new());
+        for place in 0..entry.commands.len() {
+            let commands = &entry.commands[place..];
             let place = u32::try_from(place).expect("entries of tests are small");
-            let answer = self.audited_command(Position { index, place }, command, &mut routine);
+            let answer = self.command_among(
+                Position { index, place },
+                commands,
+                &mut verdicts,
+                &mut routine,
+            );
             if let Ok(
                 Outcome::Published { accepted, .. }
                 | Outcome::Transacted {
@@ -126,7 +133,7 @@ impl Model {
             }
             outcomes.push(answer.unwrap_or_else(Outcome::Rejected));
             self.forget_labels();
-            self.deal_after(&entry.commands[place as usize..]);
+            self.deal_after(commands);
         }
         self.note_acts(entry, &outcomes, &routine);
         self.fire_timers();
@@ -207,6 +214,7 @@ impl Model {
             Command::Expire(c) => self.set_expiry(c),
             Command::AsConsumer(c) => self.act_as_consumer(position, c),
             Command::AcknowledgePending(c) => self.acknowledge_pending(c),
+            Command::Together(_) => Err(normal::invalid("together")),
             Command::SettleWithOutput(c) => self.settle_with_output(position, c),
             Command::ReportProgress(c) => self.report_progress(c),
             Command::CancelMessage(c) => Ok(self.cancel_message(c)),

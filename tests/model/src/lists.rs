@@ -18,12 +18,7 @@ use super::{Answer, normal::invalid};
 impl Model {
     pub(super) fn push(&mut self, position: Position, c: &Push) -> Answer {
         let (publish, has_runs) = (&c.publish, !c.publish.runs.is_empty());
-        if !is_plain(publish, &c.queue) {
-            return Err(invalid("publish"));
-        }
-        if has_runs {
-            self.check_publish(publish, limits::PLACES_PER_COMMAND_MAX)?;
-        }
+        self.check_push(c)?;
         let (namespace, create) = (&publish.namespace, c.create.as_ref());
         self.finish_expiry(namespace, &c.queue)?;
         let (id, created) = self.open(position, (namespace, &c.queue), c.end, create)?;
@@ -49,11 +44,33 @@ impl Model {
         if was_empty {
             self.begin_list(id, c.end);
         }
+        self.place_at(id, c.end, offset);
         Ok(Outcome::Pushed {
             created,
             first: TimedOffset { time, offset },
             length: self.queues[&id].elements().len() as u64,
         })
+    }
+
+    pub(super) fn check_push(&self, c: &Push) -> Result<(), Rejection> {
+        if !is_plain(&c.publish, &c.queue) {
+            return Err(invalid("publish"));
+        }
+        if !c.publish.runs.is_empty() {
+            self.check_publish(&c.publish, limits::PLACES_PER_COMMAND_MAX)?;
+        }
+        Ok(())
+    }
+
+    /// Puts the messages from `first` on back, if they have arrived at the exit of a list.
+    fn place_at(&mut self, id: QueueId, end: Option<End>, first: Offset) {
+        let queue = self.queue_mut(id);
+        if queue.entrance.is_some() && queue.entrance != end {
+            for message in queue.messages.iter_mut().filter(|m| m.offset >= first) {
+                message.priority = limits::PRIORITY_PUT_BACK;
+            }
+            self.reached("put back at the exit of a list");
+        }
     }
 
     /// Steps 2 to 4 of a push: the queue, and whether it is new.
@@ -71,7 +88,7 @@ impl Model {
         let (Err(Rejection::QueueNotFound { .. }), Some(labels)) = (&found, create) else {
             let queue = &self.queues[&found?];
             let is_filled = queue.entrance.is_some() && !queue.elements().is_empty();
-            return match is_filled && queue.entrance != end {
+            return match is_filled && queue.entrance != end && self.version < 5 {
                 true => Err(invalid("end")),
                 false => Ok((queue.id, false)),
             };
@@ -180,7 +197,8 @@ impl Model {
         )?;
         let message = self.queues[&id].message(offset).expect("it is next");
         let (located, queue) = (message.located(), &self.queues[&target]);
-        if target != id && !queue.keeps_limits_with(message) {
+        let first = queue.end();
+        if target != id && !self.is_admitted && !queue.keeps_limits_with(message) {
             let (queue, never_fits) = (to.queue.clone(), false);
             return Err(Rejection::QueueFull { queue, never_fits });
         }
@@ -193,6 +211,7 @@ impl Model {
         });
         self.queue_mut(id).use_delivery();
         self.move_message(id, offset, target);
+        self.place_at(target, Some(to.end), first);
         Ok(located)
     }
 
@@ -207,7 +226,7 @@ impl Model {
             .filter(|at| !staying.contains(at))
             .collect();
         let messages = going.len() as u64;
-        if messages > limits::TRIMMED_PER_COMMAND_MAX {
+        if messages > limits::TRIMMED_PER_COMMAND_MAX && !self.is_admitted {
             return Err(invalid("start"));
         }
         if messages > 0 && !staying.is_empty() {
@@ -233,7 +252,7 @@ impl Model {
         if queue.is_empty_list() {
             return Err(not_found(&c.namespace, &c.queue));
         }
-        if queue.stream.is_none() && (queue.entrance.is_none() || queue.abandoned.is_some()) {
+        if !queue.may_expire() {
             return Err(invalid("queue"));
         }
         let (id, new) = (queue.id, c.after_ms.map(|ms| self.lease_now.plus_ms(ms)));
@@ -249,7 +268,7 @@ impl Model {
         Ok(Outcome::ExpirySet { changed })
     }
 
-    fn finish_expiry(&mut self, namespace: &str, name: &str) -> Result<(), Rejection> {
+    pub(super) fn finish_expiry(&mut self, namespace: &str, name: &str) -> Result<(), Rejection> {
         let at = self.target(namespace, name).and_then(|it| it.expires_at);
         if at.is_none_or(|at| at > self.lease_now) {
             return Ok(());
@@ -304,13 +323,13 @@ impl Model {
         stays
     }
 
-    fn is_disposable(&self, list: &Queue) -> bool {
+    pub(super) fn is_disposable(&self, list: &Queue) -> bool {
         list.messages.is_empty()
             && self.sessions_on(list.id).is_empty()
             && list.settings == QueueSettings::default()
     }
 
-    fn is_bound(&self, queue: &Queue) -> bool {
+    pub(super) fn is_bound(&self, queue: &Queue) -> bool {
         let to = Destination::Queue(queue.name.clone());
         let here = self
             .exchanges
@@ -345,6 +364,10 @@ impl Queue {
     pub(super) fn elements(&self) -> Vec<&Message> {
         let mut all: Vec<&Message> = self.messages.iter().collect();
         all.retain(|m| m.is_ready() && self.group.is_none());
+        all.sort_by_key(|m| match m.is_put_back() {
+            true => -1 - i128::from(m.offset.0),
+            false => m.offset.0.into(),
+        });
         if self.entrance == Some(End::Left) {
             all.reverse();
         }
@@ -353,19 +376,23 @@ impl Queue {
 
     pub(super) fn elements_at(&self, start: i64, stop: i64) -> Vec<&Message> {
         let all = self.elements();
-        let [start, stop] = [start, stop].map(|at| if at < 0 { at + all.len() as i64 } else { at });
-        let wanted = (0..).zip(all).filter(|(at, _)| (start..=stop).contains(at));
-        wanted.map(|(_, message)| message).collect()
+        let wanted = places(all.len(), start, stop).into_iter();
+        wanted.map(|place| all[place]).collect()
     }
 
-    fn is_empty_list(&self) -> bool {
+    pub(super) fn may_expire(&self) -> bool {
+        self.stream.is_some() || self.entrance.is_some() && self.abandoned.is_none()
+    }
+
+    pub(super) fn is_empty_list(&self) -> bool {
         self.entrance.is_some() && self.elements().is_empty()
     }
 
     fn next_to_pop(&self, end: End) -> Option<Offset> {
-        let mut ready = self.messages.iter().filter(|m| m.is_ready());
-        let next = match self.entrance == Some(end) {
-            true => ready.next_back(),
+        let ready = self.messages.iter().filter(|m| m.is_ready());
+        let next = match self.entrance == Some(end) || ready.clone().any(Message::is_put_back) {
+            true if end == End::Left => self.elements().first().copied(),
+            true => self.elements().pop(),
             false => ready
                 .filter(|m| !m.is_aside())
                 .min_by_key(|m| (Reverse(m.priority), m.offset)),
@@ -375,6 +402,10 @@ impl Queue {
 }
 
 impl Message {
+    pub(super) fn is_put_back(&self) -> bool {
+        self.priority == limits::PRIORITY_PUT_BACK
+    }
+
     pub(super) fn timed_offset(&self) -> TimedOffset {
         let (time, offset) = (self.published_at, self.offset);
         TimedOffset { time, offset }
@@ -384,6 +415,13 @@ impl Message {
         let (at, id, body) = (self.timed_offset(), self.id, Some(self.body));
         Located { at, id, body }
     }
+}
+
+/// The places `start..=stop` that a list of this length has.
+pub(super) fn places(length: usize, start: i64, stop: i64) -> Vec<usize> {
+    let [start, stop] = [start, stop].map(|at| if at < 0 { at + length as i64 } else { at });
+    let is_wanted = |at: &usize| (start..=stop).contains(&(*at as i64));
+    (0..length).filter(is_wanted).collect()
 }
 
 /// Refuses a number of messages that one command may not take or name.
@@ -403,7 +441,7 @@ fn is_plain(c: &Publish, queue: &str) -> bool {
     c.atomic && is_anonymous && has_no_hashes && c.runs.iter().all(is_direct)
 }
 
-fn not_found(namespace: &str, name: &str) -> Rejection {
+pub(super) fn not_found(namespace: &str, name: &str) -> Rejection {
     let (namespace, queue) = (namespace.to_owned(), name.to_owned());
     Rejection::QueueNotFound { namespace, queue }
 }

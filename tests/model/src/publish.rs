@@ -457,6 +457,9 @@ impl Model {
         (atomic, is_known): (bool, bool),
         trial: &mut Trial,
     ) -> Result<(), Rejection> {
+        if self.is_admitted {
+            return Ok(());
+        }
         for id in queues {
             self.check_queue(*id, stored, (atomic, is_known), trial)?;
         }

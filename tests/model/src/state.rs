@@ -35,6 +35,8 @@ pub struct Model {
     pub moved_from_groups: Vec<BodyRef>,
     /// Version of the state machine.
     pub version: u32,
+    /// Whether the present command is a member of a `Together` that has passed.
+    pub is_admitted: bool,
     /// Replicated lease time.
     pub lease_now: LeaseTime,
     /// Replicated wall time.

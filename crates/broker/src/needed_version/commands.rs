@@ -7,9 +7,9 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
     ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, RELEASE_0_4_0,
-    RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS,
-    TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, REFUSED_TOGETHER,
+    RELEASE_0_4_0, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
+    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -96,6 +96,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
 
         Command::Push(Push { queue: _, end, create: _, only_if_filled: _, publish }) => OVER_REDIS.and(each(*end, kinds::end)).and(of_publish(publish)),
         Command::Pop(Pop { namespace: _, queues: _, end, count: _, to }) => kinds::end(*end).and(each(to, |PopTarget { queue: _, end, create: _ }| kinds::end(*end))),
+        Command::Together(Together { namespace: _, count: _ }) => since(REFUSED_TOGETHER, "refusing commands together"),
         Command::TrimStream(TrimStream { namespace: _, stream: _, keep, limit: _ }) => kinds::keep(*keep),
         Command::AsConsumer(AsConsumer { namespace: _, stream: _, group: _, consumer: _, action }) => kinds::consumer_action(action),
         Command::TrimList(TrimList { namespace: _, queue: _, start: _, stop: _ })

@@ -55,7 +55,7 @@ impl AuthorizedBroker {
             while Instant::now() < deadline {
                 let look = |state: &State| state.elements_from(list, from, after, LOOK_MESSAGES);
                 let page = self.replica().with_state(look);
-                for element in &page {
+                for (side, element) in &page {
                     if compared == compared_max || found.len() as u64 == count {
                         return Ok(found);
                     }
@@ -69,7 +69,7 @@ impl AuthorizedBroker {
                     {
                         found.push((compared, MessageRef { offset, message }));
                     }
-                    (compared, after) = (compared + 1, Some(offset));
+                    (compared, after) = (compared + 1, Some((*side, offset)));
                 }
                 if page.len() < LOOK_MESSAGES {
                     return Ok(found);

@@ -52,9 +52,11 @@ impl State {
             }
             Command::Pop(c) => c.queues.len() as u64 + u64::from(c.count),
             Command::TrimList(c) => named(&c.namespace, &c.queue).map_or(0, |queue| {
-                let kept = queue.ages_of(c.start, c.stop);
-                queue.group.ready.len() - (kept.end - kept.start)
+                let length = queue.group.ready.len();
+                let kept = c.kept(length);
+                length - (kept.end - kept.start)
             }),
+            Command::Together(c) => c.count.into(),
             Command::DeleteFromStream(DeleteFromStream { messages, .. })
             | Command::AcknowledgePending(AcknowledgePending { messages, .. }) => {
                 messages.len() as u64

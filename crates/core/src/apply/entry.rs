@@ -5,6 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
+use super::together::Admission;
 use crate::command::{Command, Entry, Stamps};
 use crate::data::event::Event;
 use crate::data::exchange::MessageHeaders;
@@ -75,12 +76,13 @@ impl State {
         self.cut_by_age();
         self.hand_out();
         let mut outcomes = Vec::with_capacity(entry.commands.len());
-        let mut routine = Vec::new();
+        let (mut routine, mut admission) = (Vec::new(), Admission::default());
         for (place, command) in entry.commands.iter().enumerate() {
-            let place = saturating_u32(place as u64);
+            let (later, place) = (&entry.commands[place + 1..], saturating_u32(place as u64));
             observer(place, self);
             let subject = entry.acts.first().and_then(|_| self.subject_of(command));
-            let outcome = self.command(Position { index, place }, command, headers);
+            let at = Position { index, place };
+            let outcome = self.command_among(at, (command, later), &mut admission, headers);
             if let Ok(
                 Outcome::Published { accepted, .. }
                 | Outcome::Transacted {
@@ -97,7 +99,7 @@ impl State {
                 routine.push(place);
             }
             outcomes.push(outcome.unwrap_or_else(Outcome::Rejected));
-            self.hand_out_between(command, entry.commands.get(outcomes.len()));
+            self.hand_out_between(command, later.first());
         }
         observer(saturating_u32(outcomes.len() as u64), self);
         self.record_acts(entry, &outcomes, &routine);

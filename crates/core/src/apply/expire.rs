@@ -5,18 +5,17 @@ use super::{Answer, check};
 use crate::command::Expire;
 use crate::data::limits::AGE_MS_MAX;
 use crate::data::outcome::{Outcome, Rejection};
+use crate::queue::Queue;
 use crate::state::State;
 
 impl State {
     pub(super) fn expire(&mut self, command: &Expire) -> Answer {
-        let is_near = command.after_ms.unwrap_or(0) <= AGE_MS_MAX;
-        check(is_near, "after_ms", "be 0 ms to 100 years")?;
+        check_time(command)?;
         self.finish_expiry(&command.namespace, &command.queue)?;
         let id = self.find_target(&command.namespace, &command.queue)?;
         let queue = self.queues.get(&id).filter(|queue| !queue.is_empty_list());
         let queue = queue.ok_or_else(|| not_found(&command.namespace, &command.queue))?;
-        let may_expire = queue.is_stream() || queue.entrance().is_some() && !queue.is_abandoned();
-        check(may_expire, "queue", "be a list or a stream")?;
+        queue.check_may_expire()?;
         let new = command.after_ms.map(|ms| self.lease_now().plus_ms(ms));
         let changed = match queue.unused_at().filter(|_| queue.expires()) {
             None => command.when.unset,
@@ -43,4 +42,16 @@ impl State {
         }
         Ok(())
     }
+}
+
+impl Queue {
+    pub(super) fn check_may_expire(&self) -> Result<(), Rejection> {
+        let may_expire = self.is_stream() || self.entrance().is_some() && !self.is_abandoned();
+        check(may_expire, "queue", "be a list or a stream")
+    }
+}
+
+pub(super) fn check_time(command: &Expire) -> Result<(), Rejection> {
+    let is_near = command.after_ms.unwrap_or(0) <= AGE_MS_MAX;
+    check(is_near, "after_ms", "be 0 ms to 100 years")
 }

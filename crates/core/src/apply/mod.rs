@@ -55,6 +55,7 @@ mod settings;
 mod settle;
 mod start_job;
 mod statuses;
+mod together;
 mod transact;
 mod trim;
 mod update_exchange;
@@ -130,6 +131,11 @@ impl State {
             Command::Expire(command) => self.expire(command),
             Command::AsConsumer(command) => self.as_consumer(at, command),
             Command::AcknowledgePending(command) => self.acknowledge_pending(command),
+            // From version 5 on, `command_among` takes it.
+            Command::Together(_) => Err(Rejection::InvalidField {
+                field: "together",
+                must: "wait until the cluster is upgraded",
+            }),
             Command::SettleWithOutput(command) => self.settle_with_output(at, command),
             Command::ReportProgress(command) => self.report_progress(command),
             Command::CancelMessage(command) => Ok(self.cancel_message(command)),

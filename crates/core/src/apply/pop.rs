@@ -14,7 +14,6 @@ use crate::data::status::Exit;
 use crate::data::trace::Happened;
 use crate::dead_letters::give_up::Move;
 use crate::queue::Queue;
-use crate::queue::places::ALL_OFFSETS;
 use crate::state::State;
 
 impl State {
@@ -87,7 +86,9 @@ impl State {
             return Err(Rejection::MessageNotFound);
         };
         let (store, offset) = (&self.context.messages, message.at.offset);
-        if id != from && !target.keeps_limits_with(store, source.load_of(store, offset)) {
+        let next_offset = store[target.source].next_offset;
+        let needs_room = id != from && !self.context.is_admitted;
+        if needs_room && !target.keeps_limits_with(store, source.load_of(store, offset)) {
             return Err(Rejection::QueueFull {
                 queue: to.queue.clone(),
                 never_fits: false,
@@ -107,6 +108,9 @@ impl State {
             message: message.id,
         };
         self.send_letter(at, &[id], None, Move::Redrive(JobId::NONE));
+        if let Some((target, context)) = self.change(id) {
+            target.place_at(to.end, next_offset, context);
+        }
         Ok(())
     }
 }
@@ -114,8 +118,9 @@ impl State {
 impl Queue {
     fn next_to_pop(&self, end: End, context: &ApplyContext) -> Option<Located> {
         let store = &context.messages;
-        if self.entrance() == Some(end) {
-            return self.elements(ALL_OFFSETS, end, 1, store).pop();
+        if self.entrance() == Some(end) || self.group.ready.put_back_len() > 0 {
+            let (_, outermost) = self.elements_from(end, None, 1, store).pop()?;
+            return Some(outermost);
         }
         let kinds = [false, true].map(|alone| self.group.ready.next(alone));
         let next = kinds.into_iter().flatten();

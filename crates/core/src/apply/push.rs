@@ -10,6 +10,7 @@ use crate::data::labels::Labels;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::places::{End, TimedOffset};
 use crate::data::settings::{QueueKind, QueueSettings};
+use crate::data::version::PUSHES_AT_BOTH_ENDS;
 use crate::messages::store::Source;
 use crate::queue::Queue;
 use crate::state::State;
@@ -57,6 +58,7 @@ impl State {
             if was_empty {
                 queue.begin_list(end, created, context);
             }
+            queue.place_at(end, first.offset, context);
             length = queue.group.ready.len();
         }
         Ok(Outcome::Pushed {
@@ -78,7 +80,7 @@ impl State {
             None => self.find_kept(namespace, name).map(|(id, _)| id),
             Some(end) => self.find_work_queue(namespace, name).and_then(|queue| {
                 let is_empty = queue.group.ready.len() == 0;
-                let fits = is_empty || queue.entrance().is_none_or(|entrance| entrance == end);
+                let fits = self.has(PUSHES_AT_BOTH_ENDS) || is_empty || !queue.is_exit(end);
                 check(fits, "end", "be the end at which the list is filled").map(|()| queue.id)
             }),
         };
@@ -138,7 +140,7 @@ pub(super) fn not_found(namespace: &str, name: &str) -> Rejection {
     }
 }
 
-fn check_publish(command: &Push, version: u32) -> Result<(), Rejection> {
+pub(super) fn check_publish(command: &Push, version: u32) -> Result<(), Rejection> {
     let publish = &command.publish;
     let is_plain = publish.atomic
         && publish.producer.is_none()

@@ -101,7 +101,7 @@ fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejectio
 fn show(queue: &Queue, max: u64, context: &ApplyContext) -> Vec<Grant> {
     let mut grants = Vec::new();
     let mut left = max;
-    for priority in (0..=limits::PRIORITY_MAX).rev() {
+    for priority in (0..=limits::PRIORITY_PUT_BACK).rev() {
         let mut from = Offset(0);
         while let Some(grant) = queue.show(priority, from, left, context) {
             let count = u64::from(grant.count);

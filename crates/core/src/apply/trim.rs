@@ -6,21 +6,27 @@ use super::{Answer, check, check_places};
 use crate::command::{DeleteFromStream, Keep, TrimList, TrimStream};
 use crate::data::limits::TRIMMED_PER_COMMAND_MAX;
 use crate::data::outcome::Outcome;
+use crate::data::places::End;
 use crate::queue::places::ALL_OFFSETS;
 use crate::state::State;
 
 impl State {
     pub(super) fn trim_list(&mut self, command: &TrimList) -> Answer {
         let queue = self.find_work_queue(&command.namespace, &command.queue)?;
-        let ages = queue.ages_of(command.start, command.stop);
-        let messages = queue.group.ready.len() - (ages.end - ages.start);
-        let must = "remove at most 100,000 elements";
-        check(messages <= TRIMMED_PER_COMMAND_MAX, "start", must)?;
-        let kept = queue.offsets_at(ages);
-        let outside = [ALL_OFFSETS.start..kept.start, kept.end..ALL_OFFSETS.end];
-        let ranges = outside.map(|offsets| queue.ready_in(offsets, false).collect::<Vec<_>>());
+        let length = queue.group.ready.len();
+        let places = command.kept(length);
+        let messages = length - (places.end - places.start);
+        let is_in_bounds = messages <= TRIMMED_PER_COMMAND_MAX || self.context.is_admitted;
+        check(is_in_bounds, "start", "remove at most 100,000 elements")?;
+        let (kept, mut ranges) = (queue.offsets_at(places), Vec::new());
+        for (side, kept) in [End::Left, End::Right].into_iter().zip(kept) {
+            for offsets in [ALL_OFFSETS.start..kept.start, kept.end..ALL_OFFSETS.end] {
+                ranges.extend(queue.ready_in(side, offsets, false));
+            }
+        }
+        ranges.sort_unstable_by_key(|range| range.start);
         if let Some((queue, context)) = self.change(queue.id) {
-            for mut range in ranges.into_iter().flatten() {
+            for mut range in ranges {
                 // A message with a key changes the state of the one behind it, so a range may go in parts.
                 while !range.is_empty() && context.broken.is_none() {
                     let count = queue.purge_part(range.start, range.end, true, context);

@@ -2,8 +2,10 @@
 //!
 //! # Lists
 //!
-//! The *elements* of a work queue are its ready messages, ordered by offset. A *list* is a work queue that a [`Push`] or [`Pop`] has created. It
-//! remembers its *entrance*: the end at which its newest element is. Any other work queue has its newest element at the right end.
+//! The *elements* of a work queue are its ready messages. A *list* is a work queue that a [`Push`] or [`Pop`] has created. It remembers its
+//! *entrance*, and its other end is its *exit*. Elements are ordered by offset, with the newest at the entrance, or in any other work queue at the
+//! right end. From version 5 on, a message that arrives at the exit is *put back*: it has the priority [`crate::limits::PRIORITY_PUT_BACK`] in
+//! that list. Such elements stand at the exit, the newest outermost. Consumers get them first, by offset.
 //! A *place* counts elements from the left, beginning with 0; a negative one counts from the right, beginning with -1.
 //!
 //! A list is *disposable* while it has no messages in any state and no sessions, and its settings are the defaults. At the end of each entry
@@ -28,10 +30,11 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use crate::command::Publish;
 use crate::data::labels::Labels;
-use crate::data::places::{End, TimedOffset};
+use crate::data::places::{End, TimedOffset, places_among};
 
 /// Stores messages in one list, work queue or stream, which it may create. Answer: `Pushed`. In order:
 ///
@@ -41,10 +44,10 @@ use crate::data::places::{End, TimedOffset};
 /// 2. The queue is looked up. With `only_if_filled`, a work queue without elements is `QueueNotFound`, even with `create`.
 /// 3. With `create`, a missing queue is created as by [`super::CreateLabelled`], with the default settings. For a stream, a disposable list to
 ///    which no binding leads is deleted first. Any other list then is `NotAStream`.
-/// 4. A list with elements must be pushed at its entrance, else `InvalidField` for `end`: it must "be the end at which the list is filled".
+/// 4. Before version 5, a push at the exit of a list with elements is `InvalidField` for `end`: it must "be the end at which the list is filled".
 /// 5. The messages are published. If any is refused, the first reason other than `BatchRefused` rejects the command, and a queue that step 3 has
 ///    created is deleted again.
-/// 6. A list that had no elements gets `end` as its entrance, and loses its [`Expire`].
+/// 6. A list that had no elements gets `end` as its entrance, and loses its [`Expire`]. At the exit of any other, the messages are put back.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Push {
     /// The queue's name, in the namespace of `publish`.
@@ -65,7 +68,7 @@ pub struct Push {
 /// `NamespaceNotFound`. The queues are looked up in turn, until one gives a message or is rejected; a missing one is passed over. Each that is found
 /// counts as used. A queue gives nothing if a [`super::Receive`] would get nothing, and no more messages than its rate allows.
 ///
-/// * At the entrance of a list, the messages are its newest elements, the newest first.
+/// * At the entrance of a list, and at its exit while it has elements that were put back, each message is the outermost element.
 /// * Anywhere else, each message is the one of the highest priority and then of the lowest offset that is ready and waits for no key. That
 ///   includes messages which would be granted alone, and those whose key the pop itself has just freed.
 ///
@@ -111,6 +114,14 @@ pub struct TrimList {
     pub start: i64,
     /// The last place that stays.
     pub stop: i64,
+}
+
+impl TrimList {
+    /// The places that stay of a list of this length, counted from the left.
+    #[must_use]
+    pub fn kept(&self, length: u64) -> Range<u64> {
+        places_among(length, self.start, self.stop)
+    }
 }
 
 /// Cuts the oldest messages of a stream, and counts them as `purged`. Answer: `Purged`, without a rest. Deleted messages count nowhere here.

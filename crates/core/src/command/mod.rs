@@ -133,6 +133,7 @@ mod partitions;
 mod publishing;
 mod schedules;
 pub mod statuses;
+mod together;
 mod topology;
 mod transactions;
 mod users;
@@ -155,6 +156,7 @@ pub use self::partitions::*;
 pub use self::publishing::*;
 pub use self::schedules::*;
 pub use self::statuses::*;
+pub use self::together::*;
 pub use self::topology::*;
 pub use self::transactions::*;
 pub use self::users::*;
@@ -165,7 +167,7 @@ pub use crate::data::outcome::PurgeRest;
 pub struct Entry {
     /// The proposer's clocks.
     pub stamps: Stamps,
-    /// The commands, applied in order. Each is atomic, and succeeds or fails independently of the others.
+    /// The commands, applied in order. Each is atomic, and succeeds or fails independently of the others, except after a [`Together`].
     pub commands: Vec<Command>,
     /// Audit records, as (index into `commands`, who requested what). After the last command, if the state's version is then at least 3, each
     /// becomes an [`crate::AuditRow`], in order. The newest [`crate::data::limits::AUDIT_ROWS_MAX`] rows are kept. No outcome, event or digest
@@ -307,6 +309,8 @@ pub enum Command {
     AsConsumer(AsConsumer),
     /// Acknowledges messages of such consumers by their offsets.
     AcknowledgePending(AcknowledgePending),
+    /// Lets the next commands on lists and streams be refused only together.
+    Together(Together),
     /// Ends a lease, and stores a result or a traceback.
     SettleWithOutput(SettleWithOutput),
     /// Stores how far the work on a leased message has come.

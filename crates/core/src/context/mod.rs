@@ -79,6 +79,8 @@ pub(crate) struct ApplyContext {
     pub(crate) positions: positions::Positions,
     /// See [`crate::State::streams_wanting_keys`].
     pub(crate) wanting_keys: Vec<QueueId>,
+    /// Whether the present command is a member of a [`crate::command::Together`], which has checked the limits for it.
+    pub(crate) is_admitted: bool,
     /// The events of the entry being applied.
     pub(crate) events: Vec<Event>,
     /// The trace of the entry being applied.

@@ -38,6 +38,8 @@ pub const ROUTE_HOPS_MAX: usize = if cfg!(test) { 500 } else { 200_000 };
 pub const ROUTE_HOPS_TOLD_MAX: usize = 1_000;
 /// Highest priority of a message.
 pub const PRIORITY_MAX: u8 = 31;
+/// The priority of an element that was pushed at the exit of its list.
+pub const PRIORITY_PUT_BACK: u8 = PRIORITY_MAX + 1;
 /// Default priority of a message.
 pub const PRIORITY_DEFAULT: u8 = 4;
 /// Consumers attached in a cluster.
@@ -257,6 +259,8 @@ pub const PLACES_PER_COMMAND_MAX: usize = 10_000;
 pub const POP_QUEUES_MAX: usize = 1_000;
 /// The maximum number of elements that one `TrimList` removes.
 pub const TRIMMED_PER_COMMAND_MAX: u64 = 100_000;
+/// The maximum number of elements that the members of a `Together` remove by `TrimList`.
+pub const TRIMMED_TOGETHER_MAX: u64 = 1_000_000;
 /// How long an empty list is kept, so that one which workers keep empty is not made anew for each message.
 pub const EMPTY_LIST_MS: u64 = 60_000;
 /// How many consumer groups of a stream are woken in one batch. Their grants are charged to the entry's budget before the next batch.

@@ -1,5 +1,7 @@
 //! Places in lists and streams, as clients name them who use neither sessions nor receipts.
 
+use core::ops::Range;
+
 use crate::data::id::{BodyRef, MessageId, Offset, WallTime};
 
 /// An end of a list.
@@ -9,6 +11,27 @@ pub enum End {
     Left,
     /// The other end.
     Right,
+}
+
+impl End {
+    /// The other end.
+    #[must_use]
+    pub fn opposite(self) -> Self {
+        match self {
+            Self::Left => Self::Right,
+            Self::Right => Self::Left,
+        }
+    }
+}
+
+/// The places `start..=stop` of a list of this length, counted from the left.
+pub(crate) fn places_among(length: u64, start: i64, stop: i64) -> Range<u64> {
+    let bound = |place: i64, plus: i128| {
+        let from_left = i128::from(place) + i128::from(if place < 0 { length } else { 0 });
+        u64::try_from(from_left + plus).map_or(0, |place| place.min(length))
+    };
+    let start = bound(start, 0);
+    start..bound(stop, 1).max(start)
 }
 
 /// The time and offset of a stream's message, which Redis calls an entry's id. Both only grow, so any value has a place in a stream's order.

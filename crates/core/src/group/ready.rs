@@ -7,11 +7,13 @@
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::iter::successors;
+use core::ops::Range;
 
 use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
 use crate::data::id::{Offset, QueueId};
-use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_PUT_BACK};
 use crate::data::row::{Row, RowKey, StoredSpan};
 
 /// The ready messages of a group, by priority. Methods return ranges of messages as (first offset, count).
@@ -141,11 +143,50 @@ impl Ready {
         found.min_by_key(|(first, _)| *first)
     }
 
-    /// The last range of ready messages before `end`, of any priority.
-    pub(crate) fn before(&self, end: Offset) -> Option<core::ops::Range<Offset>> {
-        let kinds = self.levels().flat_map(|(_, level)| level.kinds());
+    /// How many elements of a list were put back.
+    pub(crate) fn put_back_len(&self) -> u64 {
+        self.level(PRIORITY_PUT_BACK).map_or(0, Level::len)
+    }
+
+    /// Whether no priority and no key makes a pop pass over an element.
+    pub(crate) fn is_in_list_order(&self) -> bool {
+        self.aside_len() == 0 && self.usual.len() + self.put_back_len() == self.len()
+    }
+
+    /// The first range at or after `at`, among the messages that were put back or among the others.
+    pub(crate) fn first_of_side(&self, is_put_back: bool, at: Offset) -> Option<Range<Offset>> {
+        let found = self.side(is_put_back).filter_map(|it| it.at_or_after(at));
+        let (first, count) = found.min_by_key(|(first, _)| *first)?;
+        Some(first..first.plus(count))
+    }
+
+    /// Like `first_of_side`, for the last range before `end`.
+    pub(crate) fn last_of_side(&self, is_put_back: bool, end: Offset) -> Option<Range<Offset>> {
+        let kinds = self.side(is_put_back).flat_map(Level::kinds);
         let found = kinds.filter_map(|spans| spans.before(end));
         found.max_by_key(|range| range.start)
+    }
+
+    /// Gives the ready messages among `first..end`, which are the newest, the priority of those that were put back.
+    pub(crate) fn put_back(&mut self, first: Offset, end: Offset) {
+        let ranges = |spans: &Spans<()>| {
+            let next = |at| spans.at_or_after(at).map(|(from, span)| (from, span.count));
+            Vec::from_iter(successors(next(first), |(from, count)| {
+                next(from.plus(*count))
+            }))
+        };
+        let found = Vec::from_iter(self.side(false).map(|level| level.kinds().map(ranges)));
+        self.remove(first, end);
+        for [together, alone, aside] in found {
+            for (ranges, alone) in [(together, false), (alone, true)] {
+                for (from, count) in ranges {
+                    self.put(from, count, PRIORITY_PUT_BACK, alone);
+                }
+            }
+            for (from, count) in aside {
+                self.put_aside(from, count, PRIORITY_PUT_BACK);
+            }
+        }
     }
 
     /// The first range of ready messages with this priority at or after `at`, as (first offset, count).
@@ -165,6 +206,12 @@ impl Ready {
         let others = self.others.iter().flat_map(|others| others.iter());
         let others = others.map(|(priority, level)| (*priority, level));
         core::iter::once((PRIORITY_DEFAULT, &self.usual)).chain(others)
+    }
+
+    fn side(&self, is_put_back: bool) -> impl Iterator<Item = &Level> {
+        let levels = self.levels();
+        let levels = levels.filter(move |(it, _)| (*it == PRIORITY_PUT_BACK) == is_put_back);
+        levels.map(|(_, level)| level)
     }
 
     fn level(&self, priority: u8) -> Option<&Level> {
@@ -238,7 +285,7 @@ impl Ready {
     /// Like `load`, for a non-default priority. `number` is `2 * priority + alone`, as in [`RowKey::LevelSpans`].
     pub(crate) fn load_level(&mut self, number: u64, at: Offset, row: &[StoredSpan]) -> bool {
         let priority = u8::try_from(number / 2).ok();
-        let priority = priority.filter(|p| *p <= PRIORITY_MAX && *p != PRIORITY_DEFAULT);
+        let priority = priority.filter(|p| *p <= PRIORITY_PUT_BACK && *p != PRIORITY_DEFAULT);
         priority.is_some_and(|priority| {
             let level = self.level_mut(priority);
             level.of_mut(number % 2 == 1).load(at, row)
@@ -247,7 +294,9 @@ impl Ready {
 
     /// Like `load`, for messages that wait behind an earlier message of their key.
     pub(crate) fn load_aside(&mut self, priority: u64, at: Offset, row: &[StoredSpan]) -> bool {
-        let priority = u8::try_from(priority).ok().filter(|p| *p <= PRIORITY_MAX);
+        let priority = u8::try_from(priority)
+            .ok()
+            .filter(|p| *p <= PRIORITY_PUT_BACK);
         priority.is_some_and(|priority| self.level_mut(priority).aside.load(at, row))
     }
 }
@@ -398,7 +447,7 @@ mod tests {
             value: 0,
         };
         let load = |number| Ready::default().load_level(number, Offset(0), &[span]);
-        assert!(load(0) && load(63));
-        assert!(!load(8) && !load(9) && !load(64) && !load(u64::MAX));
+        assert!(load(0) && load(65));
+        assert!(!load(8) && !load(9) && !load(66) && !load(u64::MAX));
     }
 }

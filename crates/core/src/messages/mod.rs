@@ -129,6 +129,17 @@ impl Messages {
         self.priorities.get(at).unwrap_or(Priority::DEFAULT)
     }
 
+    /// Sets the priority by which the queue orders its messages from `first` on.
+    pub(crate) fn set_level_from(&mut self, mut first: Offset, level: u8) {
+        while first < self.next_offset {
+            let (before, end) = self.priorities.alike(first, self.next_offset);
+            let published = before.unwrap_or(Priority::DEFAULT).published;
+            self.priorities.remove(first, end);
+            (self.priorities).insert(first, end.0 - first.0, Priority { level, published });
+            first = end;
+        }
+    }
+
     /// Splits `count` messages from `first` into ranges of equal priority, and calls `each(priority, first offset, count)`.
     pub(crate) fn each_priority(
         &self,

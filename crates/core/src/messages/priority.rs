@@ -1,7 +1,7 @@
 //! The priority of a message in its queue.
 
 use crate::collections::spans::Value;
-use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX};
+use crate::data::limits::{PRIORITY_DEFAULT, PRIORITY_MAX, PRIORITY_PUT_BACK};
 
 /// A message's priority. A queue may clamp it, but must not lose it: a retry queue without priorities sends the message back later.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -29,6 +29,7 @@ impl Value for Priority {
         let [level, difference] = u16::try_from(word).ok()?.to_le_bytes();
         let published = level ^ difference;
         let priority = Self { level, published };
-        (level.max(published) <= PRIORITY_MAX && priority != Self::DEFAULT).then_some(priority)
+        let is_in_bounds = level <= PRIORITY_PUT_BACK && published <= PRIORITY_MAX;
+        (is_in_bounds && priority != Self::DEFAULT).then_some(priority)
     }
 }

@@ -6,9 +6,8 @@ use core::iter::successors;
 use core::ops::RangeInclusive;
 
 use crate::data::id::{LeaseTime, Offset, QueueId, SessionId};
-use crate::data::places::{End, Located, TimedOffset};
+use crate::data::places::{End, Located, TimedOffset, places_among};
 use crate::data::row::Named;
-use crate::queue::places::ALL_OFFSETS;
 use crate::state::State;
 
 /// A named consumer of a group.
@@ -42,28 +41,25 @@ impl State {
         let Some(queue) = self.queues.get(&queue).filter(|q| q.is_work_queue()) else {
             return Vec::new();
         };
-        let offsets = queue.offsets_at(queue.ages_of(start, stop));
-        queue.elements(offsets, End::Left, max, &self.context.messages)
+        let offsets = queue.offsets_at(places_among(queue.group.ready.len(), start, stop));
+        let found = queue.elements(&offsets, End::Left, max, &self.context.messages);
+        found.into_iter().map(|(_, element)| element).collect()
     }
 
-    /// The first `max` elements of a work queue as seen from one end, behind the offset `after`. Unlike places, offsets do not move between calls.
+    /// The first `max` elements of a work queue as seen from one end, each with the end at which it arrived. `after` is that end and the offset
+    /// of the last element of the page before. Unlike places, these do not move between calls.
     #[must_use]
     pub fn elements_from(
         &self,
         queue: QueueId,
         end: End,
-        after: Option<Offset>,
+        after: Option<(End, Offset)>,
         max: usize,
-    ) -> Vec<Located> {
+    ) -> Vec<(End, Located)> {
         let Some(queue) = self.queues.get(&queue).filter(|q| q.is_work_queue()) else {
             return Vec::new();
         };
-        let offsets = match after {
-            None => ALL_OFFSETS,
-            Some(after) if end == queue.newest_end() => Offset(0)..after,
-            Some(after) => after.plus(1)..Offset(u64::MAX),
-        };
-        queue.elements(offsets, end, max, &self.context.messages)
+        queue.elements_from(end, after, max, &self.context.messages)
     }
 
     /// The first `max` messages of a stream within `range`, or with `is_reversed` the last ones, the newest first. None is deleted.

@@ -1,5 +1,7 @@
 //! The elements of a work queue by their places, and the messages of a group by their named consumers. `command/lists.rs` defines the terms.
-//! An element's *age* is the number of elements that are older.
+//!
+//! Each element is on the *side* of the end at which it arrived, and on each side the newest is outermost. An element's *age* is the number
+//! of older elements on its side.
 
 use alloc::vec::Vec;
 use core::iter::from_fn;
@@ -7,6 +9,7 @@ use core::ops::Range;
 
 use crate::context::ApplyContext;
 use crate::data::id::{Fence, Offset, SessionId};
+use crate::data::limits::PRIORITY_PUT_BACK;
 use crate::data::places::{End, Located, TimedOffset};
 use crate::data::row::{LeaseRow, Named};
 use crate::messages::store::MessageStore;
@@ -15,37 +18,94 @@ use crate::queue::Queue;
 pub(crate) const ALL_OFFSETS: Range<Offset> = Offset(0)..Offset(u64::MAX);
 
 impl Queue {
-    /// The end at which the newest element is.
-    pub(crate) fn newest_end(&self) -> End {
-        self.entrance().unwrap_or(End::Right)
+    /// Whether the queue is a list, and this end is its exit.
+    pub(crate) fn is_exit(&self, end: End) -> bool {
+        self.entrance() == Some(end.opposite())
     }
 
-    /// The ages of the elements at the places `start..=stop`.
-    pub(crate) fn ages_of(&self, start: i64, stop: i64) -> Range<u64> {
-        let length = self.group.ready.len();
-        let bound = |place: i64, plus: i128| {
-            let from_left = i128::from(place) + i128::from(if place < 0 { length } else { 0 });
-            u64::try_from(from_left + plus).map_or(0, |place| place.min(length))
-        };
-        let start = bound(start, 0);
-        let end = bound(stop, 1).max(start);
-        match self.newest_end() {
-            End::Right => start..end,
-            End::Left => length - end..length - start,
+    /// Puts the messages from `first` on, which have just been appended, at an end.
+    pub(crate) fn place_at(&mut self, end: End, first: Offset, context: &mut ApplyContext) {
+        let messages = &mut context.messages[self.source];
+        if self.is_exit(end) && first < messages.next_offset {
+            messages.set_level_from(first, PRIORITY_PUT_BACK);
+            self.group.ready.put_back(first, messages.next_offset);
         }
     }
 
-    /// A range of offsets that has exactly the elements of these ages.
-    pub(crate) fn offsets_at(&self, ages: Range<u64>) -> Range<Offset> {
-        self.offset_at(ages.start)..self.offset_at(ages.end)
+    /// For the left side and the right one, a range of offsets that has exactly its elements at these places.
+    pub(crate) fn offsets_at(&self, Range { start, end }: Range<u64>) -> [Range<Offset>; 2] {
+        let left = self.len_of(End::Left);
+        let offsets = |side, from, to| self.offset_at(side, from)..self.offset_at(side, to);
+        [
+            offsets(
+                End::Left,
+                left.saturating_sub(end),
+                left.saturating_sub(start),
+            ),
+            offsets(
+                End::Right,
+                start.saturating_sub(left),
+                end.saturating_sub(left),
+            ),
+        ]
     }
 
-    /// The offset of the element of this age. The search begins at the nearer end.
-    fn offset_at(&self, age: u64) -> Offset {
-        let newer = self.group.ready.len() - age;
+    /// The first `max` elements as seen from one end, each with its side. `offsets` has a range for the left side and the right one.
+    pub(crate) fn elements(
+        &self,
+        offsets: &[Range<Offset>; 2],
+        from: End,
+        max: usize,
+        store: &MessageStore,
+    ) -> Vec<(End, Located)> {
+        let mut found = Vec::new();
+        for (side, newest_first) in [(from, true), (from.opposite(), false)] {
+            let ranges = self.ready_in(side, offsets[side as usize].clone(), newest_first);
+            let located = store[self.source].locate_all(ranges, newest_first, max - found.len());
+            found.extend(located.into_iter().map(|element| (side, element)));
+        }
+        found
+    }
+
+    /// See [`crate::State::elements_from`].
+    pub(crate) fn elements_from(
+        &self,
+        from: End,
+        after: Option<(End, Offset)>,
+        max: usize,
+        store: &MessageStore,
+    ) -> Vec<(End, Located)> {
+        let mut offsets = [ALL_OFFSETS, ALL_OFFSETS];
+        match after {
+            None => {}
+            Some((side, after)) if side == from => offsets[from as usize].end = after,
+            Some((side, after)) => {
+                offsets[from as usize].end = ALL_OFFSETS.start;
+                offsets[side as usize].start = after.plus(1);
+            }
+        }
+        self.elements(&offsets, from, max, store)
+    }
+
+    /// Whether this side has the elements that were put back. In a queue that is no list, that is the left one, which is empty.
+    fn is_put_back(&self, side: End) -> bool {
+        side != self.entrance().unwrap_or(End::Right)
+    }
+
+    fn len_of(&self, side: End) -> u64 {
+        let ready = &self.group.ready;
+        match self.is_put_back(side) {
+            true => ready.put_back_len(),
+            false => ready.len() - ready.put_back_len(),
+        }
+    }
+
+    /// The offset of the element of this age. The search begins at the nearer end of its side.
+    fn offset_at(&self, side: End, age: u64) -> Offset {
+        let newer = self.len_of(side) - age;
         let newest_first = newer < age;
         let mut left = age.min(newer);
-        for Range { start, end } in self.ready_in(ALL_OFFSETS, newest_first) {
+        for Range { start, end } in self.ready_in(side, ALL_OFFSETS, newest_first) {
             match newest_first {
                 true if left <= end.0 - start.0 => return Offset(end.0 - left),
                 false if left < end.0 - start.0 => return start.plus(left),
@@ -55,31 +115,18 @@ impl Queue {
         ALL_OFFSETS.end
     }
 
-    /// The first `max` elements among `offsets`, as seen from one end.
-    pub(crate) fn elements(
-        &self,
-        offsets: Range<Offset>,
-        from: End,
-        max: usize,
-        store: &MessageStore,
-    ) -> Vec<Located> {
-        let newest_first = from == self.newest_end();
-        store[self.source].locate_all(self.ready_in(offsets, newest_first), newest_first, max)
-    }
-
-    /// The ranges of ready messages among `left`.
+    /// The ranges of a side's elements among `left`.
     pub(crate) fn ready_in(
         &self,
+        side: End,
         mut left: Range<Offset>,
         newest_first: bool,
     ) -> impl Iterator<Item = Range<Offset>> {
+        let (ready, is_put_back) = (&self.group.ready, self.is_put_back(side));
         from_fn(move || {
             let found = match newest_first {
-                true => self.group.ready.before(left.end)?,
-                false => {
-                    let (first, count) = self.group.ready.at_or_after(left.start)?;
-                    first..first.plus(count)
-                }
+                true => ready.last_of_side(is_put_back, left.end)?,
+                false => ready.first_of_side(is_put_back, left.start)?,
             };
             let found = found.start.max(left.start)..found.end.min(left.end);
             match newest_first {

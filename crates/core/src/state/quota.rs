@@ -25,8 +25,22 @@ impl State {
 
     /// Whether the namespace may have one more queue, stream or group.
     pub(crate) fn check_queue_quota(&self, namespace: &str) -> Result<(), Rejection> {
+        self.check_queue_quota_after(namespace, 0)
+    }
+
+    /// The same, once it has so many `others` more.
+    pub(crate) fn check_queue_quota_after(
+        &self,
+        namespace: &str,
+        others: u64,
+    ) -> Result<(), Rejection> {
         let (quota, used) = self.quota(namespace).unwrap_or_default();
-        check_count(namespace, "max_queues", quota.max_queues, used.queues)
+        check_count(
+            namespace,
+            "max_queues",
+            quota.max_queues,
+            used.queues + others,
+        )
     }
 
     /// Whether the namespace may have one more exchange, binding or schedule.

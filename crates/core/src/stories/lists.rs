@@ -110,21 +110,29 @@ impl Script {
 }
 
 #[test]
-fn a_list_is_filled_at_one_end_until_it_is_empty() {
+fn a_list_takes_its_entrance_from_its_first_push() {
     let mut script = Script::newest();
     script.run(push("q", Some(Left), 5));
     assert_eq!(script.list("q", 0, -1), [4, 3, 2, 1, 0]);
     assert_eq!(script.list("q", -2, 7), [1, 0]);
-    let refused = script.refused(push("q", Some(Right), 1));
-    assert!(matches!(
-        refused,
-        Rejection::InvalidField { field: "end", .. }
-    ));
     assert_eq!(script.popped(pop(&["none", "q"], Right, 2, None)), [0, 1]);
     assert_eq!(script.popped(pop(&["q"], Left, 9, None)), [4, 3, 2]);
     assert_eq!(script.queue("q").counters.acknowledged, 5);
     script.run(push("q", Some(Right), 2));
     assert_eq!(script.list("q", 0, -1), [5, 6]);
+}
+
+#[test]
+fn elements_that_are_put_back_leave_first() {
+    let mut script = Script::newest();
+    for end in [Left, Right, Left, Right] {
+        script.run(push("q", Some(end), 2));
+    }
+    assert_eq!(script.list("q", 0, -1), [5, 4, 1, 0, 2, 3, 6, 7]);
+    assert_eq!(script.list("q", 3, -3), [0, 2, 3]);
+    assert_eq!(script.popped(pop(&["q"], Right, 2, None)), [7, 6]);
+    assert_eq!(script.receive("q", 1, "a")[0].first_offset, Offset(2));
+    assert_eq!(script.popped(pop(&["q"], Left, 9, None)), [5, 4, 1, 0, 3]);
 }
 
 #[test]
@@ -152,7 +160,8 @@ fn a_move_creates_its_target_and_may_rotate_a_list() {
     assert_eq!(script.list("q", 0, -1), [3, 2, 1]);
     script.popped(pop(&["q"], Right, 1, Some(("busy", Left))));
     assert_eq!(script.queue("busy").entrance, Some(Left));
-    script.refused(pop(&["q"], Right, 1, Some(("busy", Right))));
+    script.popped(pop(&["q"], Right, 1, Some(("busy", Right))));
+    assert_eq!(script.list("busy", 0, -1), [0, 1]);
     script.popped(pop(&["none"], Right, 1, Some(("unused", Left))));
     assert!(!script.exists("unused"));
 }

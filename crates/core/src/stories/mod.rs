@@ -41,5 +41,6 @@ mod statuses;
 mod streams;
 mod times;
 mod tls_policy;
+mod together;
 mod transactions;
 mod users;

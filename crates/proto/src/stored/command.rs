@@ -341,6 +341,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::TrimList(c) => Kind::TrimList(lists::trim_list(c)),
         Command::TrimStream(c) => Kind::TrimStream(lists::trim_stream(c)),
         Command::DeleteFromStream(c) => Kind::DeleteFromStream(lists::delete(c)),
+        Command::Together(c) => Kind::Together(lists::together(c)),
         Command::Expire(c) => Kind::Expire(lists::expire(c)),
         Command::AsConsumer(c) => Kind::AsConsumer(named_consumers::act(c)),
         Command::AcknowledgePending(c) => Kind::AcknowledgePending(named_consumers::acknowledge(c)),
@@ -518,6 +519,7 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         Kind::TrimList(c) => Command::TrimList(lists::trim_list_from(c)),
         Kind::TrimStream(c) => Command::TrimStream(lists::trim_stream_from(c)?),
         Kind::DeleteFromStream(c) => Command::DeleteFromStream(lists::delete_from(c)),
+        Kind::Together(c) => Command::Together(lists::together_from(c)),
         Kind::Expire(c) => Command::Expire(lists::expire_from(c)),
         Kind::AsConsumer(c) => Command::AsConsumer(named_consumers::act_from(c)?),
         Kind::AcknowledgePending(c) => {

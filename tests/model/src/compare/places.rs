@@ -31,11 +31,16 @@ impl Pair {
                 &self.core.elements(queue.id, start, stop, max),
             )?;
         }
-        let mut all = queue.elements();
+        let (mut all, entrance) = (queue.elements(), queue.entrance.unwrap_or(End::Right));
+        let side = |m: &Message| match m.is_put_back() {
+            true => entrance.opposite(),
+            false => entrance,
+        };
         for end in [End::Left, End::Right] {
             for skipped in [0, all.len() / 2] {
-                let after = all[..skipped].last().map(|m| m.offset);
-                let model = located(all[skipped..].iter().copied(), PAGE);
+                let after = all[..skipped].last().map(|m| (side(m), m.offset));
+                let page = all[skipped..].iter().take(PAGE);
+                let model = Vec::from_iter(page.map(|m| (side(m), m.located())));
                 equal(
                     "elements from an end",
                     &model,

@@ -1,26 +1,105 @@
 //! What clients of Redis do. They share their names with all other commands, so lists get keys, priorities, settings and consumers.
 
 use ticketrail_core::command::*;
-use ticketrail_core::version::LISTS_AND_NAMES;
+use ticketrail_core::version::{LISTS_AND_NAMES, REFUSED_TOGETHER};
 use ticketrail_core::{
     End, Labels, Owner, QueueSettings, SessionId, TimedOffset, limits, split_group,
 };
 
 use super::super::scenes::stage::push;
 use super::super::state::{Message, Model, Queue};
+use super::super::together::namespace_of;
 use super::{Generator, labels};
 
 const ENDS: [End; 2] = [End::Left, End::Right];
 const CONSUMERS: [&str; 3] = ["ann", "bob", "tr.ü"];
 
 impl Generator {
-    /// Often one more command, in an episode that has them.
-    pub(super) fn redis(&mut self, model: &Model) -> Option<Command> {
+    /// Often more commands, in an episode that has them.
+    pub(super) fn redis(&mut self, model: &Model) -> Vec<Command> {
         if !self.habits.redis || model.version < LISTS_AND_NAMES || self.dice.one_in(2) {
-            return None;
+            return Vec::new();
         }
+        match model.version >= REFUSED_TOGETHER && self.dice.one_in(10) {
+            true => self.together(model),
+            false => vec![self.by_place(model)],
+        }
+    }
+
+    /// Commands that are refused together, under a quota that is nearly full while they run.
+    fn together(&mut self, model: &Model) -> Vec<Command> {
+        let mut members = vec![self.push(model)];
+        let namespace = namespace_of(&members[0]).cloned().unwrap_or_default();
+        for _ in 0..self.dice.between(1, 5) {
+            let member = match self.dice.below(8) {
+                0 | 1 => self.pop(model),
+                2 => self.trim_list(model),
+                3 => self.trim_stream(model),
+                4 => self.removal(model),
+                _ => self.by_place(model),
+            };
+            if namespace_of(&member) == Some(&namespace) || self.wrong() {
+                let place = self.dice.below(members.len() as u64 + 1);
+                members.insert(place as usize, member);
+            }
+        }
+        let queues = model.queues.values().filter(|it| it.namespace == namespace);
+        let (count, bytes) = (
+            queues.clone().count() as u64,
+            queues.map(Queue::bytes).sum::<u128>(),
+        );
+        let bytes = bytes.min(1 << 40) as u64;
+        let quota = |max_queues, max_bytes| {
+            Command::SetQuota(SetQuota {
+                namespace: namespace.clone(),
+                max_queues: Some(max_queues),
+                max_bytes: Some(max_bytes),
+                max_routes: None,
+            })
+        };
+        let max_queues = *self.dice.pick(&[0, 0, 0, count, count + 1]);
+        let max_bytes = *self.dice.pick(&[0, 1, bytes, bytes, bytes + 500]);
+        let together = Command::Together(Together {
+            namespace: namespace.clone(),
+            count: members.len() as u32,
+        });
+        [
+            vec![quota(max_queues, max_bytes), together],
+            members,
+            vec![quota(0, 0)],
+        ]
+        .concat()
+    }
+
+    /// Removes some elements of a list, or all.
+    fn removal(&mut self, model: &Model) -> Command {
+        let (namespace, queue) = self.one_of(model, |queue| !queue.elements().is_empty());
+        let all = model.queue(&namespace, &queue).map(Queue::elements);
+        let some = all.into_iter().flatten().filter(|_| self.dice.one_in(3));
+        let messages = Vec::from_iter(some.take(3).map(|m| MessageRef {
+            offset: m.offset,
+            message: m.id,
+        }));
+        match messages.is_empty() {
+            true => Command::DeleteQueue(DeleteQueue {
+                namespace,
+                queue,
+                if_empty: false,
+                if_unused: false,
+                ignores_leased: false,
+            }),
+            false => Command::RemoveMessages(RemoveMessages {
+                namespace,
+                queue,
+                messages,
+                to_queue: None,
+            }),
+        }
+    }
+
+    fn by_place(&mut self, model: &Model) -> Command {
         let has_groups = model.queues.values().any(|queue| queue.group.is_some());
-        Some(match self.dice.below(if has_groups { 80 } else { 32 }) {
+        match self.dice.below(if has_groups { 80 } else { 32 }) {
             0..=11 if self.is_overfull(model) => self.pop(model),
             0..=11 => self.push(model),
             12..=19 => self.pop(model),
@@ -33,7 +112,7 @@ impl Generator {
             33..=38 => self.feed_group(model),
             39..=42 => self.acknowledge_pending(model),
             _ => self.act_as_consumer(model),
-        })
+        }
     }
 
     /// Mostly the place of one of these messages, or one right beside it.
@@ -65,7 +144,7 @@ impl Generator {
         }
     }
 
-    /// Mostly the end at which a queue may be pushed.
+    /// Mostly the entrance of a list.
     fn entrance(&mut self, queue: Option<&Queue>) -> End {
         let known = queue
             .and_then(|queue| queue.entrance)

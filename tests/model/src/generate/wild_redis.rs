@@ -19,6 +19,11 @@ pub(super) fn add_to(dice: &mut Dice, commands: &mut Vec<Command>) {
             *to = StreamPosition::From(place(dice));
         }
     }
+    if dice.one_in(8) {
+        let (namespace, count) = (likely(dice, "default"), small(dice));
+        commands.push(Command::Together(Together { namespace, count }));
+        commands.push(command(dice));
+    }
     commands.extend(dice.maybe(2, command));
 }
 

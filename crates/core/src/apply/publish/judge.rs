@@ -226,7 +226,9 @@ impl<'a> Judge<'a> {
         bytes: u64,
     ) -> (u32, Option<Rejection>) {
         // Most queues have no limit, and then nothing needs counting.
-        if self.room.is_none() && !queues.ids().iter().any(|id| self.state.has_limit(*id)) {
+        let is_free =
+            self.room.is_none() && !queues.ids().iter().any(|id| self.state.has_limit(*id));
+        if is_free || self.state.context.is_admitted {
             return (count, None);
         }
         if self.is_stopped(run) {

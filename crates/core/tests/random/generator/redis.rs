@@ -25,6 +25,10 @@ impl Generator {
         );
         match self.random.below(if self.has_streams { 24 } else { 9 }) {
             0..=3 => self.push(queue),
+            6 if self.random.one_in(4) => Command::Together(Together {
+                namespace,
+                count: self.number(3) as u32,
+            }),
             4..=6 => self.pop(namespace, queue),
             7 => {
                 let [start, stop] = [(); 2].map(|()| self.number(12).cast_signed().wrapping_sub(6));

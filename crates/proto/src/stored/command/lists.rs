@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use ticketrail_core::command::{
-    DeleteFromStream, Expire, ExpireWhen, Keep, Pop, PopTarget, Publish, Push, TrimList, TrimStream,
+    DeleteFromStream, Expire, ExpireWhen, Keep, Pop, PopTarget, Publish, Push, Together, TrimList,
+    TrimStream,
 };
 
 use super::publish::{self, publish, publish_from};
@@ -160,5 +161,19 @@ pub(super) fn expire_from(c: store::Expire) -> Expire {
             later: c.when_later,
             sooner: c.when_sooner,
         },
+    }
+}
+
+pub(super) fn together(c: &Together) -> store::Together {
+    store::Together {
+        namespace: c.namespace.clone(),
+        count: c.count,
+    }
+}
+
+pub(super) fn together_from(c: store::Together) -> Together {
+    Together {
+        namespace: c.namespace,
+        count: c.count,
     }
 }

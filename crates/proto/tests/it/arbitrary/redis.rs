@@ -88,6 +88,8 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
                 stop,
             })
         }),
+        (name(), any::<u32>())
+            .prop_map(|(namespace, count)| Command::Together(Together { namespace, count })),
         (name(), name(), keep, limit).prop_map(|(namespace, stream, keep, limit)| {
             Command::TrimStream(TrimStream {
                 namespace,

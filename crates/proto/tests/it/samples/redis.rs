@@ -22,6 +22,9 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             Vec::new(),
         ),
     ];
+    let (namespace, count) = ("shop".into(), 2);
+    let together = Command::Together(Together { namespace, count });
+    all.push(("together", together, Vec::new()));
     let others = by_place().into_iter().chain(by_name());
     all.extend(others.map(|(name, command)| (name, command, Vec::new())));
     all
