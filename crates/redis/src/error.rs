@@ -31,7 +31,7 @@ impl Error {
         Reason::NotAStream,
     );
     pub(crate) const WRONG_ANSWER: Self = Self::fixed(
-        "ERR the broker's answer does not fit the command; please report this bug",
+        "UNSUPPORTED the broker's answer does not fit the command; please report this bug",
         Reason::Internal,
     );
     /// The client has left, or is told to.
@@ -59,9 +59,14 @@ impl Error {
         Self::new("ERR", sentence, Reason::InvalidField)
     }
 
-    /// Something that Redis would do. It aborts a transaction, whose other commands may rely on it.
+    /// Something that Redis would do. It aborts a transaction, whose other commands may rely on it. Its word is not `ERR`, which phpredis turns
+    /// into `false`.
     pub(crate) fn unsupported(sentence: impl Display) -> Self {
-        Self::new("ERR", format_args!("{sentence} ({PAGE})"), Reason::NotYet)
+        Self::new(
+            "UNSUPPORTED",
+            format_args!("{sentence} ({PAGE})"),
+            Reason::NotYet,
+        )
     }
 
     pub(crate) fn arity(command: &str) -> Self {
@@ -95,14 +100,14 @@ impl Error {
     }
 }
 
-/// The word for a reason; `None` if the connection must end.
+/// The word for a reason; `None` if the connection must end. It is never `ERR`: the mistakes for which Redis has that word do not reach the broker.
 fn word(reason: Reason) -> Option<&'static str> {
     use Reason::*;
     Some(match reason {
         OutcomeUnknown | DeadlinePassed | ShuttingDown | NodeRemoved => return None,
         NoLeader | NotProposed | Overloaded => "LOADING",
         GroupNotFound => "NOGROUP",
-        GroupRequired | NotAStream | WrongGroupType | AlreadyExists => "WRONGTYPE",
+        GroupRequired | NotAStream | AlreadyExists => "WRONGTYPE",
         NotLoggedIn | TlsRequired => "NOAUTH",
         NotAllowed => "NOPERM",
         QueueFull
@@ -114,7 +119,7 @@ fn word(reason: Reason) -> Option<&'static str> {
         | TooManyQueues
         | TooManyLabels
         | TooManySessions => "OOM",
-        _ => "ERR",
+        _ => "UNSUPPORTED",
     })
 }
 
@@ -138,7 +143,15 @@ impl From<Problem> for Error {
 
 impl From<WireError> for Error {
     fn from(error: WireError) -> Self {
-        Self::invalid(format_args!("Protocol error: {error}"))
+        let word = match error {
+            WireError::TooManyArguments(_) | WireError::TooLarge(_) => "UNSUPPORTED",
+            _ => "ERR",
+        };
+        Self::new(
+            word,
+            format_args!("Protocol error: {error}"),
+            Reason::InvalidField,
+        )
     }
 }
 
@@ -167,7 +180,7 @@ mod tests {
             let is_like = |other: Reason| reason.code() == other.code();
             let needs_a_word = [NoLeader, DeadlinePassed, QueueFull, NotLoggedIn, NotAllowed];
             if needs_a_word.into_iter().any(is_like) {
-                assert_ne!(word(*reason), Some("ERR"), "{reason}");
+                assert_ne!(word(*reason), Some("UNSUPPORTED"), "{reason}");
             }
         }
     }

@@ -4,6 +4,8 @@ use std::time::Duration;
 
 /// The longest inline command, as in Redis.
 pub(crate) const LINE_BYTES_MAX: usize = 64 << 10;
+/// The longest argument that Redis takes. A longer one is a mistake, and not a request that is too large only here.
+pub(crate) const BULK_BYTES_MAX: usize = 512 << 20;
 /// The arguments of a request. There is room beyond `ELEMENTS_MAX`, so that a push that is somewhat too long keeps its connection.
 pub(crate) const ARGUMENTS_MAX: usize = 32_768;
 /// The memory of a request and of each argument, beside their bytes.
@@ -45,6 +47,11 @@ pub(crate) const BUDGET_BYTES: u32 = 128 << 20;
 
 /// How long a command waits for a leader or for capacity before it gets `LOADING`.
 pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(5);
+/// A node that stands still for so long has stalled, and a command that waits so long is late. The node looks for stalls this often.
+pub(crate) const STALL_MIN: Duration = Duration::from_millis(300);
+pub(crate) const PULSE_EVERY: Duration = Duration::from_millis(100);
+/// How long a node may need after a stall to see which clients have left.
+pub(crate) const AFTER_STALL: Duration = Duration::from_secs(2);
 /// How long a large request may take to get its reservation and to arrive.
 pub(crate) const REQUEST_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Before a connection is closed, its input is discarded until the client pauses, but only for so long.

@@ -101,6 +101,15 @@ def test_each_command_needs_its_right(closed, log_in, admin, right):
                 r(command.format(**keys))
 
 
+def test_a_transaction_that_may_not_create_its_target_removes_nothing(closed, log_in, admin):
+    r = log_in(closed.user("mover", rights="publish,consume,operate"))
+    admin("RPUSH mover.working a b")
+    for command in ["RPUSH mover.new a", "RPOPLPUSH mover.working mover.new"]:
+        answer = r.multi("LPOP mover.working", command)
+        assert answer == Error("EXECABORT") and "NOPERM" in answer.text
+    assert r("LLEN mover.working") == 2
+
+
 def test_a_command_that_does_two_things_needs_both_rights(closed, log_in, admin):
     r = log_in(closed.user("clerk", rights="publish,consume"))
     admin.pipeline("RPUSH clerk.list a", "XADD clerk.stream * n 1", "RPUSH foreign a")

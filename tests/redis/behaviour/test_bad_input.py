@@ -118,7 +118,7 @@ def test_a_name_is_text_of_1_to_255_bytes(r, name):
         (f"XGROUP CREATECONSUMER {longest} {longest}", name),
         (f"XADD {longest} *", b"\xff", "1"),
     ]:
-        with refused("ERR"):
+        with refused("UNSUPPORTED"):
             r(*command)
     assert r.pipeline("KEYS *", f"XLEN {longest}") == [[longest], 0]
 

@@ -43,6 +43,29 @@ def test_a_queue_that_redis_did_not_make_takes_any_push_at_its_end_and_any_pop_f
     assert r.pipeline("LPOP jobs", "RPOP jobs", "LPOP jobs") == ["a", "b", "c"]
 
 
+def test_a_stream_that_redis_did_not_make_is_only_purged_and_never_expires(r, client):
+    client.create_stream("orders", max_messages=5)
+    client.create_group("orders", "billing", start="earliest")
+    r("XADD orders * n 1")
+    assert r.pipeline("EXPIRE orders 100", "EXPIRE orders 0", "XLEN orders") == [Error("UNSUPPORTED")] * 2 + [1]
+    assert r.multi("XTRIM orders MAXLEN 0", "EXPIRE orders 100") == Error("EXECABORT")
+    assert r.pipeline("DEL orders", "XLEN orders", "TTL orders") == [1, 0, -1]
+    assert client.get_group("orders", "billing").lag == 0
+
+
+def test_a_consumer_gets_a_job_that_was_put_back_first(r, client):
+    r.pipeline("LPUSH jobs b c", "RPUSH jobs a")
+    assert [message.body for _ in range(3) for message in client.receive("jobs", max_messages=1)] == [b"a", b"b", b"c"]
+
+
+def test_an_entry_that_is_added_again_with_all_its_fields_is_stored_again(r, client):
+    client.create_stream("orders", keep_forever=True)
+    client.publish("orders", b"a", deduplication_id="7", headers={"x-deduplication-id": "7", "x-delay": 60_000})
+    ((_, fields),) = r("XRANGE orders - +")
+    r("XADD orders *", *fields)
+    assert [copied for _, copied in r("XRANGE orders - +")] == [fields] * 2
+
+
 def test_a_message_that_a_worker_holds_is_not_popped(r, client):
     r("LPUSH jobs a b")
     (held,) = client.receive("jobs")

@@ -98,7 +98,7 @@ def test_a_key_expires_although_it_is_used(r, fill):
 def test_a_flush_needs_its_setting(r):
     r("RPUSH jobs a")
     for flush in ("FLUSHDB", "FLUSHALL"):
-        with refused("ERR", "redis.allow_flush"):
+        with refused("UNSUPPORTED", "redis.allow_flush"):
             r(flush)
     assert r("LLEN jobs") == 1
 

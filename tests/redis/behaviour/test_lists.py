@@ -69,21 +69,53 @@ def test_a_long_push_keeps_its_order(r):
     assert r("LPOP jobs 5000") == elements
 
 
-@pytest.mark.differs
+@DIRECTIONS
+def test_a_job_that_is_put_back_is_the_next_one_out(r, push, pop):
+    side = {"L": "LEFT", "R": "RIGHT"}[pop[0]]
+    r.pipeline(f"{push} jobs a b", "RPUSH working x y")
+    assert r.pipeline(f"{pop} jobs", f"{pop[0]}PUSH jobs a", f"{push} jobs c") == ["a", 2, 3]
+    assert r(f"LMOVE working jobs LEFT {side}") == "x"
+    assert r.multi("LREM working 1 y", f"{pop[0]}PUSH jobs y") == [1, 5]
+    assert r(f"{pop} jobs 9") == ["y", "x", "a", "b", "c"]
+
+
+@pytest.mark.parametrize("protocol", [2])
 @pytest.mark.parametrize(
-    "command",
-    ["RPUSH jobs x", "RPUSHX jobs x", "LMOVE other jobs LEFT RIGHT", "LSET jobs 0 x", "LINSERT jobs AFTER a x"],
+    ("commands", "kept"),
+    [
+        (["LTRIM long 0 9"], range(10)),
+        pytest.param(["LTRIM long -10 -1"], range(109_990, 110_000), marks=pytest.mark.slow),
+        pytest.param(["LTRIM long 55000 -54999"], range(55_000, 55_002), marks=pytest.mark.slow),
+        pytest.param(["LTRIM long -55000 55001"], range(55_000, 55_002), marks=pytest.mark.slow),
+        pytest.param(["LTRIM long 0 9", "LPOP long"], range(1, 10), marks=pytest.mark.slow),
+        pytest.param(["MULTI", "LTRIM long 109999 -1", "EXEC"], [109_999], marks=pytest.mark.slow),
+    ],
 )
+def test_a_trim_may_remove_very_many_elements(r, commands, kept):
+    for first in range(0, 110_000, 10_000):
+        r("RPUSH long", *range(first, first + 10_000))
+    assert not any(isinstance(answer, Error) for answer in r.pipeline(*commands))
+    assert r("LRANGE long 0 -1") == [str(number) for number in kept]
+
+
+@pytest.mark.differs
+@pytest.mark.parametrize("command", ["LSET jobs 0 x", "LINSERT jobs AFTER a x"])
 def test_what_a_queue_cannot_do_is_refused_with_a_sentence(r, command):
-    r.pipeline("LPUSH jobs b a", "LPUSH other x")
-    with refused("ERR", "queue"):
+    r("LPUSH jobs b a")
+    with refused("UNSUPPORTED", "queue"):
         r(command)
-    assert r.pipeline("LRANGE jobs 0 -1", "LRANGE other 0 -1") == [["a", "b"], ["x"]]
+    assert r("LRANGE jobs 0 -1") == ["a", "b"]
+
+
+@pytest.mark.differs
+def test_a_pop_from_too_many_lists_is_refused_while_they_are_empty(r):
+    with refused("UNSUPPORTED", "lists"):
+        r("BRPOP", *range(1001), 1)
 
 
 @pytest.mark.differs
 def test_a_push_with_too_large_an_element_stores_none(r):
-    with refused("ERR", "body_bytes_max"):
+    with refused("UNSUPPORTED", "body_bytes_max"):
         r("RPUSH jobs small", bytes((1 << 20) + 1))
     assert r("EXISTS jobs") == 0
 

@@ -38,14 +38,19 @@ def test_connections_and_calls_are_counted(r, block, node):
 def test_other_commands_are_unknown_and_the_log_names_the_page_once(new_cluster, protocol):
     (node,) = new_cluster().nodes
     for _ in range(2):
-        with Client(node, protocol) as r, refused("ERR", "ERR unknown command 'set'"):
+        with Client(node, protocol) as r, refused("UNSUPPORTED", "unknown command 'set'"):
             r("set a b")
     with Client(node, protocol) as r:
         wait_for(lambda: "docs/migrating/redis.md" in node.log())
         assert node.log().count("docs/migrating/redis.md") == 1
         for command in ["GET a", "HSET a b c", "SADD a b", "ZADD a 1 b", "EVAL a 0", "WATCH a", "SUBSCRIBE a"]:
-            with refused("ERR", "unknown command"):
+            with refused("UNSUPPORTED", "unknown command"):
                 r(command)
+
+
+def test_what_clients_try_when_they_connect_gets_the_error_that_they_expect(r):
+    probes = ["CLUSTER INFO", "SENTINEL masters", "READONLY", "CLIENT TRACKING on", "CLIENT MAINT_NOTIFICATIONS on"]
+    assert r.pipeline(*probes) == [Error("ERR")] * len(probes)
 
 
 def test_unknown_commands_make_no_series(r, node):

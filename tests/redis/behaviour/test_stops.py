@@ -10,7 +10,8 @@ from support import PATIENCE_S, wait_for
 def fill(node):
     """Leaves state of each kind, and returns the ids of the entries."""
     with Client(node) as r:
-        r.pipeline("LPUSH jobs a b c", "RPOP jobs", "EXPIRE jobs 1000", "XGROUP CREATE orders billing 0 MKSTREAM")
+        r.pipeline("LPUSH jobs a b c", "RPOP jobs", "RPUSH jobs y z", "EXPIRE jobs 1000")
+        r("XGROUP CREATE orders billing 0 MKSTREAM")
         ids = r.pipeline(*(f"XADD orders * n {number}" for number in range(4)))
         r("XREADGROUP GROUP billing ada COUNT 2 STREAMS orders >")
         r.pipeline(f"XACK orders billing {ids[0]}", f"XDEL orders {ids[2]}")
@@ -19,7 +20,7 @@ def fill(node):
 
 def assert_filled(node, ids):
     with Client(node) as r:
-        assert r.pipeline("LRANGE jobs 0 -1", "RPUSH jobs x") == [["c", "b"], Error("ERR")]
+        assert r("LRANGE jobs 0 -1") == ["c", "b", "y", "z"]
         assert 0 < r("TTL jobs") <= 1000
         assert r("XPENDING orders billing") == [1, ids[1], ids[1], [["ada", "1"]]]
         assert r("XREADGROUP GROUP billing bob STREAMS orders >") == [["orders", [[ids[3], ["n", "3"]]]]]

@@ -156,5 +156,23 @@ def test_what_a_stream_cannot_do_is_refused_and_changes_nothing(r, ids):
         "XGROUP CREATE orders shipping 0 ENTRIESREAD 3",
         "XINFO STREAM orders FULL",
     ]
-    assert dict(zip(commands, r.pipeline(*commands), strict=True)) == dict.fromkeys(commands, Error("ERR"))
+    assert dict(zip(commands, r.pipeline(*commands), strict=True)) == dict.fromkeys(commands, Error("UNSUPPORTED"))
     assert (r("KEYS *"), len(r("XINFO GROUPS orders")), read(r, "ada")) == (["orders"], 1, ids)
+
+
+def test_walrus_creates_a_stream_by_an_empty_entry_that_it_deletes(r):
+    r("XDEL new", r("XADD new 0-1", "", ""))
+    assert r.pipeline("XLEN new", "XGROUP CREATE new g 0") == [0, "OK"]
+    r("XADD new * n 1")
+    with refused("ERR", "equal or smaller"):
+        r("XADD new 0-1", "", "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("protocol", [2])
+def test_the_deletion_of_a_large_stream_spares_what_is_added_after_it(r):
+    # Unlike commands are stored one by one, and many of those are freed in steps.
+    r.pipeline(*["XADD large * n 1", "XADD large NOMKSTREAM * n 22"] * 6000)
+    r("EXPIRE large 1000")
+    deleted, entry = r.multi("DEL large", "XADD large * n new")
+    assert (deleted, r("XRANGE large - +"), r("TTL large")) == (1, [[entry, ["n", "new"]]], -1)

@@ -59,6 +59,15 @@ def test_too_long_a_transaction_is_refused_before_anything_is_done(r):
     assert r("EXISTS jobs") == 0
 
 
+@pytest.mark.differs
+@pytest.mark.parametrize("protocol", [2])
+def test_a_read_that_is_too_long_refuses_the_deletion_behind_it(r):
+    for _ in range(11):
+        r("RPUSH jobs", *["a"] * 10_000)
+    assert r.multi("LRANGE jobs 0 -1", "DEL jobs") == Error("EXECABORT")
+    assert r("LLEN jobs") == 110_000
+
+
 def test_a_waiter_gets_nothing_that_the_transaction_takes_back(r, block):
     waiter = block("BLPOP jobs 0")
     assert r.multi("RPUSH jobs mine", "LPOP jobs") == [1, "mine"]

@@ -29,3 +29,9 @@ keyboard
 )
 def test_a_list_and_a_group(command, url):
     assert output(*command, url, cwd=Path(__file__).parent) == PRINTED
+
+
+@pytest.mark.slow
+@pytest.mark.differs
+def test_phpredis_throws_for_what_redis_would_have_stored(url):
+    assert output("php", "with_laravels_push.php", url, cwd=Path(__file__).parent) == "UNSUPPORTED\n" * 4

@@ -11,8 +11,8 @@ TEMPLATES = {
     "B{pop} {list} {other_list} 0.001": 1,
     "LMPOP 2 {list} {other_list} {side} {counted}": 1,
     "BLMPOP 0.001 1 {list} {side} {counted}": 1,
-    "LMOVE {other_list} {list} {side} {entrance}": 2,
-    "BLMOVE {other_list} {list} {side} {entrance} 0.001": 1,
+    "LMOVE {other_list} {list} {side} {side}": 2,
+    "BLMOVE {other_list} {list} {side} {side} 0.001": 1,
     "RPOPLPUSH {other_list} {list}": 2,
     "BRPOPLPUSH {other_list} {list} 0.001": 1,
     "LLEN {list}": 1,
@@ -55,6 +55,7 @@ TEMPLATES = {
 
 # Words that depend on nothing else. Times are zero or hours, so that the clock decides no answer.
 WORDS = {
+    "push": ["LPUSH", "RPUSH"],
     "pop": ["LPOP", "RPOP"],
     "side": ["LEFT", "RIGHT"],
     "value": ["a", "b", "c", "7"],
@@ -80,26 +81,28 @@ WORDS = {
 
 
 class Dice:
-    """`ids` has the ids that each stream has given out since it was created. Whoever sends the commands keeps it."""
+    """`ids` has the ids that each stream has given out since it was created. Whoever sends the commands keeps it.
 
-    def __init__(self, seed: str) -> None:
+    `transactions` is the share of the steps that are transactions.
+    """
+
+    def __init__(self, seed: str, transactions: float) -> None:
+        self.transactions = transactions
         self.random = random.Random(seed)
         self.lists, self.streams = ["list-a", "list-b"], ["stream-a", "stream-b"]
         self.keys = self.lists + self.streams
         self.ids: dict[str, list[str]] = {key: [] for key in self.keys}
-        self.entrances: dict[str, str] = {}
 
     def forget(self, key: str) -> None:
-        """The key does not exist. So a list may be filled at its other end now."""
+        """The key does not exist."""
         self.ids[key].clear()
-        self.entrances[key] = self.random.choice(WORDS["side"])
 
     def step(self) -> list[str]:
         """A command, a command without its last word, or a transaction."""
         chance = self.random.random()
         if chance < 0.02:
             return [self.command().rpartition(" ")[0]]
-        if chance < 0.9:
+        if chance < 1 - self.transactions:
             return [self.command()]
         return ["MULTI", *self.transaction(), "EXEC"]
 
@@ -122,8 +125,6 @@ class Dice:
         (template,) = self.random.choices(list(TEMPLATES), list(TEMPLATES.values()))
         # Now and then a command meets the other type.
         self.queue, self.stream = (self.pick(own, self.keys, 0.03) for own in (self.lists, self.streams))
-        if "RPOPLPUSH" in template and self.entrances[self.queue] != "LEFT":
-            return self.command()
         return " ".join(template.format_map(self).split())
 
     def pick(self, usual: list[str], rare: list[str], chance: float) -> str:
@@ -142,10 +143,6 @@ class Dice:
                 return self.pick(self.lists, self.keys, 0.03)
             case "other_stream":
                 return choice([stream for stream in self.streams if stream != self.stream])
-            case "entrance":
-                return self.entrances[self.queue]
-            case "push":
-                return f"{self.entrances[self.queue][0]}PUSH"
             case "values":
                 return " ".join(self.random.choices(WORDS["value"], k=choice([1, 1, 2, 4])))
             case "position":

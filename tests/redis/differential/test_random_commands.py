@@ -1,6 +1,7 @@
 """The same random commands go to us and to Debian's Redis. The answers must be the same, down to their types.
 
 Redis is told to give each entry the id that we gave it, so ids are compared, too. TICKETRAIL_TEST_SEED repeats a run.
+What we refuse at a full quota is not sent to Redis, so it must have changed nothing here.
 """
 
 import os
@@ -15,6 +16,7 @@ SEED = os.environ.get("TICKETRAIL_TEST_SEED") or str(random.randrange(1 << 32))
 STEPS_PER_ROUND = 150
 READS = {"LLEN", "LRANGE", "LINDEX", "LPOS", "XLEN", "XRANGE", "XREVRANGE", "XREAD", "XPENDING", "XINFO"}
 READS |= {"TYPE", "EXISTS", "TTL"}
+PUSHES = {"LPUSH", "RPUSH", "LPUSHX", "RPUSHX", "XADD"}
 # Fields of `XINFO`. Only `idle` is a time; the others tell how Redis stores a stream.
 MAY_DIFFER = {"idle", "radix-tree-keys", "radix-tree-nodes", "max-deleted-entry-id", "entries-read", "lag"}
 # Our groups pass over deleted entries, so this may name one that was never delivered.
@@ -68,9 +70,10 @@ def joins(command):
 class Round:
     """Begins without keys, so that few commands explain a difference."""
 
-    def __init__(self, ours, redis, seed):
-        self.ours, self.redis, self.seed, self.dice = ours, redis, seed, Dice(seed)
-        self.history = []
+    def __init__(self, ours, redis, seed, has_quota=False):
+        self.ours, self.redis, self.seed, self.has_quota = ours, redis, seed, has_quota
+        self.dice = Dice(seed, transactions=0.4 if has_quota else 0.1)
+        self.history, self.refused = [], []
 
     def play(self):
         keys = self.dice.keys
@@ -80,12 +83,20 @@ class Round:
                 if not exists:
                     self.dice.forget(key)
             self.compare(self.dice.step())
-        for key in keys:
-            self.compare([f"LRANGE {key} 0 -1", f"XRANGE {key} - +", f"XPENDING {key} billing - + 999"])
+        self.compare_contents()
+
+    def compare_contents(self):
+        reads = ["LRANGE {} 0 -1", "XRANGE {} - +", "XPENDING {} billing - + 999"]
+        self.compare([read.format(key) for key in self.dice.keys for read in reads])
 
     def compare(self, commands):
         __tracebackhide__ = True
         ours = exchange(self.ours, commands)
+        if self.has_quota and ours[-1].kind == "-" and "OOM " in ours[-1].value:
+            assert any(command.split()[0] in PUSHES for command in commands), commands
+            self.refused.append(commands)
+            self.compare_contents()
+            return
         parts = list(map(for_redis, commands, ours))
         theirs = iter(exchange(self.redis, [command for part in parts for command in part]))
         for command, answer, part in zip(commands, ours, parts, strict=True):
@@ -147,6 +158,21 @@ def test_we_answer_as_redis_does(r, redis, protocol, rounds):
         served |= {command.split()[0] for command, answer in played.history if not isinstance(answer, Error)}
     names = {template.split()[0] for template in TEMPLATES if "{" not in template.split()[0]}
     assert len(names & served) >= len(names) * (1 if rounds >= 100 else 0.7), f"void: never served {names - served}"
+
+
+@pytest.mark.differs
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("protocol", [2])
+@pytest.mark.parametrize("rounds", [pytest.param(2, id="short"), pytest.param(50, id="long", marks=pytest.mark.slow)])
+def test_at_a_full_quota_we_answer_as_redis_does_or_change_nothing(r, redis, cli, namespace, rounds):
+    print(f"TICKETRAIL_TEST_SEED={SEED}")
+    cli("namespace", "quota", namespace, "--max-bytes=200")
+    refused = []
+    for number in range(rounds):
+        played = Round(r, redis, f"{SEED}/quota/{number}", has_quota=True)
+        played.play()
+        refused += played.refused
+    assert any("MULTI" in commands for commands in refused), "void: no transaction met the quota"
 
 
 def test_a_difference_is_told_with_the_writes_that_led_to_it(r, redis):

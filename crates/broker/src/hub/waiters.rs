@@ -112,7 +112,8 @@ impl Waiters {
     /// Records that a command is about to be sent to the leader of `term`. Returns `false` if it must not be sent: either its call no longer
     /// waits, or that term has ended, in which case the call gets `Answer::Lost`.
     pub(crate) fn hand_over(&mut self, correlation: u64, term: u64) -> bool {
-        if self.applied_term > term {
+        let is_withdrawn = self.witness(correlation).is_some_and(|it| !it.is_wanted());
+        if self.applied_term > term || is_withdrawn {
             self.answer(correlation, Answer::Lost);
             return false;
         }

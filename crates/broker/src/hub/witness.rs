@@ -21,6 +21,9 @@ pub(crate) trait Witness: Send + Sync {
     /// The waiter in whose turn the commands are sent.
     fn ticket(&self) -> Option<Ticket>;
 
+    /// Whether the commands may still be sent to the leader. This one is called without the state.
+    fn is_wanted(&self) -> bool;
+
     /// Sees the state after the first `done` commands, for each `done` from none to all.
     fn between(&self, state: &State, done: usize);
 

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use ticketrail_core::version::LISTS_AND_NAMES;
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::StoredCommand;
 use tokio::time::Instant;
 
@@ -42,6 +42,9 @@ impl Log {
         self.check_size(commands)?;
         let _observing = witness.reads().then(|| self.hub.observe());
         loop {
+            if !witness.is_wanted() {
+                return Err(Problem::new(Reason::NotProposed, "the call was withdrawn"));
+            }
             let (before, last) = (before.to_vec(), Box::new(last.clone()));
             let witness = Some(Arc::clone(&witness));
             let attempt = self.attempt_all(before, last, witness, Urgency::Now, None, deadline);

@@ -1,12 +1,13 @@
-//! Turns the outcomes of an operation's commands into its answer. Also finishes large removals, and logs what is not routine.
+//! Turns the outcomes of an operation's commands into its answer. Also logs what is not routine.
 
-use ticketrail_core::command::{AsConsumer, ConsumerAction, PurgeQueue};
-use ticketrail_core::{Command, Outcome, Rejection, Removal, split_group};
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_core::command::{AsConsumer, ConsumerAction};
+use ticketrail_core::{Command, Outcome, Rejection, split_group};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::StoredCommand;
 use tokio::time::Instant;
 
 use super::found::FoundMessages;
+use super::remainder::removed;
 use super::transcript::Step;
 use super::types::{Action, Answer, GroupAction, Operation};
 use crate::broker::authorized::AuthorizedBroker;
@@ -42,6 +43,20 @@ impl AuthorizedBroker {
             Outcome::Rejected(rejection) => Some(rejection.clone()),
             _ => None,
         });
+        if let Some(Rejection::InvalidField { field: "start", .. }) = rejected
+            && let (
+                [
+                    StoredCommand {
+                        command: Command::TrimList(trim),
+                        ..
+                    },
+                ],
+                [],
+            ) = (applied.commands, applied.later)
+        {
+            let trimming = Box::pin(self.trim_in_steps(trim.clone(), deadline));
+            return trimming.await.map(Answer::Count);
+        }
         let answer = match (outcomes.first(), rejected, noted) {
             (None | Some(Outcome::Popped { .. } | Outcome::Held { .. }), _, Some(noted)) => noted,
             (None, ..) => return Err(unexpected(&Outcome::Done)),
@@ -93,6 +108,25 @@ impl AuthorizedBroker {
             true => Err(Problem::queue_not_found(namespace, &operation.name)),
             false => Err(self.problem_in(namespace, &rejection)),
         }
+    }
+
+    /// The error of a call whose operations were all refused.
+    pub(super) fn explain_all(
+        &self,
+        namespace: &str,
+        steps: &[Step],
+        rejection: &Rejection,
+    ) -> Problem {
+        let is_missing = |name: &str| match rejection {
+            Rejection::QueueNotFound { queue, .. } => queue == name,
+            other => matches!(other, Rejection::NamespaceNotFound { .. }),
+        };
+        let creations = steps
+            .iter()
+            .filter_map(|it| it.operation.creates(namespace));
+        let mut creations = creations.filter(|(_, resource)| is_missing(resource.name));
+        let denial = creations.find_map(|(right, it)| self.caller().check(right, it).err());
+        denial.unwrap_or_else(|| self.problem_in(namespace, rejection))
     }
 
     /// The log line of a command that removes what clients do not remove routinely.
@@ -187,66 +221,6 @@ impl AuthorizedBroker {
         Ok(Answer::Count(count))
     }
 
-    /// Repeats a removal that one command did not finish. Returns the number of all its messages.
-    async fn remove_rest(
-        &self,
-        applied: Applied<'_>,
-        first: &Outcome,
-        deadline: Instant,
-    ) -> Result<u64, Problem> {
-        let in_part = || {
-            Problem::new(
-                Reason::OutcomeUnknown,
-                "it was deleted only in part; repeat this to delete the rest",
-            )
-        };
-        let (mut outcome, mut messages) = (first.clone(), 0);
-        loop {
-            messages += removed(&outcome);
-            let next = match (outcome, &applied.commands[0].command) {
-                (
-                    Outcome::Purged {
-                        rest: rest @ Some(_),
-                        ..
-                    },
-                    Command::PurgeQueue(purge),
-                ) => Command::PurgeQueue(PurgeQueue {
-                    rest,
-                    ..purge.clone()
-                }),
-                (Outcome::PartlyDeleted { .. }, command) => {
-                    // The rest would take with it what the call has written since, and is about to confirm.
-                    let name = &applied.operation.name;
-                    let adds = |Step { operation, .. }: &Step| match &operation.action {
-                        Action::Push { .. }
-                        | Action::Group {
-                            action: GroupAction::Create(_) | GroupAction::As { .. },
-                            ..
-                        } => operation.name == *name,
-                        Action::Pop {
-                            to: Some((to, _)), ..
-                        } => to == name,
-                        _ => false,
-                    };
-                    if applied.later.iter().any(adds) {
-                        return Err(in_part());
-                    }
-                    command.clone()
-                }
-                _ => return Ok(messages),
-            };
-            outcome = match self.log().submit(&next, deadline).await {
-                Ok((_, outcome)) => outcome,
-                Err(gone)
-                    if matches!(gone.reason(), Reason::QueueNotFound | Reason::GroupNotFound) =>
-                {
-                    Outcome::Done
-                }
-                Err(_) => return Err(in_part()),
-            };
-        }
-    }
-
     /// Logs the audit entry of a command that took effect. If this node's state made the command seem routine, the entry is written now.
     async fn audit(&self, stored: &StoredCommand, deadline: Instant) {
         if let Some(act) = &stored.act {
@@ -265,18 +239,5 @@ impl AuthorizedBroker {
             name: operation.name.clone(),
             messages: self.replica().with_state(nothing),
         }
-    }
-}
-
-/// How many messages a command has removed.
-fn removed(outcome: &Outcome) -> u64 {
-    match outcome {
-        Outcome::Purged { messages, .. }
-        | Outcome::Deleted { messages, .. }
-        | Outcome::PartlyDeleted { messages, .. } => *messages,
-        Outcome::Removed { outcomes } => {
-            outcomes.iter().filter(|one| **one == Removal::Done).count() as u64
-        }
-        _ => 0,
     }
 }

@@ -1,16 +1,18 @@
 //! Checks an operation, and makes its commands.
 
 use ticketrail_core::command::{
-    AcknowledgePending, AsConsumer, CreateGroup, DeleteFromStream, DeleteQueue, Expire, Pop,
+    AcknowledgePending, AsConsumer, CreateGroup, DeleteFromStream, DeleteQueue, Expire, Keep, Pop,
     PopTarget, Push, RemoveMessages, SeekGroup, TrimList, TrimStream,
 };
 use ticketrail_core::limits::{MOVED_PER_COMMAND_MAX, POP_QUEUES_MAX};
-use ticketrail_core::{Command, End, Labels, QueueSettings, RetryBackoff, Right, join_group};
-use ticketrail_proto::error::Problem;
+use ticketrail_core::{
+    Command, End, Labels, QueueSettings, RetryBackoff, Right, State, join_group,
+};
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::StoredCommand;
 use ticketrail_proto::v1;
 
-use super::reads::PUSHED_LABEL;
+use super::reads::{PUSHED_LABEL, is_made_by_push};
 use super::types::{Action, GroupAction, Operation};
 use crate::access::Resource;
 use crate::broker::authorized::AuthorizedBroker;
@@ -75,7 +77,7 @@ impl AuthorizedBroker {
         let creates = operation.creates(namespace);
         let may_create =
             creates.is_some_and(|(right, resource)| self.caller().may(right, resource));
-        let mut commands = match &operation.action {
+        let mut commands: Vec<StoredCommand> = match &operation.action {
             // Who may not create something can still learn that it exists, as programs do at each start.
             Action::Push { messages, .. } if messages.is_empty() && !may_create => Vec::new(),
             Action::Group {
@@ -86,7 +88,13 @@ impl AuthorizedBroker {
                 end,
                 messages,
                 create,
-            } => self.pushes(namespace, &operation.name, *end, messages, *create)?,
+                trim,
+            } => {
+                let push = self.push(namespace, &operation.name, *end, messages, *create)?;
+                let trim = trim
+                    .map(|trim| trim_stream(namespace.to_owned(), operation.name.clone(), trim));
+                [push].into_iter().chain(trim.map(Into::into)).collect()
+            }
             Action::Remove(messages) => {
                 let remove = |part: &[_]| {
                     Command::RemoveMessages(RemoveMessages {
@@ -104,7 +112,7 @@ impl AuthorizedBroker {
             }
             _ => Vec::from_iter(command(namespace, operation).map(Into::into)),
         };
-        let Some(first) = commands.first() else {
+        if commands.is_empty() {
             let right = match operation.action {
                 Action::ReadList { .. } | Action::ReadStream { .. } => Right::Peek,
                 Action::Remove(_) => Right::Operate,
@@ -112,8 +120,13 @@ impl AuthorizedBroker {
             };
             self.require(right, namespace, &operation.subject()).await?;
             return Ok(commands);
-        };
-        self.require_all(&self.rights_for(&first.command)).await?;
+        }
+        for stored in &commands {
+            self.require_all(&self.rights_for(&stored.command)).await?;
+        }
+        if let Action::ExpireNow | Action::Expire { after: Some(_), .. } = operation.action {
+            self.check_may_expire(namespace, &operation.name)?;
+        }
         // This comes after the check, which would record a use of `configure` for each push.
         match &mut commands[0].command {
             Command::Push(push) if may_create => {
@@ -126,14 +139,28 @@ impl AuthorizedBroker {
         Ok(commands)
     }
 
-    fn pushes(
+    fn check_may_expire(&self, namespace: &str, name: &str) -> Result<(), Problem> {
+        let is_declared = |state: &State| {
+            let view = state.queue(namespace, name);
+            view.is_some_and(|view| !is_made_by_push(state, &view))
+        };
+        if !self.replica().with_state(is_declared) {
+            return Ok(());
+        }
+        let message = format!(
+            "`{name}` cannot expire, since it was declared and not created by a push; delete it with Ticketrail's own tools"
+        );
+        Err(Problem::new(Reason::InvalidField, message))
+    }
+
+    fn push(
         &self,
         namespace: &str,
         name: &str,
         end: Option<End>,
         messages: &[v1::Message],
         create: bool,
-    ) -> Result<Vec<StoredCommand>, Problem> {
+    ) -> Result<StoredCommand, Problem> {
         let body_bytes_max = self.admission().config().body_bytes_max;
         let checked = |message| {
             let (exchange, key) = (String::new(), name.to_owned());
@@ -163,10 +190,10 @@ impl AuthorizedBroker {
             only_if_filled: !create,
             publish,
         });
-        Ok(vec![StoredCommand {
+        Ok(StoredCommand {
             messages,
             ..push.into()
-        }])
+        })
     }
 }
 
@@ -174,7 +201,7 @@ impl AuthorizedBroker {
 fn command(namespace: &str, operation: &Operation) -> Option<Command> {
     let (namespace, name) = (namespace.to_owned(), operation.name.clone());
     Some(match &operation.action {
-        Action::Delete => deletion(namespace, name),
+        Action::Delete | Action::ExpireNow => deletion(namespace, name),
         &Action::Expire { after, when } => Command::Expire(Expire {
             namespace,
             queue: name,
@@ -203,12 +230,7 @@ fn command(namespace: &str, operation: &Operation) -> Option<Command> {
             start,
             stop,
         }),
-        &Action::TrimStream { keep, limit } => Command::TrimStream(TrimStream {
-            namespace,
-            stream: name,
-            keep,
-            limit,
-        }),
+        &Action::TrimStream { keep, limit } => trim_stream(namespace, name, (keep, limit)),
         Action::DeleteFromStream(messages) => Command::DeleteFromStream(DeleteFromStream {
             namespace,
             stream: name,
@@ -261,6 +283,15 @@ fn of_group(
             messages: messages.clone(),
         }),
         GroupAction::ListConsumers | GroupAction::ListPending { .. } => return None,
+    })
+}
+
+fn trim_stream(namespace: String, stream: String, (keep, limit): (Keep, u64)) -> Command {
+    Command::TrimStream(TrimStream {
+        namespace,
+        stream,
+        keep,
+        limit,
     })
 }
 

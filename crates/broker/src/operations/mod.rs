@@ -1,17 +1,19 @@
 //! Operations on lists and streams, for a protocol that names messages by their places and has neither sessions nor receipts.
 //!
-//! One call performs many [`Operation`]s together. `commands` makes the commands of those that write, which go into one entry. Reads are
-//! not in the log: `reads` answers them between the commands, while this node applies that entry (`transcript`). `answers` explains the
-//! outcomes. A client that finds nothing can wait in a line (`waiting`).
+//! One call performs many [`Operation`]s together. `commands` makes the commands of those that write, and `adapt` fits them to this node's
+//! state. They go into one entry. Reads are not in the log: `reads` answers them between the commands, while this node applies that entry
+//! (`transcript`). `answers` explains the outcomes, and `remainder` finishes large removals. A client that finds nothing can wait in a line (`waiting`).
 //!
 //! Start at `types`, then `perform`.
 
+mod adapt;
 mod answers;
 mod commands;
 mod found;
 mod load;
 mod perform;
 mod reads;
+mod remainder;
 mod search;
 mod transcript;
 mod types;

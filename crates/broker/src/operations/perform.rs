@@ -3,18 +3,17 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use ticketrail_core::command::{ConsumerAction, CreateNamespace, PurgeQueue};
 use ticketrail_core::{Command, Outcome, State, join_group};
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::StoredCommand;
 use tokio::time::Instant;
 
+use super::adapt::Plan;
 use super::answers::Applied;
 use super::load::Load;
 use super::reads::Reader;
 use super::transcript::{Noted, Step, Transcript};
-use super::types::{Action, Answer, Operation};
-use super::waiting::Turn;
+use super::types::{Action, Answer, GroupAction, Operation, Terms};
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::batch::MessageLimits;
 use crate::input::names::Namespace;
@@ -29,13 +28,6 @@ const ANY_BYTES: MessageLimits = MessageLimits {
     batch_messages_max: usize::MAX,
     batch_bytes_max: usize::MAX,
 };
-
-/// The operations of a call that have passed their checks, and their commands.
-struct Plan<'a> {
-    namespace: &'a str,
-    steps: Vec<Step>,
-    commands: Vec<StoredCommand>,
-}
 
 impl AuthorizedBroker {
     /// Performs operations in order, in one log entry, so that nobody sees a part of them. Each succeeds or fails by itself, also by a
@@ -52,19 +44,22 @@ impl AuthorizedBroker {
         operations: Vec<Operation>,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Vec<Result<Answer, Problem>>, Problem>> {
-        self.perform_in_turn(None, namespace, create_namespace, operations, deadline)
+        let terms = Terms {
+            create_namespace,
+            ..Terms::default()
+        };
+        self.perform_on(terms, namespace, operations, deadline)
     }
 
-    /// Like [`Self::perform_together`]. With a turn, the operations go to the log after those of the clients that have waited longer.
+    /// Like [`Self::perform_together`], on other terms.
     ///
     /// # Errors
-    /// Those of [`Self::perform_together`].
+    /// Those of [`Self::perform_together`], and those that the terms name.
     #[inline(never)]
-    pub fn perform_in_turn<'a>(
+    pub fn perform_on<'a>(
         &'a self,
-        turn: Option<&'a Turn>,
+        terms: Terms<'a>,
         namespace: &'a str,
-        create_namespace: bool,
         operations: Vec<Operation>,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<Vec<Result<Answer, Problem>>, Problem>> {
@@ -82,9 +77,15 @@ impl AuthorizedBroker {
                 self.log().read_barrier(deadline).await?;
             }
             let (plan, refusals) = self.plan(namespace, operations).await;
+            if terms.is_atomic && !plan.commands.is_empty() {
+                if let Some(refusal) = refusals.iter().flatten().next() {
+                    return Err(refusal.clone());
+                }
+                self.try_reads(&plan, deadline).await?;
+            }
             let answers = match self.without_writing(&plan, is_fresh, deadline).await? {
                 Some(answers) => answers,
-                None => self.write(plan, turn, create_namespace, deadline).await?,
+                None => self.write(plan, &terms, deadline).await?,
             };
             let mut answers = answers.into_iter();
             let answer = |refusal: Option<Problem>| refusal.map(Err).or_else(|| answers.next());
@@ -109,20 +110,24 @@ impl AuthorizedBroker {
         })
     }
 
-    /// Whether this node must catch up before it makes the commands: to know what a deletion meets, or of a right that is new.
+    /// Whether this node must catch up before it makes the commands: to know what a deletion or expiry meets, or of a right that is new.
     fn needs_fresh_state(&self, namespace: &str, operation: &Operation) -> bool {
+        let is_missing = |name: &str| {
+            self.replica()
+                .with_state(|state| state.queue(namespace, name).is_none())
+        };
         match operation.creates(namespace) {
             Some((right, resource)) if !self.caller().may(right, resource) => {
-                let is_missing = |name: &str| {
-                    self.replica()
-                        .with_state(|state| state.queue(namespace, name).is_none())
-                };
                 match resource.group {
                     "" => is_missing(resource.name),
                     group => is_missing(&join_group(resource.name, group)),
                 }
             }
-            _ => matches!(operation.action, Action::Delete),
+            _ => match operation.action {
+                Action::Delete | Action::ExpireNow => true,
+                Action::Expire { after: Some(_), .. } => is_missing(&operation.name),
+                _ => false,
+            },
         }
     }
 
@@ -133,8 +138,11 @@ impl AuthorizedBroker {
         operations: Vec<Operation>,
     ) -> (Plan<'a>, Vec<Option<Problem>>) {
         let (mut steps, mut commands, mut refusals) = (Vec::new(), Vec::new(), Vec::new());
-        for operation in operations {
+        for mut operation in operations {
             let checked = self.commands_of(namespace, &operation).await;
+            if let Action::ExpireNow = operation.action {
+                operation.action = Action::Delete;
+            }
             let planned = checked.map(|own| {
                 let first = commands.len();
                 commands.extend(own);
@@ -154,6 +162,40 @@ impl AuthorizedBroker {
             },
             refusals,
         )
+    }
+
+    /// Fails if a read is too long, or stands in for a creation that the caller may not make. Reads are not in the log, so its commands could
+    /// not be refused with them.
+    async fn try_reads(&self, plan: &Plan<'_>, deadline: Instant) -> Result<(), Problem> {
+        let may_be_refused = |operation: &&Operation| {
+            matches!(
+                operation.action,
+                Action::ReadList { .. }
+                    | Action::ReadStream { .. }
+                    | Action::Push { .. }
+                    | Action::Group {
+                        action: GroupAction::ListPending { .. } | GroupAction::Create(_),
+                        ..
+                    }
+            )
+        };
+        let reads = plan.steps.iter().filter(|step| step.commands.is_empty());
+        let reads = Vec::from_iter(reads.map(|step| &step.operation).filter(may_be_refused));
+        if reads.is_empty() {
+            return Ok(());
+        }
+        self.log().read_barrier(deadline).await?;
+        let mut reader = Reader::new(self, plan.namespace);
+        let read = |state: &State| Vec::from_iter(reads.iter().map(|it| reader.read(state, it)));
+        for (operation, answer) in reads.iter().zip(self.replica().with_state(read)) {
+            if let Err(problem) = self.explain(plan.namespace, operation, answer)
+                && let Reason::InvalidField | Reason::NotAllowed | Reason::NotLoggedIn =
+                    problem.reason()
+            {
+                return Err(problem);
+            }
+        }
+        Ok(())
     }
 
     /// Answers by a linearizable read, unless a command might have an effect. A call that finds messages here does not wait for that read.
@@ -204,18 +246,18 @@ impl AuthorizedBroker {
     async fn write(
         &self,
         mut plan: Plan<'_>,
-        turn: Option<&Turn>,
-        create_namespace: bool,
+        terms: &Terms<'_>,
         deadline: Instant,
     ) -> Result<Answers, Problem> {
-        if let Some(turn) = turn {
+        if let Some(turn) = terms.turn {
             turn.wait_for_earlier(deadline).await?;
         }
         if Lane::of_all(&plan.commands) == Lane::Publish {
             self.admission().check_publish()?;
         }
-        self.replica()
-            .with_state(|state| self.adapt(&mut plan, create_namespace, state));
+        let whole = self
+            .replica()
+            .with_state(|state| self.adapt(&mut plan, terms, state));
         let Plan {
             namespace,
             steps,
@@ -228,12 +270,16 @@ impl AuthorizedBroker {
                 .filter_map(|one| self.removal_of(&one.command)),
         );
         let bodies = Arc::clone(self.broker().delivered());
+        let reader = match terms.is_atomic {
+            true => Reader::new(self, namespace).with_headroom(),
+            false => Reader::new(self, namespace),
+        };
         let transcript = Arc::new(Transcript::new(
             steps,
             commands.len(),
-            Reader::new(self, namespace),
+            reader,
             bodies,
-            turn.map(|turn| turn.ticket),
+            terms,
         ));
         removals.iter_mut().for_each(|line| line.begin());
         let submitted = self
@@ -257,6 +303,9 @@ impl AuthorizedBroker {
         {
             log_act(act);
         }
+        if let Some(Outcome::Rejected(rejection)) = whole.map(|place| &outcomes[place]) {
+            return Err(self.explain_all(namespace, &transcript.steps, rejection));
+        }
         let mut answers = Vec::with_capacity(noted.len());
         for (nth, (step, noted)) in transcript.steps.iter().zip(noted).enumerate() {
             let applied = Applied {
@@ -269,66 +318,5 @@ impl AuthorizedBroker {
             answers.push(self.answer(applied, noted, deadline).await);
         }
         Ok(answers)
-    }
-
-    /// Makes the choices that depend on this node's state, and adds the audit entries.
-    fn adapt(&self, plan: &mut Plan<'_>, create_namespace: bool, state: &State) {
-        let namespace = plan.namespace;
-        let mut creates = false;
-        for stored in &mut plan.commands {
-            let is_routine = match &stored.command {
-                Command::Push(push) => {
-                    creates |= push.create.is_some();
-                    push.end.is_some()
-                        || push.create.is_none()
-                        || state.queue(namespace, &push.queue).is_some()
-                }
-                Command::AsConsumer(call) if call.action == ConsumerAction::Leave => {
-                    let group = state.queue(namespace, &join_group(&call.stream, &call.group));
-                    let consumer =
-                        group.and_then(|group| state.named_consumer(group.id, &call.consumer));
-                    consumer.is_none_or(|consumer| consumer.held == 0)
-                }
-                Command::DeleteQueue(delete) => {
-                    let view = state.queue(namespace, &delete.queue);
-                    if view.is_some_and(|view| {
-                        view.entrance.is_none() && view.stream.is_none() && view.group.is_none()
-                    }) {
-                        stored.command = Command::PurgeQueue(PurgeQueue {
-                            namespace: namespace.to_owned(),
-                            queue: delete.queue.clone(),
-                            include_delayed: false,
-                            include_parked: false,
-                            include_leased: false,
-                            rest: None,
-                        });
-                    }
-                    false
-                }
-                other => !matches!(other, Command::CreateGroup(_) | Command::SeekGroup(_)),
-            };
-            if !is_routine {
-                self.add_act(stored);
-            }
-        }
-        if creates
-            && create_namespace
-            && !state.has_namespace(namespace)
-            && self.caller().is_admin()
-        {
-            let namespace = namespace.to_owned();
-            let mut create = Command::CreateNamespace(CreateNamespace { namespace }).into();
-            self.add_act(&mut create);
-            plan.commands.insert(0, create);
-            for Step { commands, .. } in &mut plan.steps {
-                *commands = commands.start + 1..commands.end + 1;
-            }
-        }
-    }
-
-    fn add_act(&self, stored: &mut StoredCommand) {
-        stored.act = self
-            .act_of(&stored.command)
-            .map(|act| Box::new(act.shortened()));
     }
 }

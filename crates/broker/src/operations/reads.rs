@@ -29,6 +29,17 @@ pub(super) const PUSHED_LABEL: (&str, &str) = ("tr.redis", "true");
 /// A named consumer that finds nothing writes to the log this often, so that it does not seem idle.
 const SEEN_EVERY: Duration = Duration::from_secs(5);
 
+/// Whether a push has created a list or stream, rather than a declaration.
+pub(super) fn is_made_by_push(state: &State, view: &QueueView<'_>) -> bool {
+    let has_label = || {
+        state
+            .labels(&LabelsOf::Queue(view.id))
+            .iter()
+            .any(|label| label == PUSHED_LABEL)
+    };
+    view.entrance.is_some() || (view.stream.is_some() && has_label())
+}
+
 /// Reads for one call.
 pub(super) struct Reader {
     pub(super) namespace: String,
@@ -38,6 +49,8 @@ pub(super) struct Reader {
     pub(super) behind: Duration,
     /// How many more messages the call may read.
     left: usize,
+    /// How many of them one operation may read.
+    each_max: u64,
 }
 
 impl Reader {
@@ -48,6 +61,16 @@ impl Reader {
             bodies: Arc::clone(broker.broker().browsed()),
             behind: Duration::ZERO,
             left: ANSWERED_MAX,
+            each_max: READ_MESSAGES_MAX,
+        }
+    }
+
+    /// For reads that were within the bounds a moment ago, and that must not fail now: the writes beside them would take effect.
+    pub(super) fn with_headroom(self) -> Self {
+        Self {
+            left: 2 * ANSWERED_MAX,
+            each_max: ANSWERED_MAX as u64,
+            ..self
         }
     }
 
@@ -153,18 +176,12 @@ impl Reader {
         if view.group.is_some() || (view.stream.is_none() && view.ready == 0) {
             return None;
         }
-        let has_label = || {
-            state
-                .labels(&LabelsOf::Queue(view.id))
-                .iter()
-                .any(|label| label == PUSHED_LABEL)
-        };
         let until = |at: LeaseTime| Duration::from_millis(at.0.saturating_sub(state.lease_now().0));
         let expires_at = view.unused_at.filter(|_| view.expires);
         Some(Summary {
             length: view.stream.map_or(view.ready, |stream| stream.kept()),
             expires_in: expires_at.map(|at| until(at).saturating_sub(self.behind)),
-            is_made_by_push: view.entrance.is_some() || (view.stream.is_some() && has_label()),
+            is_made_by_push: is_made_by_push(state, view),
             stream: view.stream.map(|stream| StreamSummary {
                 last: state.timed_offset_before(view.id, stream.end_offset),
                 added: stream.end_offset.0,
@@ -240,7 +257,7 @@ impl Reader {
         count: Option<u64>,
         read: impl FnOnce(usize) -> Vec<T>,
     ) -> Result<Vec<T>, Rejection> {
-        let max = READ_MESSAGES_MAX.min(self.left as u64);
+        let max = self.each_max.min(self.left as u64);
         let found = read(count.unwrap_or(u64::MAX).min(max + 1) as usize);
         self.charge(found.len())?;
         match found.len() as u64 <= max {

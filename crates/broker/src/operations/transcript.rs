@@ -8,7 +8,7 @@ use ticketrail_core::{Outcome, Rejection, State};
 
 use super::found::FoundMessages;
 use super::reads::Reader;
-use super::types::{Action, Answer, GroupAction, Operation};
+use super::types::{Action, Answer, GroupAction, IsWanted, Operation, Terms};
 use crate::bodies::Bodies;
 use crate::hub::lines::Ticket;
 use crate::hub::witness::Witness;
@@ -46,6 +46,7 @@ pub(super) struct Transcript {
     /// The source of messages that are taken, as opposed to browsed.
     bodies: Arc<Bodies>,
     ticket: Option<Ticket>,
+    is_wanted: Option<IsWanted>,
     noted: Mutex<(Reader, Noted)>,
 }
 
@@ -59,20 +60,21 @@ pub(super) struct Noted {
 }
 
 impl Transcript {
-    /// `commands` counts those of the steps, and any before them.
+    /// `commands` counts those of the steps, and any between them.
     pub(super) fn new(
         steps: Vec<Step>,
         commands: usize,
         reader: Reader,
         bodies: Arc<Bodies>,
-        ticket: Option<Ticket>,
+        terms: &Terms<'_>,
     ) -> Self {
         Self {
             reads: steps.iter().any(Step::reads),
             steps,
             commands,
             bodies,
-            ticket,
+            ticket: terms.turn.map(|turn| turn.ticket),
+            is_wanted: terms.is_wanted.clone(),
             noted: Mutex::new((reader, Noted::default())),
         }
     }
@@ -122,6 +124,10 @@ impl Witness for Transcript {
 
     fn ticket(&self) -> Option<Ticket> {
         self.ticket
+    }
+
+    fn is_wanted(&self) -> bool {
+        self.is_wanted.as_ref().is_none_or(|is_wanted| is_wanted())
     }
 
     fn between(&self, state: &State, done: usize) {

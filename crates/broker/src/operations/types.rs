@@ -1,6 +1,7 @@
 //! Operations on lists and streams, and their answers. The terms are those of the core's `Push` and `AsConsumer`.
 
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_core::command::{ConsumerAction, ExpireWhen, Keep, MessageRef};
@@ -8,6 +9,24 @@ use ticketrail_core::{End, StreamPosition, TimedOffset};
 use ticketrail_proto::v1;
 
 use super::found::FoundMessages;
+use super::waiting::Turn;
+
+/// Says whether a caller still wants its operations. It must not block.
+pub type IsWanted = Arc<dyn Fn() -> bool + Send + Sync>;
+
+/// How [`crate::AuthorizedBroker::perform_on`] performs its operations.
+#[derive(Clone, Default)]
+pub struct Terms<'a> {
+    /// Whether a creating push also creates a missing namespace, if the caller may.
+    pub create_namespace: bool,
+    /// With a turn, the operations go to the log after those of the clients that have waited longer.
+    pub turn: Option<&'a Turn>,
+    /// Whether a right, a limit or a quota that refuses one operation refuses all. An operation still fails by itself if its key is of the
+    /// wrong kind, or a key or group that it needs is missing. Before state version 5, so it does at a limit or a quota.
+    pub is_atomic: bool,
+    /// Asked last before the commands leave this node, also after a wait for a leader. If it says no, the call fails with `NOT_PROPOSED`.
+    pub is_wanted: Option<IsWanted>,
+}
 
 /// One step of [`crate::AuthorizedBroker::perform_together`]. Each names the [`Answer`] that it gets, and the right that it needs.
 ///
@@ -26,10 +45,12 @@ pub struct Operation {
 pub enum Action {
     /// [`Answer::Summary`]; `watch`. Any work queue without elements is `QUEUE_NOT_FOUND` here.
     Summarize,
-    /// Deletes a list or stream. Any other work queue is purged, and keeps its settings. [`Answer::Count`]: 1 if `Summarize` would have found it,
-    /// else 0; `configure`.
+    /// Deletes a list or stream that a push has created. Any other is purged, and keeps its settings and groups. [`Answer::Count`]: 1 if
+    /// `Summarize` would have found it, else 0; `configure`.
     Delete,
-    /// [`Answer::Count`]: 1 if the time was set, else 0; `configure`.
+    /// Like `Delete`, but refused for what no push has created.
+    ExpireNow,
+    /// [`Answer::Count`]: 1 if the time was set, else 0; `configure`. Only what a push has created gets a time.
     Expire {
         /// The time from now; `None` is never.
         after: Option<Duration>,
@@ -44,6 +65,8 @@ pub enum Action {
         messages: Vec<v1::Message>,
         /// Whether a missing list or stream is created. If not, a work queue without elements counts as missing.
         create: bool,
+        /// The `keep` and `limit` of a [`Action::TrimStream`] that follows, and whose room the messages may use.
+        trim: Option<(Keep, u64)>,
     },
     /// Takes elements from the first of `name` and `others` that has any. [`Answer::Popped`], also if none exists; `consume` on all.
     Pop {

@@ -2,7 +2,8 @@
 
 use futures::future::join_all;
 use ticketrail_broker::{
-    Action, Answer, FoundMessages, GroupAction, Operation, Problem, ReadStream, Waiter, Wanted,
+    Action, Answer, FoundMessages, GroupAction, Operation, Problem, ReadStream, Terms, Waiter,
+    Wanted,
 };
 use ticketrail_core::command::ConsumerAction;
 use ticketrail_core::{End, Offset, StreamPosition, TimedOffset};
@@ -27,6 +28,7 @@ fn push(end: Option<End>, bodies: &[&'static str]) -> Action {
         end,
         messages: bodies.iter().map(message).collect(),
         create: true,
+        trim: None,
     }
 }
 
@@ -326,9 +328,11 @@ async fn waiters_get_elements_in_their_order_whichever_runs_first() {
     let unused = gives_up.turn().await.unwrap();
     let take = async |waiter: &mut Waiter| {
         let (turn, pop) = (waiter.turn().await.unwrap(), vec![on("l", pop(1))]);
-        let answers = node
-            .broker
-            .perform_in_turn(Some(&turn), "", false, pop, soon());
+        let terms = Terms {
+            turn: Some(&turn),
+            ..Terms::default()
+        };
+        let answers = node.broker.perform_on(terms, "", pop, soon());
         // The turn is kept, since the next one must not wait for its end.
         (in_words(answers.await.unwrap().remove(0)).await, turn)
     };

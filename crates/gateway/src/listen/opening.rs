@@ -6,13 +6,14 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::Source;
 use ticketrail_tls::{
     Certificates, ClientProtocol, HandshakeError, NodeProtocol, ShownCertificate, Stream,
     begins_with_tls,
 };
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
@@ -273,6 +274,15 @@ impl Accepted {
     /// What the gate needs to know about this connection.
     pub fn connection(&self) -> &Arc<Connection> {
         &self.connection
+    }
+
+    /// Whether the client has closed its side, even if that lies behind bytes which are not read yet.
+    pub fn is_closed_by_client(&self) -> bool {
+        let Either::Left(stream) = &self.stream else {
+            return false;
+        };
+        let ready = stream.get_ref().socket().ready(Interest::READABLE);
+        matches!(ready.now_or_never(), Some(Ok(ready)) if ready.is_read_closed())
     }
 
     /// The socket, if this is a pipeline of another node.

@@ -11,7 +11,7 @@ pub(super) struct Glob(Bytes);
 impl Glob {
     pub(super) fn new(pattern: &Bytes) -> Result<Self, Error> {
         if pattern.len() > PATTERN_BYTES_MAX {
-            return Err(Error::invalid(format_args!(
+            return Err(Error::unsupported(format_args!(
                 "a pattern may have up to {PATTERN_BYTES_MAX} bytes"
             )));
         }

@@ -79,6 +79,7 @@ pub(super) fn create(arguments: &mut Arguments<'_>) -> Parsed {
             end: None,
             messages: Vec::new(),
             create: true,
+            trim: None,
         };
         operations.insert(0, on(&group.stream, create));
     }

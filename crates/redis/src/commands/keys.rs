@@ -91,7 +91,7 @@ pub(super) fn expire(arguments: &mut Arguments<'_>, unit_ms: i64, is_absolute: b
     let expire = vec![on(&name, Action::Expire { after, when })];
     match (left.is_zero(), is_conditional) {
         (false, _) => Plan::count(expire),
-        (true, false) => Plan::count(vec![on(name, Action::Delete)]),
+        (true, false) => Plan::count(vec![on(name, Action::ExpireNow)]),
         // The key goes only at the end of the entry, and would take along what later commands have added.
         (true, true) => Ok(Plan::After(
             expire,

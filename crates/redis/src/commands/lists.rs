@@ -23,13 +23,14 @@ pub(super) fn push(arguments: &mut Arguments<'_>, end: End, create: bool) -> Par
         end: Some(end),
         messages: arguments.rest.iter().map(message).collect(),
         create,
+        trim: None,
     };
     Plan::step(vec![on(name, push)], move |answers| {
         match answers.answer() {
             Ok(Answer::Pushed { length, .. }) => Ok(Reply::count(length)),
             Ok(_) => Err(Error::WRONG_ANSWER),
             Err(error) if error.is_missing_key() && !create => Ok(Reply::Integer(0)),
-            Err(error) => Err(explain_exit(error)),
+            Err(error) => Err(error),
         }
     })
 }
@@ -177,22 +178,12 @@ fn one_element(answers: &mut Answers) -> Result<Reply, Error> {
 
 /// The list and its elements, if there were any.
 fn popped(answers: &mut Answers) -> Result<Option<(String, FoundMessages)>, Error> {
-    match answers.found().map_err(explain_exit)? {
+    match answers.found()? {
         Some(Answer::Popped { name, messages }) => {
             Ok((!messages.located().is_empty()).then_some((name, messages)))
         }
         Some(_) => Err(Error::WRONG_ANSWER),
         None => Ok(None),
-    }
-}
-
-/// The broker names its field `end`, which says nothing to a user of Redis.
-fn explain_exit(error: Error) -> Error {
-    match &error.text {
-        Some(text) if text.starts_with("ERR `end` must") => Error::unsupported(
-            "a list is a queue here, and this end is its exit; push at the end at which it was filled, or wait until it is empty",
-        ),
-        _ => error,
     }
 }
 

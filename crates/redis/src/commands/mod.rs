@@ -8,6 +8,7 @@ mod groups;
 mod ids;
 mod keys;
 mod lists;
+mod missing;
 mod plan;
 mod reads;
 mod search;

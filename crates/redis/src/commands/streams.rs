@@ -30,7 +30,7 @@ pub(super) fn add(arguments: &mut Arguments<'_>) -> Parsed {
         None | Some(b"*") => None,
         Some(id) => Some((ids::exact(id.strip_suffix(b"-*").unwrap_or(id))?, id)),
     };
-    let (trim, fields) = (trimming.action()?, arguments.rest);
+    let (trim, fields) = (trimming.finish()?, arguments.rest);
     if fields.is_empty() || !fields.len().is_multiple_of(2) {
         return Err(Error::arity("xadd"));
     }
@@ -39,6 +39,9 @@ pub(super) fn add(arguments: &mut Arguments<'_>) -> Parsed {
             let sentence = "The ID specified in XADD must be greater than 0-0";
             return Err(Error::invalid(sentence));
         }
+        Some((_, b"0-1")) if create && fields.iter().all(|it| it.is_empty()) => {
+            return create_empty(name);
+        }
         Some(_) => return Err(own_ids("an ID other than `*`")),
         None => {}
     }
@@ -46,17 +49,33 @@ pub(super) fn add(arguments: &mut Arguments<'_>) -> Parsed {
         end: None,
         messages: vec![entry::to_message(fields)?],
         create,
+        trim,
     };
-    let operations = match trim {
-        Some(trim) => vec![on(&name, push), on(name, trim)],
-        None => vec![on(name, push)],
+    Plan::step(vec![on(name, push)], move |answers| {
+        match answers.answer() {
+            Ok(Answer::Pushed { first, .. }) => Ok(Reply::Id(first)),
+            Ok(_) => Err(Error::WRONG_ANSWER),
+            Err(error) if error.is_missing_key() && !create => Ok(Reply::Null),
+            Err(error) => Err(error),
+        }
+    })
+}
+
+/// walrus creates a stream by adding the entry `0-1` without any content, and deletes that at once.
+fn create_empty(name: String) -> Parsed {
+    let push = Action::Push {
+        end: None,
+        messages: Vec::new(),
+        create: true,
+        trim: None,
     };
-    // An error of the trim is not reported: the entry is stored by then, and a client would add it again.
-    Plan::step(operations, move |answers| match answers.answer() {
-        Ok(Answer::Pushed { first, .. }) => Ok(Reply::Id(first)),
-        Ok(_) => Err(Error::WRONG_ANSWER),
-        Err(error) if error.is_missing_key() && !create => Ok(Reply::Null),
-        Err(error) => Err(error),
+    Plan::step(vec![on(name, push)], |answers| match answers.answer()? {
+        Answer::Pushed { first, .. } if first.offset.0 == 0 => {
+            Ok(Reply::Id(ids::after(ids::FIRST)))
+        }
+        _ => Err(Error::invalid(
+            "The ID specified in XADD is equal or smaller than the target stream top item",
+        )),
     })
 }
 
@@ -68,7 +87,8 @@ pub(super) fn trim(arguments: &mut Arguments<'_>) -> Parsed {
     let (name, mut trimming) = (arguments.name()?, Trimming::default());
     while trimming.take(arguments)? {}
     arguments.end()?;
-    Plan::count(vec![on(name, trimming.action()?.ok_or(Error::SYNTAX)?)])
+    let (keep, limit) = trimming.finish()?.ok_or(Error::SYNTAX)?;
+    Plan::count(vec![on(name, Action::TrimStream { keep, limit })])
 }
 
 pub(super) fn delete(arguments: &mut Arguments<'_>) -> Parsed {
@@ -184,13 +204,14 @@ impl Trimming {
         Ok(true)
     }
 
-    fn action(&self) -> Result<Option<Action>, Error> {
+    /// What stays, and how many entries may be cut.
+    fn finish(&self) -> Result<Option<(Keep, u64)>, Error> {
         let lacks = match (self.keep, self.limit) {
             (None, Some(1..)) => "specifying a trimming strategy",
             (_, Some(_)) if !self.is_approximate => "the special ~ option",
             (keep, limit) => {
                 let limit = limit.filter(|limit| *limit > 0).unwrap_or(u64::MAX);
-                return Ok(keep.map(|keep| Action::TrimStream { keep, limit }));
+                return Ok(keep.map(|keep| (keep, limit)));
             }
         };
         Err(Error::invalid(format_args!(

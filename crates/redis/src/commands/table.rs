@@ -2,16 +2,12 @@
 
 use bytes::Bytes;
 use ticketrail_core::End::{Left, Right};
-use ticketrail_gateway::runtime::Notices;
 
 use super::arguments::Arguments;
 use super::plan::{Control, Parsed, Plan};
-use super::{claims, client, groups, keys, lists, reads, search, server, streams};
-use crate::error::{Error, PAGE, quoted};
-use crate::limits::QUOTED_BYTES_MAX;
+use super::{claims, client, groups, keys, lists, missing, reads, search, server, streams};
+use crate::error::Error;
 use crate::session::Session;
-
-static NOTICES: Notices = Notices::new("Redis client");
 
 /// A command, or a subcommand such as `xgroup|create`.
 pub(crate) struct Command {
@@ -142,7 +138,9 @@ impl Command {
         let (name, arguments) = words.split_first().ok_or(Error::SYNTAX)?;
         let is = |word: &Bytes, name: &str| word.eq_ignore_ascii_case(name.as_bytes());
         let mut family = COMMANDS.iter().filter(|it| is(name, it.family()));
-        let first = family.next().ok_or_else(|| unknown(name, arguments))?;
+        let first = family
+            .next()
+            .ok_or_else(|| missing::command(name, arguments))?;
         let Some(word) = arguments.first() else {
             return match first.subcommand() {
                 None => Ok(first),
@@ -158,12 +156,7 @@ impl Command {
             .into_iter()
             .chain(family)
             .find(is_named)
-            .ok_or_else(|| {
-                let (word, family) = (quoted(word), first.family().to_uppercase());
-                Error::invalid(format_args!(
-                    "unknown subcommand '{word}'. Try {family} HELP."
-                ))
-            })
+            .ok_or_else(|| missing::subcommand(first.family(), word))
     }
 
     pub(crate) fn check_arity(&self, words: &[Bytes]) -> Result<(), Error> {
@@ -192,27 +185,4 @@ impl Command {
     pub(super) fn subcommand(&self) -> Option<&'static str> {
         self.name.get(self.family().len() + 1..)
     }
-}
-
-/// Clients match this error by its words. The log gets none of the request, which may be a secret.
-fn unknown(name: &[u8], arguments: &[Bytes]) -> Error {
-    // Any web page can make a browser send a request to a local port, with commands in its body. Redis hangs up on these words, too.
-    if name.eq_ignore_ascii_case(b"post") || name.eq_ignore_ascii_case(b"host:") {
-        NOTICES.once("refused: an HTTP request came to the port for Redis");
-        return Error::GONE;
-    }
-    NOTICES.once(&format!(
-        "refused: an unknown command; there are only lists and streams here, as {PAGE} explains"
-    ));
-    let mut shown = String::new();
-    for argument in arguments {
-        let Some(room @ 1..) = QUOTED_BYTES_MAX.checked_sub(shown.len()) else {
-            break;
-        };
-        shown += &format!("'{}' ", quoted(&argument[..argument.len().min(room)]));
-    }
-    Error::invalid(format_args!(
-        "unknown command '{}', with args beginning with: {shown}",
-        quoted(name)
-    ))
 }

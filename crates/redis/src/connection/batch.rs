@@ -68,7 +68,7 @@ impl Connection {
             step = Err(error);
         }
         // A large stream is deleted in several entries, which must be over before its name is used again.
-        let deletes = |it: &Operation| matches!(it.action, Action::Delete);
+        let deletes = |it: &Operation| matches!(it.action, Action::Delete | Action::ExpireNow);
         let ends = match &step {
             Ok(step) => step.operations.iter().any(deletes),
             Err(error) => error.ends_connection(),
@@ -120,12 +120,13 @@ impl Connection {
         &mut self,
         items: &[Item],
         last: &[Operation],
+        is_atomic: bool,
     ) -> Result<Answers, Error> {
         let steps = items.iter().filter_map(|(step, _)| step.as_ref().ok());
         let mut commands: Vec<_> = steps.map(|step| &step.operations[..]).collect();
         commands.extend((!last.is_empty()).then_some(last));
         let bytes = items.iter().map(|(_, pending)| pending.bytes).sum();
-        let performing = self.link.perform(commands, bytes);
+        let performing = self.link.perform(commands, bytes, is_atomic);
         Ok(Answers::new(self.socket.beside(performing).await?))
     }
 
@@ -151,7 +152,7 @@ impl Connection {
 
     async fn flush_with(&mut self, last: &[Operation]) -> Result<Answers, Error> {
         let Batch { items, .. } = mem::take(&mut self.batch);
-        let mut answers = self.perform_items(&items, last).await;
+        let mut answers = self.perform_items(&items, last, false).await;
         self.write_items(items, &mut answers).await?;
         answers
     }

@@ -50,6 +50,8 @@ impl Connection {
         if !is_empty(&first) {
             return first;
         }
+        // What the attempt would refuse must not seem to work until a message comes.
+        self.link.check(&attempt.operations).await?;
         let _slot = self.link.gateway.admission().slot(Bound::LongPolls)?;
         while let Some(turn) = self.next_turn(&mut waiter, deadline).await? {
             let reply = self.take_turn(turn, &attempt).await;

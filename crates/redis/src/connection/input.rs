@@ -155,7 +155,7 @@ impl Input {
             }
         });
         if large.deadline.poll_unpin(cx).is_ready() {
-            return Poll::Ready(Err(Error::invalid(format_args!(
+            return Poll::Ready(Err(Error::unsupported(format_args!(
                 "a large command did not arrive within {REQUEST_WAIT_MAX:?}; send it again"
             ))));
         }

@@ -7,8 +7,8 @@ use std::time::Duration;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{
-    Action, AuthorizedBroker, Bound, CallBudgets, CallKind, Credentials, MessageShare, Operation,
-    Problem, Turn,
+    Action, AuthorizedBroker, Bound, CallBudgets, CallKind, Credentials, IsWanted, MessageShare,
+    Operation, Problem, Terms, Turn,
 };
 use ticketrail_gateway::limits::{DEADLINE_DEFAULT, RETRY_AFTER};
 use ticketrail_gateway::listen::Connection;
@@ -19,6 +19,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::merge::Merged;
+use super::presence::{Presence, Risk};
 use crate::commands::Outcome;
 use crate::error::Error;
 use crate::limits::CALL_WAIT_MAX;
@@ -35,6 +36,7 @@ pub(super) struct Link {
     pub(super) method: &'static str,
     /// The turn of a blocked command, while it tries to get its message.
     pub(super) turn: Option<Turn>,
+    presence: Arc<Presence>,
     /// Whether the last call has waited in vain. The next does not wait then, or a long pipeline would take hours to fail.
     is_out_of_patience: AtomicBool,
 }
@@ -44,6 +46,7 @@ impl Link {
         gateway: &Arc<Gateway>,
         connection: &Arc<Connection>,
         namespace: String,
+        presence: Arc<Presence>,
     ) -> Self {
         Self {
             gateway: Arc::clone(gateway),
@@ -54,6 +57,7 @@ impl Link {
             creates_namespace: false,
             method: "redis",
             turn: None,
+            presence,
             is_out_of_patience: AtomicBool::new(false),
         }
     }
@@ -123,48 +127,91 @@ impl Link {
         self.patiently(attempt).await
     }
 
-    /// Performs the operations of these commands in one entry. Their requests have `bytes`.
+    /// Performs the operations of these commands in one entry, except those that their client has given up. Their requests have `bytes`.
     pub(super) fn perform<'a>(
         &'a self,
         commands: Vec<&'a [Operation]>,
         bytes: usize,
+        is_atomic: bool,
     ) -> BoxFuture<'a, Result<Vec<Outcome>, Error>> {
         Box::pin(async move {
-            let all: Vec<&Operation> = commands.iter().copied().flatten().collect();
-            if all.is_empty() {
-                if !commands.is_empty() {
-                    self.admit().await?;
+            let since = Instant::now();
+            let risks = match is_atomic {
+                true => vec![Risk::of(commands.iter().copied().flatten()); commands.len()],
+                false => commands.iter().map(|it| Risk::of(*it)).collect(),
+            };
+            let (outcomes, risk_max) = loop {
+                let risk_max = self.presence.risk_max(since);
+                let kept = commands.iter().copied().zip(risks.iter().copied());
+                let (kept, its_risks): (Vec<_>, Vec<_>) =
+                    kept.filter(|it| it.1 <= risk_max).unzip();
+                if is_atomic && kept.len() < commands.len() {
+                    return Err(given_up().into());
                 }
-                return Ok(Vec::new());
-            }
-            let (kind, _share) = match all.iter().any(|it| pushes(it)) {
-                true => (CallKind::Publish, Some(self.reserve(bytes).await?)),
-                false => (CallKind::Settle, None),
+                let risk = its_risks.into_iter().max().unwrap_or(Risk::None);
+                let presence = Arc::clone(&self.presence);
+                let is_wanted: IsWanted = Arc::new(move || risk <= presence.risk_max(since));
+                let terms = Terms {
+                    create_namespace: self.creates_namespace,
+                    turn: self.turn.as_ref(),
+                    is_atomic,
+                    is_wanted: Some(Arc::clone(&is_wanted)),
+                };
+                match self.perform_all(&kept, bytes, &terms).await {
+                    Err(error) if error.is(Reason::NotProposed) && !is_wanted() => {}
+                    outcomes => break (outcomes?, risk_max),
+                }
             };
-            let mut performed = None;
-            if let Some(merged) = Merged::of(&commands) {
-                let (broker, outcomes) = self.submit(kind, &|| merged.operations()).await?;
-                performed = merged.split(outcomes).map(|outcomes| (broker, outcomes));
+            let (mut outcomes, mut all) = (outcomes.into_iter(), Vec::new());
+            for (command, risk) in commands.iter().zip(risks) {
+                match risk <= risk_max {
+                    true => all.extend(outcomes.by_ref().take(command.len())),
+                    false => all.extend(command.iter().map(|_| Err(given_up()))),
+                }
             }
-            let (broker, outcomes) = match performed {
-                Some(performed) => performed,
-                None => self.submit(kind, &|| commands.concat()).await?,
-            };
-            self.show_work(&broker, &all, &outcomes);
-            Ok(outcomes)
+            Ok(all)
         })
+    }
+
+    async fn perform_all(
+        &self,
+        commands: &[&[Operation]],
+        bytes: usize,
+        terms: &Terms<'_>,
+    ) -> Result<Vec<Outcome>, Error> {
+        let all: Vec<&Operation> = commands.iter().copied().flatten().collect();
+        if all.is_empty() {
+            if !commands.is_empty() {
+                self.admit().await?;
+            }
+            return Ok(Vec::new());
+        }
+        let (kind, _share) = match all.iter().any(|it| pushes(it)) {
+            true => (CallKind::Publish, Some(self.reserve(bytes).await?)),
+            false => (CallKind::Settle, None),
+        };
+        let mut performed = None;
+        if let Some(merged) = Merged::of(commands) {
+            let (broker, outcomes) = self.submit(kind, terms, &|| merged.operations()).await?;
+            performed = merged.split(outcomes).map(|outcomes| (broker, outcomes));
+        }
+        let (broker, outcomes) = match performed {
+            Some(performed) => performed,
+            None => self.submit(kind, terms, &|| commands.concat()).await?,
+        };
+        self.show_work(&broker, &all, &outcomes);
+        Ok(outcomes)
     }
 
     async fn submit(
         &self,
         kind: CallKind,
+        terms: &Terms<'_>,
         operations: &(dyn Fn() -> Vec<Operation> + Sync),
     ) -> Result<(AuthorizedBroker, Vec<Outcome>), Error> {
-        let (namespace, creates) = (&self.namespace, self.creates_namespace);
-        let turn = self.turn.as_ref();
+        let namespace = &self.namespace;
         let submit = |broker: AuthorizedBroker, deadline| async move {
-            let performing =
-                broker.perform_in_turn(turn, namespace, creates, operations(), deadline);
+            let performing = broker.perform_on(terms.clone(), namespace, operations(), deadline);
             let outcomes = performing.await?;
             Ok((broker, outcomes))
         };
@@ -206,6 +253,12 @@ impl Link {
         self.is_out_of_patience.store(is_in_vain, Ordering::Relaxed);
         Ok(result?)
     }
+}
+
+/// The error of a command that is kept back. Only a client that has closed just its own side reads it.
+fn given_up() -> Problem {
+    let message = "the client had closed its connection, so the command was not run; keep it open until the reply comes";
+    Problem::new(Reason::NotProposed, message)
 }
 
 /// Whether an operation stores messages.

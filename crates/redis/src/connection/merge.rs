@@ -9,7 +9,7 @@ use ticketrail_proto::v1;
 
 use crate::commands::Outcome;
 
-/// Commands that differ only in their messages. Each is a push, or a push and a trim.
+/// Commands that differ only in their messages. Each is one push.
 pub(super) struct Merged<'a>(&'a [&'a [Operation]]);
 
 impl<'a> Merged<'a> {
@@ -42,8 +42,6 @@ impl<'a> Merged<'a> {
                 // A queue that drops its head may be shorter than the push.
                 length: length.saturating_sub(total - done).max(length.min(done)),
             }));
-            // No reply shows what a trim has cut.
-            outcomes.extend(command[1..].iter().map(|_| Ok(Answer::Count(0))));
         }
         Some(outcomes)
     }
@@ -57,18 +55,21 @@ fn messages_of(command: &[Operation]) -> &[v1::Message] {
 }
 
 fn are_alike(one: &[Operation], other: &[Operation]) -> bool {
-    let shape = |command: &[Operation]| {
-        let (Action::Push { end, create, .. }, rest) = (&command.first()?.action, &command[1..])
-        else {
-            return None;
-        };
-        let keep = match rest.first().map(|trim| &trim.action) {
-            None => None,
-            // With a limit, one trim would cut less than many.
-            Some(&Action::TrimStream { keep, limit }) if limit == u64::MAX => Some(keep),
-            Some(_) => return None,
-        };
-        Some((*end, *create, keep))
+    let shape = |command: &[Operation]| match command {
+        // With a limit, one trim would cut less than many.
+        [
+            Operation {
+                action:
+                    Action::Push {
+                        end,
+                        messages,
+                        create,
+                        trim: trim @ (None | Some((_, u64::MAX))),
+                    },
+                ..
+            },
+        ] if !messages.is_empty() => Some((*end, *create, *trim)),
+        _ => None,
     };
     shape(one).is_some() && shape(one) == shape(other) && one[0].name == other[0].name
 }

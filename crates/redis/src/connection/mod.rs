@@ -8,6 +8,7 @@ mod input;
 mod link;
 mod merge;
 mod output;
+mod presence;
 mod searching;
 mod socket;
 mod transaction;
@@ -24,6 +25,7 @@ use ticketrail_proto::error::Reason;
 
 use self::batch::{Batch, Pending};
 use self::link::Link;
+use self::presence::{Presence, Pulse};
 use self::socket::Socket;
 use self::transaction::Transaction;
 use crate::commands::{COMMANDS, Change, Command, Control, Plan, hello_reply};
@@ -40,6 +42,7 @@ pub struct Redis {
     large_requests: Budget,
     transactions: Budget,
     unread_replies: Budget,
+    pulse: Arc<Pulse>,
 }
 
 impl Redis {
@@ -50,6 +53,7 @@ impl Redis {
             large_requests: Budget::new(BUDGET_BYTES),
             transactions: Budget::new(BUDGET_BYTES),
             unread_replies: Budget::new(BUDGET_BYTES),
+            pulse: Arc::default(),
         }
     }
 }
@@ -71,11 +75,18 @@ impl Protocol for Redis {
 
     fn serve(&self, gateway: Arc<Gateway>, mut incoming: Incoming) -> BoxFuture<'static, ()> {
         let (redis, mut id) = (self.clone(), 0);
-        Box::pin(async move {
+        let pulse = Arc::clone(&self.pulse);
+        let accept = async move {
             while let Some(accepted) = incoming.next().await {
                 id += 1;
                 let connection = Connection::new(&redis, &gateway, accepted, id);
                 gateway.streams.spawn(connection.serve().boxed());
+            }
+        };
+        Box::pin(async move {
+            tokio::select! {
+                () = accept => {}
+                () = pulse.run() => {}
             }
         })
     }
@@ -94,10 +105,16 @@ struct Connection {
 impl Connection {
     fn new(redis: &Redis, gateway: &Arc<Gateway>, accepted: Accepted, id: u64) -> Self {
         let (connection, settings) = (accepted.connection(), &redis.settings);
+        let presence = Presence::new(&redis.pulse);
         Self {
-            link: Link::new(gateway, connection, settings.namespace_of(0)),
+            link: Link::new(
+                gateway,
+                connection,
+                settings.namespace_of(0),
+                Arc::clone(&presence),
+            ),
             session: Session::new(Arc::clone(settings), id, connection.from),
-            socket: Socket::new(accepted, gateway, redis),
+            socket: Socket::new(accepted, gateway, redis, presence),
             batch: Batch::default(),
             transaction: None,
             transactions: redis.transactions.clone(),

@@ -2,6 +2,7 @@
 
 use std::future::poll_fn;
 use std::pin::pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::FutureExt;
@@ -16,6 +17,7 @@ use tokio::time::timeout;
 use super::Redis;
 use super::input::{End, Input};
 use super::output::Output;
+use super::presence::Presence;
 use crate::entry::write_fields;
 use crate::error::Error;
 use crate::limits::{GOODBYE_PAUSE, GOODBYE_WAIT_MAX, READ_BYTES_MIN};
@@ -29,10 +31,16 @@ pub(super) struct Socket {
     /// `None` once the node drains.
     drains: Option<WhenWoken<BoxFuture<'static, ()>>>,
     is_broken: bool,
+    presence: Arc<Presence>,
 }
 
 impl Socket {
-    pub(super) fn new(stream: Accepted, gateway: &Gateway, redis: &Redis) -> Self {
+    pub(super) fn new(
+        stream: Accepted,
+        gateway: &Gateway,
+        redis: &Redis,
+        presence: Arc<Presence>,
+    ) -> Self {
         let (limits, stopping) = (gateway.limits, gateway.stopping.clone());
         let bytes_max = request_bytes_max(limits.batch_bytes_max, limits.body_bytes_max);
         let drains = async move { stopping.drains().await }.boxed();
@@ -42,6 +50,7 @@ impl Socket {
             output: Output::new(redis.unread_replies.clone()),
             drains: Some(WhenWoken::new(drains)),
             is_broken: false,
+            presence,
         }
     }
 
@@ -66,7 +75,7 @@ impl Socket {
         match self.input.end {
             Some(_) => Ok(()),
             // The end of its connection could lie behind the unread requests, and it would then still take a message.
-            None => Err(Error::invalid(
+            None => Err(Error::unsupported(
                 "too many requests wait behind a blocked call; wait for its reply before sending them",
             )),
         }
@@ -100,6 +109,22 @@ impl Socket {
 
     /// Adds a reply to the output, at the client's pace. Fails only to end the connection.
     pub(super) async fn write(
+        &mut self,
+        reply: Result<Reply, Error>,
+        version: Version,
+    ) -> Result<(), Error> {
+        if reply.as_ref().is_err_and(Error::ends_connection) {
+            return Err(Error::GONE);
+        }
+        // The pushes and acks that have arrived still run, although nobody reads their replies.
+        if self.is_broken {
+            return Ok(());
+        }
+        let written = self.write_all(reply, version).await;
+        if self.is_broken { Ok(()) } else { written }
+    }
+
+    async fn write_all(
         &mut self,
         reply: Result<Reply, Error>,
         version: Version,
@@ -212,6 +237,14 @@ impl Socket {
         let written = self.output.poll_write(&mut self.stream, cx);
         self.is_broken = matches!(written, Poll::Ready(Err(_)));
         self.input.read(&mut self.stream, cx);
+        let has_left = match self.input.end {
+            Some(End::Left) => true,
+            None if !self.input.is_full() => false,
+            _ => self.stream.is_closed_by_client(),
+        };
+        if has_left || self.is_broken {
+            self.presence.note_left();
+        }
         // A node that stops answers what it has read. Acknowledgements can go to any other node.
         if self
             .drains

@@ -1,4 +1,5 @@
 //! `MULTI` and `EXEC`. Each command is checked as it is queued, so that what cannot stay together is refused before anything is done.
+//! The broker judges limits and quotas at `EXEC`, for all commands at once.
 
 use std::collections::HashSet;
 
@@ -104,7 +105,7 @@ impl Connection {
             Ok(items) => items,
             Err(error) => return self.answer(Err(error), pending).await,
         };
-        match self.perform_items(&items, &[]).await {
+        match self.perform_items(&items, &[], true).await {
             Err(error) => self.answer(Err(aborted(error)), pending).await,
             answers => {
                 pending.count(None);

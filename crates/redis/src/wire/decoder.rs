@@ -6,7 +6,7 @@ use bytes::{Buf as _, Bytes, BytesMut};
 
 use super::{WireError, inline, integer};
 use crate::limits::{
-    ARGUMENT_OVERHEAD_BYTES, ARGUMENTS_MAX, LINE_BYTES_MAX, REQUEST_OVERHEAD_BYTES,
+    ARGUMENT_OVERHEAD_BYTES, ARGUMENTS_MAX, BULK_BYTES_MAX, LINE_BYTES_MAX, REQUEST_OVERHEAD_BYTES,
 };
 
 /// A command as a client sent it.
@@ -114,7 +114,8 @@ impl Decoder {
 
     fn expect_words(&mut self, count: &[u8]) -> Result<(), WireError> {
         // Redis passes over an empty or null array.
-        let count = integer(count).ok_or(WireError::Count)?.max(0);
+        let count = integer(count).filter(|count| *count <= i64::from(i32::MAX));
+        let count = count.ok_or(WireError::Count)?.max(0);
         if count > ARGUMENTS_MAX as i64 {
             return Err(WireError::TooManyArguments(ARGUMENTS_MAX));
         }
@@ -125,6 +126,7 @@ impl Decoder {
 
     fn expect_word(&mut self, length: &[u8]) -> Result<(), WireError> {
         let length = integer(length).and_then(|length| usize::try_from(length).ok());
+        let length = length.filter(|length| *length <= BULK_BYTES_MAX);
         let length = length.ok_or(WireError::Length)?;
         if length > self.bytes_max.saturating_sub(self.request.bytes) {
             return Err(WireError::TooLarge(self.bytes_max));
