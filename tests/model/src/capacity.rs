@@ -26,6 +26,16 @@ impl Load {
         }
     }
 
+    /// Without so many messages of average size, but with at least one.
+    pub(super) fn without(self, taken: u128) -> Self {
+        let messages = self.messages.saturating_sub(taken).max(1);
+        Self {
+            messages,
+            bytes: self.bytes * messages / self.messages,
+            ready: self.ready.min(messages),
+        }
+    }
+
     pub(super) fn and(self, other: Self) -> Self {
         Self {
             messages: self.messages + other.messages,
@@ -64,7 +74,7 @@ impl Queue {
     }
 
     /// Whether a message fits behind others that come with it.
-    fn has_capacity(&self, others: Load, message: Load) -> bool {
+    pub(super) fn has_capacity(&self, others: Load, message: Load) -> bool {
         if self.settings.rabbitmq_rules && message.ready == 0 {
             return true;
         }

@@ -441,6 +441,15 @@ impl Model {
         {
             return Ok(());
         }
+        let queue = &self.queues[&id];
+        let is_waiting = !queue.settings.paused && !queue.messages.iter().any(Message::is_ready);
+        if self.version >= 5 && queue.settings.rabbitmq_rules && is_waiting && !atomic {
+            let takers = self.takers(queue).into_iter();
+            let credit: u128 = takers.map(|id| u128::from(self.credit(queue, id))).sum();
+            if queue.has_capacity(Load::default(), others.and(message).without(credit)) {
+                return Ok(());
+            }
+        }
         // Of neighbours that stand alone only the size together is known.
         let least = match atomic {
             true => others.and(message),

@@ -60,7 +60,7 @@ impl Model {
     }
 
     /// Those in line whose turn it may be: who let leases end only where nobody else has credit.
-    fn takers(&self, queue: &Queue) -> Vec<SessionId> {
+    pub(super) fn takers(&self, queue: &Queue) -> Vec<SessionId> {
         let line = queue.line.iter().copied();
         if queue.settings.single_active_consumer {
             return line.filter(|id| queue.active == Some(*id)).collect();

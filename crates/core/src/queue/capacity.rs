@@ -1,9 +1,12 @@
 //! Checks a queue's size limits. `dead_letters/overflow.rs` evicts the excess.
 
+use crate::context::ApplyContext;
+use crate::context::session::Session;
 use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{PARKED_BYTES_WHILE_EVICTING_MAX, PARKED_WHILE_EVICTING_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::settings::{Overflow, QueueKind, QueueSettings};
+use crate::data::version::RUN_OPTIONS;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -19,6 +22,18 @@ impl Load {
         Self {
             messages: self.messages.saturating_add(other.messages),
             bytes: self.bytes.saturating_add(other.bytes),
+        }
+    }
+
+    /// What is left when consumers have taken up to `credit` messages of average size. One always stays, since each must fit by itself.
+    pub(crate) fn left_after(self, credit: u64) -> Self {
+        let messages = self.messages.saturating_sub(credit).max(1);
+        match messages < self.messages {
+            true => Self {
+                messages,
+                bytes: self.bytes * u128::from(messages) / u128::from(self.messages),
+            },
+            false => self,
         }
     }
 
@@ -131,6 +146,20 @@ impl Queue {
         // Delayed messages need enough ready ones to displace: only ready messages are evicted, and never the last one.
         let may_push = !is_delayed || coming.messages < held.ready;
         self.settings.allows(self.counted(held).plus(coming)) || may_push && self.evicts(held)
+    }
+
+    /// How many arriving messages go straight to waiting consumers, and so never count against the limits. It may stop counting at `enough`.
+    pub(crate) fn waiting_credit(&self, enough: u64, context: &ApplyContext) -> u64 {
+        if !context.has(RUN_OPTIONS)
+            || !self.settings.rules().limits_count_only_ready
+            || self.settings.paused
+            || self.group.ready.len() > 0
+        {
+            return 0;
+        }
+        let takers = self.group.takers(context).take(enough as usize);
+        let sessions = takers.filter_map(|id| context.sessions.get(&id));
+        sessions.map(Session::credit).sum()
     }
 
     /// Whether replacing a message with `coming` would avoid causing or worsening any excess over a limit. `held` excludes the replaced message.

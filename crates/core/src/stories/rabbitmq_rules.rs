@@ -114,8 +114,9 @@ fn a_parked_letter_is_not_redriven_into_its_full_queue() {
 #[test]
 fn a_limit_on_bytes_is_refused_while_too_many_messages_would_be_weighed() {
     let mut script = Script::newest_with(rules());
-    script.run(attach("q", 1, 1_000));
-    script.run(publish("q", limits::WEIGHED_PER_COMMAND_MAX as u32 + 1));
+    let leased = limits::WEIGHED_PER_COMMAND_MAX as u32 + 1;
+    script.run(attach("q", 1, leased));
+    script.run(publish("q", leased));
     let update = Command::UpdateQueue(UpdateQueue {
         namespace: "default".into(),
         queue: "q".into(),
@@ -131,8 +132,9 @@ fn a_limit_on_bytes_is_refused_while_too_many_messages_would_be_weighed() {
     ));
     script.settle(vec![range(0, 1, 1, SettleKind::Ack)]);
     script.run(update);
-    assert!(is_accepted(&mut script, run_to("", "q", 200)));
-    assert!(!is_accepted(&mut script, run_to("", "q", 201)));
+    // The consumer takes one at once.
+    assert!(is_accepted(&mut script, run_to("", "q", 201)));
+    assert!(!is_accepted(&mut script, run_to("", "q", 1)));
 }
 
 #[test]

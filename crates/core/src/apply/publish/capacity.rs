@@ -79,12 +79,20 @@ impl IncomingLoad {
                 bytes: u128::from(share(bytes, messages, count)),
             };
             let replaces = matches!(taken, Some(Taken::Message(_)));
-            let fits = |n: u32| {
+            let fits = |n: u32, credit: u64| {
                 let incoming = incoming.plus(load(n));
-                queue.has_capacity(held, incoming, is_delayed)
+                queue.has_capacity(held, incoming.left_after(credit), is_delayed)
                     || replaces && queue.is_no_fuller(store, held, incoming)
             };
-            if fits(fitting) {
+            if fits(fitting, 0) {
+                continue;
+            }
+            let credit = match together {
+                MustFit::All => 0,
+                _ => queue.waiting_credit(incoming.messages + u64::from(fitting), &state.context),
+            };
+            let fits = |n: u32| fits(n, credit);
+            if credit > 0 && fits(fitting) {
                 continue;
             }
             let most = most_that_fit(fitting, fits);
