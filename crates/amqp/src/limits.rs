@@ -24,6 +24,9 @@ pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long a request waits for the end of a session that is in its way and may be dead, and how often it looks.
 pub(crate) const DEAD_OWNER_WAIT_MAX: Duration = Duration::from_secs(5);
 pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
+/// How often a channel that waits for a quota looks for room, and how often it tries again even without seeing any.
+pub(crate) const QUOTA_LOOK_EVERY: Duration = Duration::from_millis(20);
+pub(crate) const QUOTA_RETRY_EVERY: Duration = Duration::from_secs(1);
 /// How long the node waits for the answer to its `connection.close`.
 pub(crate) const GOODBYE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a client may take for a large body, for which the node has reserved memory.

@@ -4,7 +4,6 @@ import json
 import os
 import subprocess
 import sys
-import time
 from datetime import datetime, timezone
 from decimal import Decimal
 from pathlib import Path
@@ -109,7 +108,7 @@ def test_headers_larger_than_a_frame_are_delivered(channel, client):
 
 def test_an_amqp_client_reads_what_a_grpc_client_set(channel, client):
     client.publish("q", {"order": 7}, headers={"table": 7}, priority=9, ttl=60, group_key="ada", deduplication_id="7")
-    headers = {"table": 7, "x-group-key": "ada", "x-deduplication-id": "7"}
+    headers = {"table": 7, "x-group-key": "ada", "x-deduplication-id": "7", "x-deduplication-delivered": "7"}
     expected = BasicProperties("application/json", headers=headers, delivery_mode=2, priority=5, expiration="60000")
     assert vars(get(channel, "q")[1]) == vars(expected)
 
@@ -168,7 +167,7 @@ def test_an_invalid_expiration_is_refused(channel, expiration):
 
 
 @pytest.mark.differs
-@pytest.mark.parametrize("header", ["CC", "BCC", "x-group-key", "x-deduplication-id"])
+@pytest.mark.parametrize("header", ["x-group-key", "x-deduplication-id"])
 def test_a_header_that_cannot_take_effect_is_refused_by_name(channel, header):
     with refused(406, f"`{header}`"):
         channel.basic_publish("", "q", b"", BasicProperties(headers={header: ["other"]}))
@@ -179,19 +178,6 @@ def test_the_refusal_of_a_large_body_names_the_setting(channel):
     channel.basic_publish("", "q", bytes(1 << 20), FULL)
     with refused(406, "body_bytes_max"):
         channel.basic_publish("", "q", bytes((1 << 20) + 1))
-
-
-@pytest.mark.differs
-def test_x_delay_delays_only_on_a_delayed_exchange(channel):
-    channel.exchange_declare("later", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
-    channel.queue_bind("q", "later")
-    channel.basic_publish("later", "", b"tomorrow", BasicProperties(headers={"x-delay": 86_400_000}))
-    channel.basic_publish("", "q", b"now", BasicProperties(headers={"x-delay": 86_400_000}))
-    assert get(channel, "q")[2] == b"now"
-    began = time.monotonic()
-    channel.basic_publish("later", "", b"soon", BasicProperties(headers={"x-delay": 300}))
-    assert get(channel, "q")[2] == b"soon"
-    assert time.monotonic() - began > 0.29
 
 
 @pytest.mark.differs

@@ -110,27 +110,6 @@ def test_a_stopping_node_sends_all_that_it_took_for_a_consumer_without_acks(new_
         assert ready(connection.channel(), "jobs") == 5000 - delivered
 
 
-def test_acks_pass_publishes_that_a_full_disk_blocks(new_cluster):
-    cluster = new_cluster()
-    (node,) = cluster.nodes
-    cluster.cli("queue", "create", "jobs")
-    cluster.cli("publish", "jobs", "held")
-    node.stop()
-    node.config = "limits.disk_free_bytes_min = 1_000_000_000_000_000"
-    node.start()
-    wait_for(lambda: "disk" in cluster.cli("publish", "jobs", "probe", "--timeout", "1s", check=False).stderr)
-    connection, reasons = node.connect(), []
-    connection.add_on_connection_blocked_callback(lambda _, frame: reasons.append(frame.method.reason))
-    channel = connection.channel()
-    tag = get(channel, "jobs", auto_ack=False)[0].delivery_tag
-    with cluster.client() as client:
-        published = client.stats("jobs").published
-        channel.basic_publish("", "jobs", b"result")
-        channel.basic_ack(tag)
-        wait_for(lambda: reasons and client.stats("jobs").acknowledged == 1, connection)
-        assert "disk" in reasons[0] and client.stats("jobs").published == published
-
-
 @pytest.mark.parametrize("end", [pytest.param("stop", marks=pytest.mark.slow), "kill"])
 @pytest.mark.parametrize("role", ["leader", pytest.param("follower", marks=pytest.mark.slow)])
 def test_a_client_goes_on_at_another_node(new_cluster, role, end):

@@ -2,6 +2,8 @@
 //!
 //! Publishes and other commands travel to the log on separate lanes. So a settlement waits for the publishes before it, and any other
 //! method waits for both. Publishes and settlements do not hold up the requests behind them.
+//!
+//! That also holds while publishes are blocked. An ack that overtook a worker's result would remove the job while its result is only in memory.
 
 mod methods;
 
@@ -13,7 +15,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 pub(crate) use self::methods::COUNTED_METHODS;
 use crate::consuming::{Consuming, Unsettled, Verdict};
-use crate::exception::Exception;
+use crate::exception::{Code, Exception};
 use crate::notices;
 use crate::publishing::{Content, PUBLISH, Publishing, Transaction};
 use crate::shared::{Counted, Shared};
@@ -166,16 +168,18 @@ impl<'a> Channel<'a> {
     async fn finish(mut self) -> Result<(), Exception> {
         let mut result = Ok(());
         self.consuming.cancel_unacknowledged();
-        let has_sent_all = |channel: &Self| match channel.shared.output.is_broken() {
-            // The leases of a dead worker must not wait for space.
-            true => channel.publishing.is_idle() || channel.publishing.is_blocked(),
-            false => channel.publishing.is_idle() && !channel.consuming.is_cancelling(),
+        let has_sent_all = |channel: &Self| {
+            channel.publishing.is_idle()
+                && (channel.shared.output.is_broken() || !channel.consuming.is_cancelling())
         };
         // Each error ends the part that had it, so these loops end.
         while let Err(exception) = self.until(has_sent_all).await {
             result = result.and(Err(exception));
         }
-        self.settlements.clear();
+        // These came after a publish that was not stored.
+        for (_, delivery, _) in self.settlements.drain(..) {
+            self.consuming.ledger.insert(delivery);
+        }
         if let Some(transaction) = &mut self.transaction {
             transaction.roll_back(&mut self.consuming);
         }
@@ -210,10 +214,14 @@ impl<'a> Channel<'a> {
         mut wanted: impl FnMut(&Self, &mut Context<'_>) -> Poll<T>,
     ) -> Result<T, Exception> {
         loop {
-            self.publishing.submit().await;
+            // An ack that is not committed yet has freed no room.
+            let holds_deliveries = self.deliveries() > 0 || !self.consuming.is_idle();
+            self.publishing.submit(holds_deliveries).await?;
             let step = poll_fn(|cx| {
-                self.publishing.poll(cx)?;
+                let published = self.publishing.poll(self.deliveries(), cx);
                 self.pass_on_settlements();
+                published?;
+                self.end_hopeless_wait()?;
                 self.consuming.poll(cx)?;
                 match self.publishing.can_submit() {
                     true => Poll::Ready(Ok::<_, Exception>(None)),
@@ -226,10 +234,25 @@ impl<'a> Channel<'a> {
         }
     }
 
-    /// Settlements overtake blocked publishes, since they free the space that those wait for.
+    /// The deliveries whose settlement has not left this channel.
+    fn deliveries(&self) -> usize {
+        self.consuming.ledger.count() + self.settlements.len()
+    }
+
+    /// Neither the leases of a dead worker nor the node's stop must wait for space.
+    fn end_hopeless_wait(&mut self) -> Result<(), Exception> {
+        let is_ending = self.shared.output.is_broken() || self.shared.is_dismissed();
+        if !is_ending || !self.publishing.is_blocked() {
+            return Ok(());
+        }
+        self.publishing.give_up();
+        let text = "the connection ends while its publishes are blocked; connect again, and publish the unconfirmed messages again";
+        Err(Exception::new(Code::ConnectionForced, text))
+    }
+
     fn pass_on_settlements(&mut self) {
         while let Some((after, delivery, verdict)) = self.settlements.front()
-            && (*after <= self.publishing.decided || self.publishing.is_blocked())
+            && *after <= self.publishing.decided
         {
             self.consuming.settle(delivery, *verdict);
             self.settlements.pop_front();

@@ -90,7 +90,7 @@ impl<'a> Channels<'a> {
     /// Ready when the next frame may be read.
     pub(super) fn poll_admitted(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Poll<()> {
         if let Some((_, content, taking)) = &mut self.admitting {
-            // Blocked publishers soon hold the whole budget. A worker must still get its acks through, which lift the block.
+            // Blocked publishers soon hold the whole budget. The acks of other channels must still get through, which lift the block.
             if !is_blocked || self.shared.backlog.get() >= BACKLOG_BYTES_MAX {
                 content.share = Some(ready!(taking.poll_unpin(cx)));
             }

@@ -101,6 +101,7 @@ pub(super) async fn open(
         transactions,
         backlog: Gauge::default(),
         unsettled: Gauge::default(),
+        quota_waits: Default::default(),
         dismissed: false.into(),
     };
     shared

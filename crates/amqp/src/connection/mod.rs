@@ -27,7 +27,7 @@ use self::socket::{End, Socket};
 use crate::channel::COUNTED_METHODS;
 use crate::exception::{Code, Exception};
 use crate::limits;
-use crate::shared::{Output, Shared, metric_name};
+use crate::shared::{Neighbours, Output, Shared, metric_name};
 use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked, ConnectionUpdateSecretOk};
 use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortString};
 
@@ -36,6 +36,7 @@ use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortStrin
 pub struct Amqp {
     transactions: Budget,
     unfinished: Budget,
+    neighbours: Neighbours,
     enforces_heartbeats: bool,
 }
 
@@ -45,6 +46,7 @@ impl Amqp {
     pub fn new(enforces_heartbeats: bool) -> Self {
         Self {
             enforces_heartbeats,
+            neighbours: Neighbours::default(),
             transactions: Budget::new(limits::TRANSACTIONS_BYTES_MAX),
             unfinished: Budget::new(limits::UNFINISHED_BYTES_MAX),
         }
@@ -113,6 +115,13 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
         socket.expect_heartbeats(opened.heartbeat);
     }
     let shared = &opened.shared;
+    let address = shared.connection.from.map(|from| from.ip());
+    let program = (
+        opened.caller.user(),
+        address,
+        shared.topology.namespace().to_owned(),
+    );
+    amqp.neighbours.join(program, &shared.unsettled);
     let mut connection = Connection {
         shared,
         socket: &mut socket,
@@ -196,6 +205,7 @@ impl Connection<'_> {
             let is_full = self.read(blocked.is_some(), cx)?.is_ready();
             self.tell_blocked(blocked);
             _ = self.channels.poll(cx)?;
+            self.tell_blocked(blocked);
             self.write(cx)?;
             if !is_full || !self.has_room(blocked.is_some()) {
                 return Ok(());
@@ -222,10 +232,10 @@ impl Connection<'_> {
         Poll::Ready(Ok(()))
     }
 
-    /// Acks may lie behind blocked publishes, so the connection then reads on as far as its budget allows.
+    /// Other channels' acks may lie behind blocked publishes, so the connection then reads on as far as its budget allows.
     fn has_room(&self, is_blocked: bool) -> bool {
         let shared = self.shared;
-        let backlog_max = match is_blocked {
+        let backlog_max = match is_blocked || shared.has_acks_behind_quota() {
             true => shared.connection.publish.max() as usize,
             false => limits::BACKLOG_BYTES_MAX,
         };
@@ -236,17 +246,33 @@ impl Connection<'_> {
 
     fn tell_blocked(&mut self, blocked: Option<Blocked>) {
         let shared = self.shared;
-        let blocked = blocked
-            .filter(|_| self.channels.has_published && shared.capabilities.understands_blocked);
-        if std::mem::replace(&mut self.was_told_blocked, blocked.is_some()) == blocked.is_some() {
+        let is_blocked = (blocked.is_some() || shared.quota_waits.is_any())
+            && self.channels.has_published
+            && shared.capabilities.understands_blocked;
+        if std::mem::replace(&mut self.was_told_blocked, is_blocked) == is_blocked {
             return;
         }
-        let problem = blocked.map(|blocked| shared.gateway.admission().blocked_problem(&blocked));
-        let method = match problem.map(|problem| ShortString::truncated(problem.message())) {
-            Some(reason) => Method::ConnectionBlocked(ConnectionBlocked { reason }),
-            None => Method::ConnectionUnblocked(ConnectionUnblocked {}),
+        let method = match is_blocked {
+            true => Method::ConnectionBlocked(ConnectionBlocked {
+                reason: ShortString::truncated(&self.why_blocked().unwrap_or_default()),
+            }),
+            false => Method::ConnectionUnblocked(ConnectionUnblocked {}),
         };
         shared.output.send(0, method);
+    }
+
+    fn why_blocked(&self) -> Option<String> {
+        let (shared, blocked) = (self.shared, *self.blocked.borrow());
+        let problem = blocked.map(|blocked| shared.gateway.admission().blocked_problem(&blocked));
+        let of_quota = || {
+            shared
+                .quota_waits
+                .is_any()
+                .then(|| shared.quota_waits.reason())
+        };
+        problem
+            .map(|problem| problem.message().to_owned())
+            .or_else(of_quota)
     }
 
     fn write(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
@@ -279,7 +305,14 @@ impl Connection<'_> {
             () = shared.gateway.quorum_loss.begins() => false,
             () = sleep(limits::CALL_WAIT_MAX) => false,
         };
-        if let (End::Closed, Some(failure)) = (&end, failure.or((!is_finished).then(cut_off))) {
+        let unfinished = || match self.why_blocked() {
+            Some(why) => Exception::new(
+                Code::ResourceError,
+                format!("messages were not stored: {why}"),
+            ),
+            None => cut_off(),
+        };
+        if let (End::Closed, Some(failure)) = (&end, failure.or((!is_finished).then(unfinished))) {
             end = failure.into();
         }
         end

@@ -36,6 +36,10 @@ pub(crate) struct Ledger<'a> {
 }
 
 impl<'a> Ledger<'a> {
+    pub(crate) fn count(&self) -> usize {
+        self.unsettled.len()
+    }
+
     pub(crate) fn insert(&mut self, delivery: Unsettled<'a>) {
         if let Some(deadline) = delivery.deadline {
             self.deadlines

@@ -9,7 +9,6 @@ mod properties;
 mod tests;
 
 use bytes::Bytes;
-use ticketrail_proto::settings::duration;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value as Stored;
 
@@ -20,6 +19,8 @@ use crate::wire::{Properties, ShortString, Value};
 
 const GROUP_KEY: &str = "x-group-key";
 const DEDUPLICATION_ID: &str = "x-deduplication-id";
+/// Repeats the deduplication id in a delivery. A worker that retries a job copies both headers, and its retry must not count as a duplicate.
+const DELIVERED_ID: &str = "x-deduplication-delivered";
 
 /// A message for `basic.deliver` or `basic.get-ok`.
 pub(crate) struct Outgoing {
@@ -31,11 +32,7 @@ pub(crate) struct Outgoing {
 }
 
 /// Converts a published message. The broker checks its limits.
-pub(crate) fn published(
-    properties: &Properties,
-    body: Bytes,
-    is_delayed_exchange: bool,
-) -> Result<v1::Message, Exception> {
+pub(crate) fn published(properties: &Properties, body: Bytes) -> Result<v1::Message, Exception> {
     let mut stored = properties::store(properties)?;
     let headers = properties.headers.as_ref().map(headers::store);
     let headers = headers.transpose()?.unwrap_or_default();
@@ -44,15 +41,13 @@ pub(crate) fn published(
         match header.key.as_str() {
             GROUP_KEY => stored.group_key = identifier(header)?,
             DEDUPLICATION_ID => stored.deduplication_id = identifier(header)?,
-            "x-delay" if is_delayed_exchange => stored.delay = delay(header)?,
-            key @ ("CC" | "BCC") => {
-                let text = format!(
-                    "the header `{key}` is not supported; publish once for each routing key, or add bindings"
-                );
-                return Err(Exception::new(Code::PreconditionFailed, text));
-            }
             _ => {}
         }
+    }
+    let delivered = headers.iter().find(|header| header.key == DELIVERED_ID);
+    let delivered = delivered.and_then(|header| text_of(header.value.as_ref()?));
+    if delivered.as_ref() == Some(&stored.deduplication_id) {
+        stored.deduplication_id.clear();
     }
     Ok(v1::Message {
         body,
@@ -101,6 +96,9 @@ fn outgoing(delivery: v1::Delivery, added_header: Option<(&str, i64)>) -> Outgoi
             headers.set(key, headers::text(text));
         }
     }
+    if !stored.deduplication_id.is_empty() {
+        headers.set(DELIVERED_ID, headers::text(&stored.deduplication_id));
+    }
     let mut properties = properties::restore(stored);
     let published = v1::Route {
         exchange: delivery.exchange,
@@ -143,16 +141,6 @@ fn identifier(header: &v1::Header) -> Result<String, Exception> {
     let text = header.value.as_ref().and_then(text_of);
     let text = text.or_else(|| headers::is_null(header).then(String::new));
     text.ok_or_else(|| wrong_type(header, "a UTF-8 string or a number"))
-}
-
-/// As in RabbitMQ's plugin, the number may be a string, and only a positive one delays.
-fn delay(header: &v1::Header) -> Result<Option<prost_types::Duration>, Exception> {
-    let text = header.value.as_ref().and_then(text_of);
-    match text.and_then(|text| text.parse::<f64>().ok()) {
-        Some(ms) => Ok((ms >= 1.0).then(|| duration(ms as u64))),
-        None if headers::is_null(header) => Ok(None),
-        None => Err(wrong_type(header, "a number of milliseconds")),
-    }
 }
 
 fn wrong_type(header: &v1::Header, must: &str) -> Exception {

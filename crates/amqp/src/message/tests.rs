@@ -22,7 +22,7 @@ fn with_headers(headers: Table) -> Properties {
 
 /// The message after the broker has checked and stored it.
 fn stored(properties: &Properties) -> v1::Message {
-    let message = published(properties, Bytes::new(), true).unwrap();
+    let message = published(properties, Bytes::new()).unwrap();
     let (exchange, key) = (String::new(), "orders".to_owned());
     let checked = NewMessage::new(exchange, key, false, &message, &Trace::default(), 0);
     decode_message(checked.unwrap().encoded().clone()).unwrap()
@@ -158,26 +158,4 @@ fn verbatim_properties_never_contradict_the_fields() {
         properties.extra.as_mut().unwrap().amqp = bytes;
         assert_eq!(received(message), fields);
     }
-}
-
-#[test]
-fn only_a_positive_delay_on_a_delayed_exchange_delays() {
-    let delay = |value, is_delayed_exchange| {
-        let properties = with_headers(table("x-delay", value));
-        let message = published(&properties, Bytes::new(), is_delayed_exchange);
-        message.map(|message| message.properties.unwrap().delay)
-    };
-    for value in [Value::I16(1_500), Value::F64(1_500.4), text("1500")] {
-        assert_eq!(delay(value.clone(), true), Ok(Some(duration(1_500))));
-        assert_eq!(delay(value, false), Ok(None));
-    }
-    for value in [Value::I32(0), Value::I32(-1_500), Value::Null] {
-        assert_eq!(delay(value, true), Ok(None));
-    }
-    assert!(
-        delay(text("soon"), true)
-            .unwrap_err()
-            .text
-            .contains("`x-delay`")
-    );
 }

@@ -1,10 +1,13 @@
 //! A message as a client publishes it, and its checks.
 
 use bytes::Bytes;
-use ticketrail_broker::{AuthorizedBroker, MessageShare};
+use ticketrail_broker::{AuthorizedBroker, MessageShare, ROUTING_HEADERS};
+use ticketrail_core::command::ExtraRouting;
 use ticketrail_proto::v1;
+use tokio::time::Instant;
 
 use crate::exception::{Code, Exception};
+use crate::limits::CALL_WAIT_MAX;
 use crate::shared::{Login, Shared};
 use crate::topology::DIRECT_REPLY_TO;
 use crate::wire::method::{BasicPublish, BasicReturn};
@@ -28,8 +31,15 @@ pub(crate) struct Content {
 /// Turns a channel's messages into the broker's.
 pub(super) struct Checker {
     pub(super) broker: AuthorizedBroker,
-    /// The exchange of the previous message in this batch, and whether it delays messages.
-    pub(super) last_exchange: Option<(ShortString, bool)>,
+    /// The exchange of the previous message in this batch, which need not be checked again.
+    pub(super) last_exchange: Option<ShortString>,
+}
+
+/// A message in the broker's form, and what its headers add to its route.
+#[derive(Clone)]
+pub(super) struct Item {
+    pub(super) item: v1::PublishItem,
+    pub(super) routing: Option<Box<ExtraRouting>>,
 }
 
 impl Checker {
@@ -44,7 +54,7 @@ impl Checker {
         &mut self,
         shared: &Shared,
         content: &Content,
-    ) -> Result<v1::PublishItem, Exception> {
+    ) -> Result<Item, Exception> {
         let Content {
             method,
             properties,
@@ -63,21 +73,27 @@ impl Checker {
             let text = "the exchange and the routing key of a message must be UTF-8";
             return Err(Exception::new(Code::PreconditionFailed, text));
         };
-        let is_delayed = match &self.last_exchange {
-            _ if exchange.is_empty() => false,
-            Some((last, is_delayed)) if *last == method.exchange => *is_delayed,
-            _ => {
-                let found = Box::pin(shared.topology.exchange(&self.broker, exchange)).await?;
-                self.last_exchange = Some((method.exchange.clone(), found.is_delayed));
-                found.is_delayed
-            }
-        };
-        Ok(v1::PublishItem {
+        if !exchange.is_empty() && self.last_exchange.as_ref() != Some(&method.exchange) {
+            Box::pin(shared.topology.check_exchange(&self.broker, exchange)).await?;
+            self.last_exchange = Some(method.exchange.clone());
+        }
+        let message = message::published(properties, body.clone())?;
+        let mut keys = message.headers.iter().map(|header| header.key.as_str());
+        let is_routed_by_headers = keys.any(|key| ROUTING_HEADERS.contains(&key));
+        let mut item = v1::PublishItem {
             exchange: exchange.to_owned(),
             routing_key: routing_key.to_owned(),
             mandatory: method.mandatory,
-            message: Some(message::published(properties, body.clone(), is_delayed)?),
-        })
+            message: Some(message),
+        };
+        let mut routing = None;
+        if is_routed_by_headers {
+            let (namespace, deadline) =
+                (shared.topology.namespace(), Instant::now() + CALL_WAIT_MAX);
+            routing =
+                Box::pin(self.broker.route_by_headers(namespace, &mut item, deadline)).await?;
+        }
+        Ok(Item { item, routing })
     }
 
     /// Consumers trust `user_id`. The name beside a token is not verified, so it counts only for a client without a user.

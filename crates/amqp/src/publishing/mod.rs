@@ -1,26 +1,38 @@
-//! A channel's publishes and their confirms. The messages of one read from the socket go to the broker as one batch.
+//! A channel's publishes. The messages of one read from the socket go to the broker as one batch.
+//!
+//! | a message meets | with confirms | without |
+//! | --- | --- | --- |
+//! | a full queue | its other queues store it; a nack | the same, but only the metrics tell |
+//! | a full quota | a nack | the channel waits (`quota`) |
+//! | a short disk or memory | the channel waits | the same |
+//! | another lack of room | a nack | the channel closes |
 
+mod confirms;
 mod content;
+mod quota;
 mod transaction;
 
 use std::collections::VecDeque;
+use std::mem;
 use std::pin::pin;
 use std::task::{Context, Poll};
 
-use ticketrail_broker::{CallKind, Published, Publisher, PublisherEvent, Trace};
+use ticketrail_broker::{CallKind, Published, Publisher, PublisherEvent, Share, Trace};
 use ticketrail_core::Rejection;
+use ticketrail_core::command::RunOptions;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 
-use self::content::Checker;
+use self::confirms::Confirms;
+use self::content::{Checker, Item};
 pub(crate) use self::content::{Content, PUBLISH};
+use self::quota::QuotaWait;
 pub(crate) use self::transaction::Transaction;
-use crate::exception::Exception;
+use crate::exception::{Code, Exception};
+use crate::limits::{BACKLOG_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
 use crate::notices;
 use crate::shared::{ChannelHost, Counted, Shared, count_failure};
-use crate::wire::Method;
-use crate::wire::method::{BasicAck, BasicNack};
 
 /// The broker's limits count stored bytes, and a tiny header is up to this many times larger there than on the wire.
 const GROWTH_MAX: usize = 4;
@@ -30,26 +42,36 @@ pub(crate) struct Publishing<'a> {
     channel: u16,
     /// Opened with the first message, and dropped at an error.
     open: Option<Box<Open<'a>>>,
-    /// How many messages the channel has accepted, and how many of them the broker has decided.
+    /// How many messages the channel has accepted, and how many of them come before the first one that the broker has not decided.
     pub(crate) accepted: u64,
     pub(crate) decided: u64,
-    confirms: Option<Confirms>,
+    confirms: Option<Confirms<'a>>,
 }
 
 struct Open<'a> {
     publisher: Publisher,
     checker: Checker,
-    waiting: VecDeque<(v1::PublishItem, Box<Content>, Counted<'a>)>,
-    /// The messages on their way to the log. They are kept, since they may have to be returned.
-    sent: VecDeque<Box<Content>>,
+    waiting: VecDeque<Pending<'a>>,
+    /// The messages on their way to the log. They are kept, since they may have to be returned or sent again.
+    sent: VecDeque<Pending<'a>>,
+    /// The messages that the quota has refused. They wait again once `sent` is empty.
+    refused: Vec<Pending<'a>>,
+    quota_wait: Option<QuotaWait<'a>>,
+    /// Whether a batch may come back. Then none is sent beside it, since it could overtake.
+    may_come_back: bool,
+    /// The most messages in a batch. It starts at 1 after a refusal by the quota, and doubles.
+    batch_max: usize,
     call: OpenCall,
 }
 
-struct Confirms {
-    /// The number of messages before `confirm.select`, which have no tags.
-    before: u64,
-    /// The last tag that the client was told about.
-    answered: u64,
+/// A message that the broker has not decided.
+struct Pending<'a> {
+    /// How many messages of the channel came before it.
+    number: u64,
+    content: Box<Content>,
+    /// These are given up when it is sent.
+    item: Option<Item>,
+    backlog: Option<(Counted<'a>, Option<Share>)>,
 }
 
 impl<'a> Publishing<'a> {
@@ -70,11 +92,8 @@ impl<'a> Publishing<'a> {
 
     /// Turns confirms on. All earlier messages must be decided.
     pub(crate) fn select_confirms(&mut self) {
-        let before = self.decided;
-        self.confirms.get_or_insert(Confirms {
-            before,
-            answered: 0,
-        });
+        let confirms = Confirms::new(&self.shared.output, self.channel, self.decided);
+        self.confirms.get_or_insert(confirms);
     }
 
     /// Whether no message waits for the broker.
@@ -82,26 +101,70 @@ impl<'a> Publishing<'a> {
         self.open.is_none() || self.decided == self.accepted
     }
 
-    /// Whether the cluster takes no messages, for lack of memory or disk.
+    /// Whether messages wait for memory, disk or room in the quota, and none is on its way.
     pub(crate) fn is_blocked(&self) -> bool {
-        self.open.is_some() && self.shared.gateway.admission().blocked().borrow().is_some()
+        self.open.as_ref().is_some_and(|open| {
+            let is_short = || self.shared.gateway.admission().blocked().borrow().is_some();
+            let waits = open
+                .quota_wait
+                .as_ref()
+                .is_some_and(|wait| !wait.may_retry());
+            open.sent.is_empty() && !open.waiting.is_empty() && (waits || is_short())
+        })
+    }
+
+    /// Forgets the messages that are not decided. They never will be, so no later settlement takes effect.
+    pub(crate) fn give_up(&mut self) {
+        self.open = None;
     }
 
     /// Checks a message, and keeps it for the next [`Self::submit`].
     pub(crate) async fn accept(
         &mut self,
-        content: Box<Content>,
+        mut content: Box<Content>,
         backlog: Counted<'a>,
     ) -> Result<(), Exception> {
+        let mut share = None;
+        if self
+            .open
+            .as_ref()
+            .is_some_and(|open| open.quota_wait.is_some())
+        {
+            // Other namespaces need the node's budget for publishes.
+            content.share = None;
+            share = self.share_for_reading_ahead(&content)?;
+        }
         let open = match &mut self.open {
             Some(open) => open,
             none => none.insert(Box::pin(Open::new(self.shared)).await?),
         };
         let item = open.checker.item(self.shared, &content).await;
         let item = item.inspect_err(|exception| count_failure(&mut open.call, exception))?;
-        open.waiting.push_back((item, content, backlog));
+        open.waiting.push_back(Pending {
+            number: self.accepted,
+            content,
+            item: Some(item),
+            backlog: Some((backlog, share)),
+        });
         self.accepted += 1;
         Ok(())
+    }
+
+    /// A connection reads past a waiting channel's messages to reach the acks of other channels. Where that takes too much memory, the
+    /// waiting channel must close: those acks may be what makes room.
+    fn share_for_reading_ahead(&mut self, content: &Content) -> Result<Option<Share>, Exception> {
+        let (shared, backlog) = (self.shared, self.shared.backlog.get());
+        if backlog < BACKLOG_BYTES_MAX || !shared.has_acks_behind_quota() {
+            return Ok(None);
+        }
+        let share = (shared.transactions).try_take(content.bytes + REQUEST_OVERHEAD_BYTES);
+        if share.is_some() && backlog < shared.connection.publish.max() as usize {
+            return Ok(share);
+        }
+        self.give_up();
+        let text = "the namespace's quota is full, and this channel's waiting messages were not stored, since they held up the acks of \
+                    other channels; publish with confirms, or on a connection of its own";
+        Err(Exception::new(Code::PreconditionFailed, text))
     }
 
     pub(crate) fn can_submit(&self) -> bool {
@@ -111,33 +174,44 @@ impl<'a> Publishing<'a> {
     }
 
     /// Passes as many messages to the broker as it takes now.
-    pub(crate) async fn submit(&mut self) {
-        let Some(open) = &mut self.open else { return };
+    pub(crate) async fn submit(&mut self, holds_deliveries: bool) -> Result<(), Exception> {
+        let (shared, has_confirms) = (self.shared, self.has_confirms());
+        let Some(open) = &mut self.open else {
+            return Ok(());
+        };
         open.checker.last_exchange = None;
-        while let count @ 1.. = open.next_batch(self.shared) {
-            let mut items = Vec::with_capacity(count);
-            for (item, content, _) in open.waiting.drain(..count) {
-                items.push(item);
-                open.sent.push_back(content);
+        while let count @ 1.. = open.next_batch(shared) {
+            let rules = RunOptions {
+                routing: None,
+                skips_full_queues: true,
+                stops_at_quota: !has_confirms,
+                allowance: quota::allowance(shared, holds_deliveries, has_confirms),
+            };
+            if let Err(exception) = open.send(shared, count, rules).await {
+                self.give_up();
+                return Err(exception.caused_by(PUBLISH));
             }
-            if let Some(client) = &self.shared.connection.client {
-                client.sends(self.shared.topology.namespace(), &items);
-            }
-            let first = open.publisher.next_sequence();
-            // A publisher that refuses the batch says why in its last event.
-            open.publisher
-                .send(first, items, &Trace::default(), None)
-                .await;
         }
+        Ok(())
     }
 
-    /// Answers the messages that the broker has decided. After an error, no later message is answered.
-    pub(crate) fn poll(&mut self, cx: &mut Context<'_>) -> Result<(), Exception> {
+    /// Answers the messages that the broker has decided. After an error, no later message is answered. The channel holds so many
+    /// `deliveries`.
+    pub(crate) fn poll(
+        &mut self,
+        deliveries: usize,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Exception> {
         let Some(mut open) = self.open.take() else {
             return Ok(());
         };
         let result = self.take_events(&mut open, cx);
-        self.send_acks();
+        if let Some(confirms) = &mut self.confirms {
+            confirms.ack_first(self.decided);
+        }
+        if let Some(wait) = &mut open.quota_wait {
+            _ = wait.poll(&open.checker.broker, deliveries, cx);
+        }
         match &result {
             Ok(()) => self.open = Some(open),
             // The broker has counted the refusal itself.
@@ -146,7 +220,7 @@ impl<'a> Publishing<'a> {
         result.map_err(|exception| exception.caused_by(PUBLISH))
     }
 
-    fn take_events(&mut self, open: &mut Open<'_>, cx: &mut Context<'_>) -> Result<(), Exception> {
+    fn take_events(&mut self, open: &mut Open<'a>, cx: &mut Context<'_>) -> Result<(), Exception> {
         loop {
             let Poll::Ready(event) = pin!(open.publisher.next()).poll(cx) else {
                 return Ok(());
@@ -154,6 +228,8 @@ impl<'a> Publishing<'a> {
             let problem = match event {
                 PublisherEvent::Decided(sequences, published) => {
                     self.answer(open, sequences.count(), &published)?;
+                    open.plan_retry();
+                    self.decided = open.first_undecided().unwrap_or(self.accepted);
                     continue;
                 }
                 // The connection tells the client when publishes are blocked.
@@ -171,66 +247,57 @@ impl<'a> Publishing<'a> {
 
     fn answer(
         &mut self,
-        open: &mut Open<'_>,
+        open: &mut Open<'a>,
         count: usize,
         published: &Published,
     ) -> Result<(), Exception> {
         let mut refused = published.refused.iter().peekable();
-        for (item, content) in (0..).zip(open.sent.drain(..count)) {
-            match refused
-                .next_if(|refused| refused.item == item)
-                .map(|refused| &refused.rejection)
-            {
-                None => {}
-                Some(Rejection::Unroutable { .. }) => {
-                    content.return_or_drop(self.shared, self.channel)
+        for (item, mut message) in (0..).zip(open.sent.drain(..count)) {
+            let Some(refused) = refused.next_if(|refused| refused.item == item) else {
+                self.decided += u64::from(self.decided == message.number);
+                continue;
+            };
+            let (number, why) = (message.number, || {
+                open.publisher.refusal(&refused.rejection)
+            });
+            match (&refused.rejection, &mut self.confirms) {
+                (Rejection::Unroutable { .. }, _) => {
+                    message.content.return_or_drop(self.shared, self.channel);
                 }
-                Some(rejection) => {
-                    let problem = open.publisher.refusal(rejection);
-                    if !problem.reason().waits_for_room()
-                        && problem.reason() != Reason::QueueTooSmall
-                    {
-                        return Err(problem.into());
+                (Rejection::QueueFull { .. }, None) => {
+                    let why = why();
+                    notices::once(format!(
+                        "a message without a confirm was dropped: {}",
+                        why.message()
+                    ));
+                }
+                (
+                    Rejection::QuotaFull {
+                        never_fits: false, ..
+                    },
+                    None,
+                ) => {
+                    let wait = || QuotaWait::new(self.shared, why().message());
+                    open.quota_wait.get_or_insert_with(wait);
+                    // It bounds what the connection reads, as it did before it was sent.
+                    let bytes = message.content.bytes + REQUEST_OVERHEAD_BYTES;
+                    message.backlog = Some((self.shared.backlog.add(bytes), None));
+                    open.refused.push(message);
+                    continue;
+                }
+                (_, confirms) => {
+                    let why = why();
+                    let lacks_room =
+                        why.reason().waits_for_room() || why.reason() == Reason::QueueTooSmall;
+                    match confirms {
+                        Some(confirms) if lacks_room => confirms.nack_after(number),
+                        _ => return Err(why.into()),
                     }
-                    self.nack_next(problem.message());
                 }
             }
-            self.decided += 1;
+            self.decided += u64::from(self.decided == number);
         }
         Ok(())
-    }
-
-    fn nack_next(&mut self, why: &str) {
-        self.send_acks();
-        let Some(confirms) = &mut self.confirms else {
-            return notices::once(format!("a message without a confirm was dropped: {why}"));
-        };
-        confirms.answered += 1;
-        let nack = BasicNack {
-            delivery_tag: confirms.answered,
-            ..Default::default()
-        };
-        self.shared
-            .output
-            .send(self.channel, Method::BasicNack(nack));
-    }
-
-    fn send_acks(&mut self) {
-        let Some(confirms) = &mut self.confirms else {
-            return;
-        };
-        let delivery_tag = self.decided - confirms.before;
-        if delivery_tag > confirms.answered {
-            let multiple = delivery_tag > confirms.answered + 1;
-            confirms.answered = delivery_tag;
-            self.shared.output.send(
-                self.channel,
-                Method::BasicAck(BasicAck {
-                    delivery_tag,
-                    multiple,
-                }),
-            );
-        }
     }
 }
 
@@ -257,15 +324,29 @@ impl Open<'_> {
             checker: Checker::new(admitted.broker),
             waiting: VecDeque::new(),
             sent: VecDeque::new(),
+            refused: Vec::new(),
+            quota_wait: None,
+            may_come_back: false,
+            batch_max: usize::MAX,
             call,
         }))
     }
 
     /// The number of messages in the next batch; 0 while the broker does not take it.
     fn next_batch(&self, shared: &Shared) -> usize {
+        let is_held_back = self.may_come_back || self.quota_wait.is_some();
+        if is_held_back && !self.sent.is_empty()
+            || self
+                .quota_wait
+                .as_ref()
+                .is_some_and(|wait| !wait.may_retry())
+        {
+            return 0;
+        }
         let limits = &shared.gateway.limits;
         let (mut count, mut bytes) = (0, 0);
-        for (_, content, _) in self.waiting.iter().take(limits.batch_messages_max) {
+        let most = limits.batch_messages_max.min(self.batch_max);
+        for Pending { content, .. } in self.waiting.iter().take(most) {
             let body_bytes = content.body.len();
             let stored = body_bytes + (content.bytes - body_bytes) * GROWTH_MAX;
             if count > 0 && bytes + stored > limits.batch_bytes_max {
@@ -281,5 +362,61 @@ impl Open<'_> {
             true => count,
             false => 0,
         }
+    }
+
+    async fn send(
+        &mut self,
+        shared: &Shared,
+        count: usize,
+        rules: RunOptions,
+    ) -> Result<(), Exception> {
+        let (namespace, broker) = (shared.topology.namespace(), &self.checker.broker);
+        self.may_come_back = rules.stops_at_quota && broker.byte_quota(namespace).is_some();
+        let has_options = broker.has_message_options();
+        let (mut items, mut options) = (Vec::with_capacity(count), Vec::with_capacity(count));
+        for mut message in self.waiting.drain(..count) {
+            let Item { item, routing } = match message.item.take() {
+                Some(item) => item,
+                None => Box::pin(self.checker.item(shared, &message.content)).await?,
+            };
+            items.push(item);
+            options.push(match has_options {
+                true => RunOptions { routing, ..rules },
+                false => RunOptions {
+                    routing,
+                    ..RunOptions::NONE
+                },
+            });
+            message.backlog = None;
+            self.sent.push_back(message);
+        }
+        if let Some(client) = &shared.connection.client {
+            client.sends(namespace, &items);
+        }
+        let first = self.publisher.next_sequence();
+        // A publisher that refuses the batch says why in its last event.
+        (self.publisher)
+            .send_with(first, items, options, &Trace::default(), None)
+            .await;
+        Ok(())
+    }
+
+    /// After a batch is decided, lets what the quota has refused wait, or ends the wait.
+    fn plan_retry(&mut self) {
+        if self.refused.is_empty() {
+            (self.quota_wait, self.batch_max) = (None, self.batch_max.saturating_mul(2));
+        } else if let Some(wait) = self.quota_wait.as_mut().filter(|_| self.sent.is_empty()) {
+            wait.note_refusal(&self.checker.broker);
+            self.batch_max = 1;
+            let later = mem::replace(&mut self.waiting, mem::take(&mut self.refused).into());
+            self.waiting.extend(later);
+            // Other namespaces need the node's budget for publishes.
+            (self.waiting.iter_mut()).for_each(|message| message.content.share = None);
+        }
+    }
+
+    fn first_undecided(&self) -> Option<u64> {
+        let first = self.refused.first().or(self.sent.front());
+        first.or(self.waiting.front()).map(|message| message.number)
     }
 }

@@ -3,12 +3,14 @@
 use std::mem;
 
 use ticketrail_broker::{AuthorizedBroker, MessageLimits, Share, Trace, Transacted};
+use ticketrail_core::command::RunOptions;
 use ticketrail_core::limits::{PUBLISH_MESSAGES_MAX, TRANSACTION_SETTLEMENTS_MAX};
 use ticketrail_core::{Rejection, SettleStatus};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
-use super::content::{Checker, Content};
+use super::content::{Checker, Content, Item};
+use super::quota::allowance;
 use crate::consuming::{Consuming, Unsettled, Verdict};
 use crate::exception::{Code, Exception, patiently};
 use crate::limits::{REQUEST_OVERHEAD_BYTES, TRANSACTIONS_BYTES_MAX};
@@ -24,7 +26,7 @@ pub(crate) struct Transaction<'a> {
 }
 
 struct Uncommitted {
-    item: v1::PublishItem,
+    item: Item,
     content: Box<Content>,
     _share: Share,
 }
@@ -95,16 +97,31 @@ impl<'a> Transaction<'a> {
                 "a transaction may settle {TRANSACTION_SETTLEMENTS_MAX} deliveries"
             )));
         }
-        let mut unroutable = Vec::new();
+        let (mut unroutable, mut rules) = (Vec::new(), RunOptions::NONE);
+        let has_options = broker.has_message_options();
+        if has_options {
+            let holds_deliveries = !self.settlements.is_empty() || consuming.ledger.count() > 0;
+            rules.allowance = allowance(shared, holds_deliveries, true);
+        }
         // In AMQP, neither a message that reaches no queue nor the ack for a deleted queue fails a transaction. It is repeated without them.
         while !messages.is_empty() || !settlements.is_empty() {
-            let transacted = transact(shared, broker, &settlements, &messages).await;
+            let transacted = transact(shared, broker, &settlements, &messages, &rules).await;
             let transacted =
                 transacted.inspect_err(|problem| calls.transactions.count(Err(problem)))?;
             let (items, leases) = (
                 &transacted.published.refused,
                 &transacted.refused_settlements,
             );
+            let is_full = |why: &Rejection| matches!(why, Rejection::QueueFull { .. });
+            if has_options
+                && !rules.skips_full_queues
+                && items.iter().any(|item| is_full(&item.rejection))
+            {
+                calls.full_queues.count(namespace, items);
+                // As in RabbitMQ, the other queues get the messages, and the channel then closes.
+                rules.skips_full_queues = true;
+                continue;
+            }
             let is_mendable = transacted.is_refused()
                 && items
                     .iter()
@@ -114,7 +131,9 @@ impl<'a> Transaction<'a> {
                     .all(|lease| lease.status == SettleStatus::NotFound);
             if !is_mendable {
                 calls.transactions.count(Ok(&transacted));
-                calls.full_queues.count(namespace, items);
+                if !rules.skips_full_queues {
+                    calls.full_queues.count(namespace, items);
+                }
                 match broker.transaction_refusal(namespace, &transacted) {
                     Some(problem) => return Err(problem.into()),
                     None => break,
@@ -128,6 +147,10 @@ impl<'a> Transaction<'a> {
         }
         for (delivery, _) in self.settlements.drain(..) {
             consuming.forget(&delivery);
+        }
+        if rules.skips_full_queues {
+            let text = "partial tx completion: a full queue has refused its copy of a message, and all else is committed";
+            return Err(Exception::new(Code::PreconditionFailed, text));
         }
         Ok(())
     }
@@ -143,6 +166,7 @@ async fn transact(
     broker: &AuthorizedBroker,
     settlements: &[v1::SettleItem],
     messages: &[Uncommitted],
+    rules: &RunOptions,
 ) -> Result<Transacted, Problem> {
     let (namespace, trace) = (shared.topology.namespace(), Trace::default());
     let limits = MessageLimits {
@@ -151,7 +175,7 @@ async fn transact(
     };
     let items: Vec<_> = messages
         .iter()
-        .map(|message| message.item.clone())
+        .map(|message| message.item.item.clone())
         .collect();
     if let Some(client) = shared
         .connection
@@ -161,7 +185,13 @@ async fn transact(
     {
         client.sends(namespace, &items);
     }
-    let items = limits.messages(items, &trace);
+    let items = limits
+        .messages(items, &trace)
+        .zip(messages)
+        .map(|(new, message)| {
+            let routing = message.item.routing.clone();
+            Ok(new?.with_options(RunOptions { routing, ..*rules }))
+        });
     let transaction =
         ticketrail_broker::Transaction::new(broker, namespace, "", settlements, items, &limits)
             .await?;

@@ -1,17 +1,19 @@
 //! What the channels of a connection share. They all run in the connection's task, so no lock here is ever contended.
 
+mod gauge;
 mod host;
 mod login;
 mod output;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use ticketrail_broker::{Budget, CallKind};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Admitted, Call, Gateway};
 
+pub(crate) use self::gauge::{Counted, Gauge, Neighbours, QuotaWaits};
 pub(crate) use self::host::ChannelHost;
 pub(crate) use self::login::{Login, MECHANISMS};
 pub(crate) use self::output::Output;
@@ -26,12 +28,13 @@ pub(crate) struct Shared {
     pub(crate) capabilities: Capabilities,
     pub(crate) topology: Topology,
     pub(crate) output: Output,
-    /// The node's memory for uncommitted transactions.
+    /// The node's memory for uncommitted transactions, and for messages that were read past while they wait for a quota.
     pub(crate) transactions: Budget,
     /// The bytes of requests that were read, and not passed to the broker yet.
     pub(crate) backlog: Gauge,
     /// The deliveries that the client has not settled.
     pub(crate) unsettled: Gauge,
+    pub(crate) quota_waits: QuotaWaits,
     pub(crate) dismissed: AtomicBool,
 }
 
@@ -64,6 +67,11 @@ impl Shared {
         self.dismissed.load(Ordering::Relaxed) || self.gateway.stopping.is_refusing()
     }
 
+    /// Whether a channel waits for the quota while another one holds deliveries.
+    pub(crate) fn has_acks_behind_quota(&self) -> bool {
+        self.quota_waits.is_any() && self.unsettled.get() > self.quota_waits.deliveries.get()
+    }
+
     /// Counts a call as open until it is dropped.
     pub(crate) fn begin_call(&self, method: &str) -> OpenCall {
         let mut call = self.gateway.calls.begin(&metric_name(method));
@@ -80,34 +88,4 @@ pub(crate) fn count_failure(call: &mut OpenCall, exception: &Exception) {
 /// The name of a method in metrics and in the list of clients.
 pub(crate) fn metric_name(method: &str) -> String {
     format!("amqp/{method}")
-}
-
-/// A sum over all channels.
-#[derive(Default)]
-pub(crate) struct Gauge(AtomicUsize);
-
-/// An amount that counts in a [`Gauge`] until it is dropped.
-pub(crate) struct Counted<'a> {
-    gauge: &'a Gauge,
-    amount: usize,
-}
-
-impl Gauge {
-    pub(crate) fn get(&self) -> usize {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn add(&self, amount: usize) -> Counted<'_> {
-        self.0.fetch_add(amount, Ordering::Relaxed);
-        Counted {
-            gauge: self,
-            amount,
-        }
-    }
-}
-
-impl Drop for Counted<'_> {
-    fn drop(&mut self) {
-        self.gauge.0.fetch_sub(self.amount, Ordering::Relaxed);
-    }
 }

@@ -14,19 +14,13 @@ use crate::wire::method::{ExchangeDeclare, ExchangeDelete};
 
 const EXCHANGE: &str = "exchange";
 
-/// What a publisher must know of an exchange.
-pub(crate) struct ExchangeInfo {
-    /// Whether the header `x-delay` delays a message.
-    pub(crate) is_delayed: bool,
-}
-
 impl Topology {
-    /// Finds the exchange of a publish. Asks the leader only if this node does not know it.
-    pub(crate) async fn exchange(
+    /// Checks that the exchange of a publish exists and is not internal. Asks the leader only if this node does not know it.
+    pub(crate) async fn check_exchange(
         &self,
         broker: &AuthorizedBroker,
         name: &str,
-    ) -> Result<ExchangeInfo, Exception> {
+    ) -> Result<(), Exception> {
         let found = match broker.known_exchange(Name::new(&self.namespace, name, EXCHANGE)?) {
             Ok(found) => found,
             Err(_) => Box::pin(self.existing_exchange(broker, name, Right::Publish)).await?,
@@ -38,9 +32,7 @@ impl Topology {
             );
             return Err(Exception::new(Code::AccessRefused, text));
         }
-        Ok(ExchangeInfo {
-            is_delayed: Exchange::is_delayed(&found.labels),
-        })
+        Ok(())
     }
 
     pub(super) async fn declare_exchange(

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use ticketrail_core::command::{DeleteBinding, DeleteExchange, DeleteQueue};
+use ticketrail_core::command::{DELAY_QUEUE_PREFIX, DeleteBinding, DeleteExchange, DeleteQueue};
 use ticketrail_core::{Command, Destination, join_group, split_group};
 use ticketrail_proto::error::{Problem, Problems, Reason};
 
@@ -15,7 +15,7 @@ use super::planned_change::PlannedChange;
 use super::schedules::{delete_schedules, schedule_at};
 
 /// Plans the deletion of all known but undeclared schedules, bindings, exchanges, groups and queues, empty or not. No declared resource may
-/// refer to one of them. Exclusive queues are kept, along with their bindings from exchanges that are kept.
+/// refer to one of them. Exclusive queues are kept, along with their bindings from exchanges that are kept. So are those exchanges' delay queues.
 ///
 /// # Errors
 /// Alternate exchanges form a cycle.
@@ -64,7 +64,12 @@ pub(super) fn delete_others(
         }
     }
     for (name, there) in known.groups.iter().chain(&known.queues) {
-        if there.exclusive || stay.queues.contains(name.as_str()) || stay.groups.contains(name) {
+        let delays_for = name.strip_prefix(DELAY_QUEUE_PREFIX);
+        if delays_for.is_some_and(|exchange| stay.exchanges.contains(exchange))
+            || there.exclusive
+            || stay.queues.contains(name.as_str())
+            || stay.groups.contains(name)
+        {
             continue;
         }
         let command = Command::DeleteQueue(DeleteQueue {
