@@ -91,6 +91,7 @@ func (s *session) call(ctx context.Context, delivery *Delivery, finish func(outc
 	if value != nil && end.kind == ack && delivery.KeepsResult() {
 		if end.result, err = encodeResult(value); err != nil {
 			s.worker.cluster.logNotStored("result", delivery, err)
+			end.dropped = whyDropped(err)
 		}
 	}
 }

@@ -50,6 +50,8 @@ type outcome struct {
 	// The output of an ack, and that of a nack or a reject.
 	result    *pb.JobResult
 	traceback string
+	// Why an ack has no result, although its handler returned one.
+	dropped string
 }
 
 // outcomeOf reads what a handler returned.

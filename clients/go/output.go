@@ -18,7 +18,8 @@ import (
 // acknowledgement if the queue has KeepResults, and is ignored otherwise. A []byte or a string is stored as it is, nil not at all, and any
 // other value as JSON.
 //
-// A result that cannot be encoded, is over 1 MiB or exceeds the namespace's quota is logged, and the message is acknowledged without it.
+// A result that cannot be encoded, is over 1 MiB or exceeds the namespace's quota is logged, and the message is acknowledged without it. Its
+// [Status] then has the reason in ResultDropped.
 type ResultHandler func(ctx context.Context, delivery *Delivery) (any, error)
 
 // WithTraceback adds a text such as a stack to the error of a handler, or to the reason of a Nack or Reject. If the queue has KeepResults,
@@ -99,7 +100,7 @@ func tracebackOf(reason error) string {
 
 // hasOutput says whether the settlement of this delivery needs SettleWithOutput.
 func (o outcome) hasOutput(delivery *Delivery) bool {
-	return delivery.KeepsResult() && (o.result != nil || o.traceback != "")
+	return delivery.KeepsResult() && (o.result != nil || o.traceback != "" || o.dropped != "")
 }
 
 // settleAlone settles one delivery in a call of its own. An output that the cluster refuses is logged and left out, unless that is the
@@ -108,7 +109,9 @@ func (c *Cluster) settleAlone(ctx context.Context, delivery *Delivery, receipt [
 	item := end.item(receipt)
 	if end.hasOutput(delivery) {
 		request, what := &pb.SettleWithOutputRequest{Item: item, Output: &pb.SettleWithOutputRequest_Result{Result: end.result}}, "result"
-		if end.result == nil {
+		if end.dropped != "" {
+			request.Output = &pb.SettleWithOutputRequest_ResultDropped{ResultDropped: end.dropped}
+		} else if end.result == nil {
 			request.Output, what = &pb.SettleWithOutputRequest_Traceback{Traceback: end.traceback}, "traceback"
 		}
 		answer, err := c.statuses.SettleWithOutput(ctx, request)
@@ -117,13 +120,32 @@ func (c *Cluster) settleAlone(ctx context.Context, delivery *Delivery, receipt [
 			end.result != nil && !delivery.isInWorker {
 			return answer.GetOutcome(), answer.GetFate(), err
 		}
-		c.logNotStored(what, delivery, err)
+		// A cluster before release 0.5.0 also refuses the reason for a dropped result, which is logged already.
+		if end.dropped == "" {
+			c.logNotStored(what, delivery, err)
+		}
+		if end.result != nil {
+			end.result, end.dropped = nil, whyDropped(err)
+			return c.settleAlone(ctx, delivery, receipt, end)
+		}
 	}
 	answer, err := c.consumer.Settle(ctx, &pb.SettleRequest{Items: []*pb.SettleItem{item}})
 	if err != nil {
 		return 0, nil, err
 	}
 	return answer.Results[0].Outcome, answer.Fates[0], nil
+}
+
+// whyDropped is what the status says about a result that was not stored. The node's own sentences say that the message is not settled.
+func whyDropped(err error) string {
+	var refusal *Error
+	if errors.As(err, &refusal) && refusal.Reason == "QUEUE_FULL" {
+		return "it does not fit into the namespace's quota of bytes"
+	}
+	if refusal != nil && refusal.Reason == "OVERLOADED" {
+		return "it exceeds 16 KiB, and the cluster is overloaded or short of space"
+	}
+	return strings.ToValidUTF8(oneLine(fmt.Sprint(err)), "")
 }
 
 // A cluster that is short of memory or disk space refuses large results. That may end only when the queues are emptied, so an ack does not

@@ -22,7 +22,11 @@ type troubledNode struct {
 
 var errOverloaded = &Error{Code: codes.ResourceExhausted, Reason: "OVERLOADED"}
 
-func (troubledNode) SettleWithOutput(context.Context, *pb.SettleWithOutputRequest, ...grpc.CallOption) (*pb.SettleWithOutputResponse, error) {
+func (troubledNode) SettleWithOutput(_ context.Context, request *pb.SettleWithOutputRequest, _ ...grpc.CallOption) (*pb.SettleWithOutputResponse, error) {
+	if request.GetResultDropped() != "" {
+		// As a node of release 0.4.0 does.
+		return nil, &Error{Code: codes.InvalidArgument, Reason: "INVALID_FIELD"}
+	}
 	return nil, errOverloaded
 }
 

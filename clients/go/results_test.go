@@ -95,6 +95,9 @@ func TestAWorkerStoresWhatItCanAndAcknowledgesAll(t *testing.T) {
 		if [2]string{done.Text(), done.ContentType} != stored[name] {
 			t.Errorf("%s: got %.20q as %q; the log has %q", name, done.Text(), done.ContentType, f.log.all())
 		}
+		if isDropped := name == "channel" || name == "panic" || name == "large"; isDropped != (done.ResultDropped != "") {
+			t.Errorf("%s: dropped because of %q", name, done.ResultDropped)
+		}
 	}
 	f.is(ticketrail.StatusGone)(f.Wait(f.ctx, "mails", f.job("mails", "channel")))
 	f.equal(f.log.count("is settled without its result"), 3)
@@ -111,7 +114,8 @@ func TestAResultOverTheQuotaIsLeftOut(t *testing.T) {
 	f.fails(delivery.AckWithResult(f.ctx, large), ticketrail.ErrQueueFull, "")
 	f.ok(delivery.Nack(f.ctx, ticketrail.WithTraceback(errors.New("no ink"), string(large))))
 	f.start(f.Cluster, ticketrail.Consumer{Queue: "reports", ResultHandler: func(context.Context, *ticketrail.Delivery) (any, error) { return large, nil }})
-	f.equal(f.is(ticketrail.StatusDone)(f.Wait(f.ctx, "reports", job)).Text(), "")
+	done := f.is(ticketrail.StatusDone)(f.Wait(f.ctx, "reports", job))
+	f.equal([]any{done.Text(), strings.Contains(done.ResultDropped, "quota")}, []any{"", true})
 	f.equal([]int{f.log.count("without its traceback"), f.log.count("without its result")}, []int{1, 1})
 }
 

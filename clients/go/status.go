@@ -80,6 +80,8 @@ type Status struct {
 	// Result is what its acknowledgement carried, and ContentType the media type of that. See also Text and JSON.
 	Result      []byte
 	ContentType string
+	// ResultDropped says why the handler's result was not stored, such as its size. The message is done nevertheless.
+	ResultDropped string
 
 	proto *pb.MessageStatus
 }
@@ -94,6 +96,9 @@ func (s Status) Text() string { return string(s.Result) }
 
 // JSON decodes the result as json.Unmarshal does. It fails if there is none.
 func (s Status) JSON(value any) error {
+	if s.ResultDropped != "" {
+		return fmt.Errorf("%v, but its result was dropped: %s", s, s.ResultDropped)
+	}
 	if s.proto.GetResult() == nil {
 		return fmt.Errorf("%v, and has no result", s)
 	}
@@ -167,7 +172,7 @@ func statusOf(sent *pb.MessageStatus) Status {
 		MessageID: sent.MessageId, Queue: sent.Queue, DeliveryCount: int(sent.DeliveryCount), Until: timeOf(sent.Until), EndedAt: timeOf(sent.EndedAt),
 		Worker: sent.ConsumerName, CancelRequested: sent.CancelRequested, Progress: progressOf(sent.Progress),
 		Failure: sent.Failures.GetReason(), Traceback: sent.Traceback, Result: sent.Result.GetBody(), ContentType: sent.Result.GetContentType(),
-		proto: sent,
+		ResultDropped: sent.ResultDropped, proto: sent,
 	}
 }
 

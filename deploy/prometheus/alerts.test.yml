@@ -262,7 +262,7 @@ tests:
           - exp_labels: {severity: warning, job: ticketrail, namespace: default, schedule: nightly, reason: target_missing}
             exp_annotations:
               summary: >-
-                Schedule nightly could not publish (target_missing), and skipped the occurrence: repair its target, then
+                Schedule nightly could not publish (target_missing), and skipped the occurrence: repair its target or worker, then
                 publish the message with `ticketrail schedule run`
       - {eval_time: 22m, alertname: TicketrailScheduleFails}
 

@@ -278,7 +278,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: >-
-            Schedule {{ $labels.schedule }} could not publish ({{ $labels.reason }}), and skipped the occurrence: repair its target, then
+            Schedule {{ $labels.schedule }} could not publish ({{ $labels.reason }}), and skipped the occurrence: repair its target or worker, then
             publish the message with `ticketrail schedule run`
 
       - alert: TicketrailOldMessages

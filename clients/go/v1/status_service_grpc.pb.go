@@ -19,8 +19,9 @@ const _ = grpc.SupportPackageIsVersion7
 type StatusServiceClient interface {
 	// Returns the status of a message. The read is linearizable, on any node.
 	//
-	// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
-	// duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+	// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message needs no
+	// permission, nor does one whose duplicate had the same body, headers and ordering key. Everybody else gets NOT_ALLOWED, whether
+	// the message exists or not.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
 	GetMessageStatus(ctx context.Context, in *GetMessageStatusRequest, opts ...grpc.CallOption) (*GetMessageStatusResponse, error)
@@ -29,7 +30,7 @@ type StatusServiceClient interface {
 	// is. Safe to repeat.
 	//
 	// It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
-	// published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+	// published the message or such a duplicate needs only to be allowed to publish somewhere in the namespace.
 	//
 	// Errors: as GetMessageStatus.
 	CancelMessage(ctx context.Context, in *CancelMessageRequest, opts ...grpc.CallOption) (*CancelMessageResponse, error)
@@ -42,7 +43,7 @@ type StatusServiceClient interface {
 	ReportProgress(ctx context.Context, in *ReportProgressRequest, opts ...grpc.CallOption) (*ReportProgressResponse, error)
 	// Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
 	//
-	// After these errors the delivery is not settled. Settle it without the output then:
+	// After these errors the delivery is not settled. Settle it with `result_dropped` in place of a result then, or else without an output:
 	//
 	// * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
 	// * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.
@@ -100,8 +101,9 @@ func (c *statusServiceClient) SettleWithOutput(ctx context.Context, in *SettleWi
 type StatusServiceServer interface {
 	// Returns the status of a message. The read is linearizable, on any node.
 	//
-	// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
-	// duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+	// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message needs no
+	// permission, nor does one whose duplicate had the same body, headers and ordering key. Everybody else gets NOT_ALLOWED, whether
+	// the message exists or not.
 	//
 	// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
 	GetMessageStatus(context.Context, *GetMessageStatusRequest) (*GetMessageStatusResponse, error)
@@ -110,7 +112,7 @@ type StatusServiceServer interface {
 	// is. Safe to repeat.
 	//
 	// It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
-	// published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+	// published the message or such a duplicate needs only to be allowed to publish somewhere in the namespace.
 	//
 	// Errors: as GetMessageStatus.
 	CancelMessage(context.Context, *CancelMessageRequest) (*CancelMessageResponse, error)
@@ -123,7 +125,7 @@ type StatusServiceServer interface {
 	ReportProgress(context.Context, *ReportProgressRequest) (*ReportProgressResponse, error)
 	// Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
 	//
-	// After these errors the delivery is not settled. Settle it without the output then:
+	// After these errors the delivery is not settled. Settle it with `result_dropped` in place of a result then, or else without an output:
 	//
 	// * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
 	// * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.

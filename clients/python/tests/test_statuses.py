@@ -93,6 +93,8 @@ def test_a_worker_stores_what_it_can_and_acknowledges_all(cluster, kept, queue, 
         assert cluster.wait_for(queue, plain).kind == "gone"
     assert {status.kind for status in found} == {"done"}
     assert [status.result for status in found] == [{"francs": "4.10"}, "text", b"raw", 0, False, None, None, None]
+    assert [bool(status.result_dropped) for status in found] == [False] * 6 + [True] * 2
+    assert "type object" in found[6].result_dropped and "at most 1 MiB" in found[7].result_dropped
     unknown, large = lines(caplog)
     assert f"the result of message {ids[6]} of `{kept}` is not stored" in unknown and "type object" in unknown
     assert "at most 1 MiB" in large
@@ -106,6 +108,7 @@ def test_a_result_over_the_quota_is_logged(cluster, endpoints, new_name, caplog)
         id = own.publish("reports", "7").message_id
         with own.work("reports", lambda _: bytes(10_000)):
             assert (own.wait_for("reports", id).kind, own.status("reports", id).result) == ("done", None)
+        assert "quota" in own.status("reports", id).result_dropped
     assert len(lines(caplog)) == len(lines(caplog, "is not stored")) == 1
 
 
@@ -217,7 +220,8 @@ def test_a_large_result_waits_for_a_slow_line_but_not_for_a_shortage(cluster, ke
     call, is_slow = Line.call, code is grpc.StatusCode.DEADLINE_EXCEEDED
 
     def refusing(line, request, response, end, *more):
-        if isinstance(request, SettleWithOutputRequest) and not (is_slow and end > time.monotonic() + 60):
+        is_result = isinstance(request, SettleWithOutputRequest) and request.HasField("result")
+        if is_result and not (is_slow and end > time.monotonic() + 60):
             raise ticketrail.Unavailable("no", code, () if is_slow else [("ticketrail-reason", "OVERLOADED")])
         return call(line, request, response, end, *more)
 
@@ -226,6 +230,7 @@ def test_a_large_result_waits_for_a_slow_line_but_not_for_a_shortage(cluster, ke
     with cluster.work(kept, lambda message: large):
         status = cluster.wait_for(kept, id)
     assert (status.kind, status.result) == ("done", large if is_slow else None)
+    assert bool(status.result_dropped) != is_slow
 
 
 def test_asyncio_has_the_same(endpoints, kept):

@@ -30,6 +30,7 @@ impl Right {
             Self::Pause => "pause",
             Self::Backup => "backup",
             Self::Audit => "audit",
+            Self::Impersonate => "impersonate",
         }
     }
 
@@ -42,7 +43,10 @@ impl Right {
     /// Whether this right applies to the whole cluster, and therefore takes no name pattern.
     #[must_use]
     pub const fn is_cluster_wide(self) -> bool {
-        matches!(self, Self::Admin | Self::Backup | Self::Audit)
+        matches!(
+            self,
+            Self::Admin | Self::Backup | Self::Audit | Self::Impersonate
+        )
     }
 
     /// Whether this right can be restricted to particular consumer groups.

@@ -66,6 +66,7 @@ impl Client {
     /// let id = client.publish_to("reports", "shop 7").await?.message_id;
     /// let status = client.wait_for_message("reports", id, Duration::from_secs(600)).await?;
     /// match status.kind() {
+    ///     MessageStatusKind::Done if !status.result_dropped.is_empty() => println!("dropped: {}", status.result_dropped),
     ///     MessageStatusKind::Done => println!("{:?}", status.result),
     ///     _ => println!("not done: {:?}", status.kind()),
     /// }

@@ -18,6 +18,8 @@ import { statusLink } from "./status.js";
  * @property {Record<string, any>} settings @property {string} when its expression and zone, or its interval
  * @property {string[]} next_times @property {Outcome[]} history @property {number} published @property {number} skipped
  * @property {string | null} problem why it cannot publish, and the remedy
+ * @property {{message_id: number | string, queue: string | null} | null} failing_message the message that blocks it
+ * @property {string[]} warnings what its settings probably do not mean
  */
 
 const LOOK_EVERY_MS = 1_000;
@@ -62,7 +64,10 @@ export function schedulePage(namespace, name) {
     shown = schedule;
     refill(refusal);
     refill(state, stateMark(schedule), " ", h("b", {}, named(schedule.when)), ", to ", target(schedule));
-    refill(problem, schedule.problem && h("p", { class: "verdict failed" }, `It cannot publish: ${schedule.problem}.`));
+    const failing = schedule.failing_message;
+    const link = failing?.queue && h("a", { href: statusLink(schedule.namespace, failing.queue, failing.message_id) }, "See the message");
+    refill(problem, schedule.problem && h("p", { class: "verdict failed" }, `It cannot publish: ${schedule.problem}. `, link),
+      schedule.warnings.map((warning) => h("p", { class: "verdict" }, `Warning: ${warning}.`)));
     refill(counts, [["published", count(schedule.published)], ["skipped", count(schedule.skipped)], ["created", clock(schedule.created_at)]]
       .map(([words, value]) => h("div", {}, h("dt", {}, words), h("dd", {}, value))));
     refill(times, nextTimes(schedule));

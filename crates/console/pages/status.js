@@ -113,7 +113,8 @@ function explanation(namespace, status) {
     case "in_flight": return [`Attempt ${status.delivery_count} is running on `, worker, `. Its lease ends at ${until}.`,
       status.cancel_requested && h("b", {}, " It was cancelled, and is deleted unless its worker acknowledges it.")];
     case "retrying": return `It is retried at ${until}.`;
-    case "done": return `It was acknowledged at ${ended}${status.result ? "" : ", without a result"}.`;
+    case "done": return status.result_dropped ? [`It was acknowledged at ${ended}, but `, h("b", {}, "its result was dropped"), ": ", named(status.result_dropped)]
+      : `It was acknowledged at ${ended}${status.result ? "" : ", without a result"}.`;
     case "dead": return `It was given up${status.ended_at ? ` at ${ended}` : ""}: ${death(status.reason)}.`;
     case "cancelled": return `It was cancelled, deleted or purged at ${ended}.`;
     case "gone": return ["The queue does not have it, and does not remember how it ended. A queue remembers that for as long as its setting ", h("code", {}, "keep_results"), " says. ",

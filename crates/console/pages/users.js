@@ -83,7 +83,7 @@ function secretWords({ id, kind, certificate_name: certificate, access_key_id: k
 /** `publish orders* in shop`. @param {Permission} permission */
 export function permissionWords({ right, namespace, name, group }) {
   const code = (/** @type {string} */ text) => h("code", {}, named(text));
-  return [h("b", {}, right), !["admin", "audit", "backup"].includes(right) && [name !== "" && [" ", code(name)], " in ", code(namespace), group && [", group ", code(group)]]];
+  return [h("b", {}, right), !["admin", "audit", "backup", "impersonate"].includes(right) && [name !== "" && [" ", code(name)], " in ", code(namespace), group && [", group ", code(group)]]];
 }
 
 /** @param {Counted} one */

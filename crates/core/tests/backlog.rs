@@ -677,7 +677,11 @@ fn kept_results(what: &str, n: u64, with_ids: bool, bound: f64) {
                     ranges: vec![settle(&grant, k, 1, SettleKind::Ack)],
                     reasons: Vec::new(),
                 };
-                Command::SettleWithOutput(SettleWithOutput { settle, bytes: 100 })
+                Command::SettleWithOutput(SettleWithOutput {
+                    settle,
+                    bytes: 100,
+                    result_dropped: false,
+                })
             };
             bench.apply((0..grant.count).map(ack).collect());
         });

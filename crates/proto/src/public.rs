@@ -209,6 +209,7 @@ pub fn right(right: core::Right) -> v1::Right {
         core::Right::Pause => v1::Right::Pause,
         core::Right::Backup => v1::Right::Backup,
         core::Right::Audit => v1::Right::Audit,
+        core::Right::Impersonate => v1::Right::Impersonate,
     }
 }
 
@@ -404,5 +405,6 @@ pub fn skip_reason(reason: core::SkipReason) -> v1::SkipReason {
         core::SkipReason::QueueFull => v1::SkipReason::QueueFull,
         core::SkipReason::QuotaFull => v1::SkipReason::QuotaFull,
         core::SkipReason::Refused => v1::SkipReason::Refused,
+        core::SkipReason::PreviousFailing => v1::SkipReason::PreviousFailing,
     }
 }

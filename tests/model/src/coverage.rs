@@ -129,7 +129,7 @@ names! {
 
 names! {
     SKIP_REASONS, skip_name, SkipReason:
-    Missed, Paused, Overlap, TargetMissing, Unroutable, QueueFull, QuotaFull, Refused
+    Missed, Paused, Overlap, TargetMissing, Unroutable, QueueFull, QuotaFull, Refused, PreviousFailing
 }
 
 names! {
@@ -409,6 +409,7 @@ const STATUS_PLACES: &[&str] = &[
     "schedule begins anew",
     "schedule run by hand",
     "second publisher recorded",
+    "second publisher with other content",
     "status continued by a correction",
     "traceback moved with its message",
     "traceback replaced",

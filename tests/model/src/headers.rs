@@ -26,4 +26,8 @@ impl MessageHeaders for DrawnHeaders {
         }
         headers
     }
+
+    fn content(&self, place: u32, item: u32) -> u64 {
+        u64::from(place ^ item) % 2
+    }
 }

@@ -85,7 +85,7 @@ impl Model {
             });
         }
         if let Some(mut room) = self.room(&c.namespace, None) {
-            room.take(c.bytes.into(), (true, true))?;
+            room.take((c.bytes.into(), 0), (true, true))?;
         }
         let stream = self.stream_mut(id);
         let offset = stream.partition(c.partition).end;

@@ -268,7 +268,8 @@ impl Model {
         answer.1.sort_by_key(|refused| refused.item);
         for (k, queue) in trial.left_out {
             let hash = stored[k].deduplication_id.expect("it was left out for one");
-            self.record_duplicate(queue, hash, c.publisher);
+            let item = k as u32;
+            self.record_duplicate(queue, hash, c.publisher, BodyRef { position, item });
         }
         answer
     }

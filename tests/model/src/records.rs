@@ -1,11 +1,13 @@
 //! Status records: what a work queue remembers about each of its offsets, and for how long.
 
 use ticketrail_core::limits::{self, DELETED_PER_COMMAND_MAX};
+use ticketrail_core::version::OWN_DUPLICATES;
 use ticketrail_core::{
-    DeathReason, DeduplicationHash, Departure, Exit, Failures, MessageId, MovedTo, Offset, Outcome,
-    Output, Progress, QueueId, UserId, WallTime,
+    BodyRef, DeathReason, DeduplicationHash, Departure, Exit, Failures, MessageHeaders, MessageId,
+    MovedTo, Offset, Outcome, Output, Progress, QueueId, UserId, WallTime,
 };
 
+use super::headers::DrawnHeaders;
 use super::state::{Message, Model, Queue};
 
 /// What a work queue remembers about the message at one offset.
@@ -17,6 +19,8 @@ pub struct Record {
     pub publishers: Vec<UserId>,
     /// The deduplication id with which it was published.
     pub deduplication_id: Option<DeduplicationHash>,
+    /// The digest of its content, from version 5 on.
+    pub content: Option<u64>,
     /// The retention that it brought from another queue.
     pub keep_ms: u64,
     /// The last progress.
@@ -91,15 +95,25 @@ impl Model {
         publisher: UserId,
         deduplication_id: Option<DeduplicationHash>,
     ) {
+        let has_contents = self.version >= OWN_DUPLICATES;
         let queue = self.queue_mut(id);
         if queue.settings.keep_results_ms.is_some() {
+            let content = content_of(queue.message_mut(offset).body);
             let record = queue.record_mut(offset);
+            record.content = has_contents.then_some(content);
             (record.publishers, record.deduplication_id) = (vec![publisher], deduplication_id);
         }
     }
 
     /// A queue has left out a message for its deduplication id.
-    pub(super) fn record_duplicate(&mut self, id: QueueId, hash: DeduplicationHash, user: UserId) {
+    pub(super) fn record_duplicate(
+        &mut self,
+        id: QueueId,
+        hash: DeduplicationHash,
+        user: UserId,
+        body: BodyRef,
+    ) {
+        let takes_any = self.version < OWN_DUPLICATES;
         let queue = self.queue_mut(id);
         let keeps_results = queue.settings.keep_results_ms.is_some();
         let newest = queue.newest_with(hash).filter(|_| keeps_results);
@@ -107,6 +121,9 @@ impl Model {
             && !record.publishers.contains(&user)
             && record.publishers.len() <= limits::OTHER_PUBLISHERS_MAX
         {
+            if !takes_any && record.content != Some(content_of(body)) {
+                return self.reached("second publisher with other content");
+            }
             record.publishers.push(user);
             self.reached("second publisher recorded");
         }
@@ -244,4 +261,8 @@ impl Model {
         let (messages, bindings) = (0, 0);
         Some(Outcome::PartlyDeleted { messages, bindings })
     }
+}
+
+fn content_of(body: BodyRef) -> u64 {
+    DrawnHeaders.content(body.position.place, body.item)
 }

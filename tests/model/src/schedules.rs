@@ -4,6 +4,7 @@ use ticketrail_core::command::{
     AdvanceSchedule, CreateSchedule, DeleteSchedule, PauseSchedule, Publish, RunSchedule,
     ScheduleStep, UpdateSchedule,
 };
+use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{
     MessageId, MovedTo, OccurrenceOutcome, Occurrences, Outcome, Position, Recurrence, Rejection,
     ScheduleName, ScheduleRow, ScheduleSettings, SkipReason, limits,
@@ -115,9 +116,12 @@ impl Model {
                 .and_then(|q| q.message(at.offset));
             row.settings.skip_overlapping && message.is_some_and(|m| !m.is_parked())
         });
+        let fails =
+            self.version >= RELEASE_0_5_0 && row.previous.iter().any(|at| self.is_stuck(*at));
         let published = match &c.step {
             ScheduleStep::Skip { paused: true, .. } => Err(SkipReason::Paused),
             ScheduleStep::Skip { .. } => Err(SkipReason::Missed),
+            ScheduleStep::Publish(_) if overlaps && fails => Err(SkipReason::PreviousFailing),
             ScheduleStep::Publish(_) if overlaps => Err(SkipReason::Overlap),
             ScheduleStep::Publish(publish) => stored(&self.publish_checked(position, publish)?),
         };
@@ -140,6 +144,16 @@ impl Model {
         };
         self.add_to_history(&c.schedule, row, record);
         Ok(Outcome::Advanced { count, outcome })
+    }
+
+    /// Whether a message is retried, or waits for a key that a parked message holds.
+    fn is_stuck(&self, at: MovedTo) -> bool {
+        let Some(queue) = self.queues.get(&at.queue) else {
+            return false;
+        };
+        let is_held = |key| queue.line_of(key).first().is_some_and(|m| m.is_parked());
+        let pending = queue.message(at.offset).filter(|m| !m.is_parked());
+        pending.is_some_and(|m| m.failures.is_some() || m.key.is_some_and(is_held))
     }
 
     pub(super) fn run_schedule(&mut self, position: Position, c: &RunSchedule) -> Answer {

@@ -3,6 +3,7 @@
 use std::num::NonZeroU32;
 
 use ticketrail_core::command::{CancelMessage, ReportProgress, SettleKind, SettleWithOutput};
+use ticketrail_core::version::DROPPED_RESULTS;
 use ticketrail_core::{
     Event, Exit, Fence, Happened, MovedTo, Offset, Outcome, Output, Position, Progress, QueueId,
     Removal, Stage, StatusView, limits,
@@ -34,7 +35,10 @@ impl Model {
                 return Err(invalid("result"));
             }
             let room = self.room(&queue.namespace, is_ack.then_some((queue.id, offset)));
-            if let Some(Err(full)) = room.map(|mut room| room.take(c.bytes.into(), (true, true))) {
+            let room = room.filter(|_| !c.result_dropped || self.version < DROPPED_RESULTS);
+            if let Some(Err(full)) =
+                room.map(|mut room| room.take((c.bytes.into(), 0), (true, true)))
+            {
                 self.reached("output over the quota");
                 return Err(full);
             }

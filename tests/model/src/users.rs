@@ -49,7 +49,7 @@ pub(super) fn may(user: &UserRow, right: Right, [namespace, name, group]: [&str;
             group => matches(&p.group, group),
         };
         let is_part = match right {
-            Right::Watch => ![Right::Backup, Right::Audit].contains(&p.right),
+            Right::Watch => ![Right::Backup, Right::Audit, Right::Impersonate].contains(&p.right),
             Right::Redrive | Right::Pause => p.right == Right::Operate,
             _ => false,
         };
@@ -311,7 +311,13 @@ fn check_permission(p: &Permission) -> Result<(), Rejection> {
     let is_pattern = |text: &str| is_text(text, limits::PATTERN_BYTES_MAX);
     let may_have_a_group =
         [Right::Consume, Right::Operate, Right::Redrive, Right::Pause].contains(&p.right);
-    let is_on_names = ![Right::Admin, Right::Backup, Right::Audit].contains(&p.right);
+    let is_on_names = ![
+        Right::Admin,
+        Right::Backup,
+        Right::Audit,
+        Right::Impersonate,
+    ]
+    .contains(&p.right);
     let is_everything = p.namespace == "*" && p.name == "*";
     let rules = [
         ("permission.namespace", is_pattern(&p.namespace)),

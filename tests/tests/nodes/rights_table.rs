@@ -115,7 +115,7 @@ impl Line {
             let includes = |wanted: &Right| {
                 has.iter().any(|one| match (one, wanted) {
                     (Right::Admin, _) | (Right::Operate, Right::Redrive | Right::Pause) => true,
-                    (Right::Backup | Right::Audit, Right::Watch) => false,
+                    (Right::Backup | Right::Audit | Right::Impersonate, Right::Watch) => false,
                     _ => one == wanted || *wanted == Right::Watch,
                 })
             };

@@ -55,6 +55,7 @@ class Status(NearNames):
         death_reason: Why it is dead: "rejected", "expired", "max_deliveries" or "max_length".
         result: What its handler returned: the value of JSON, a str for text, and otherwise bytes.
         content_type: The media type of the result.
+        result_dropped: Why the handler's result was not stored, such as its size. The message is "done" nevertheless.
     """
 
     kind: StatusKind
@@ -74,6 +75,7 @@ class Status(NearNames):
     death_reason: str = ""
     result: Any = dataclasses.field(default=None, repr=False)
     content_type: str = ""
+    result_dropped: str = ""
 
     @property
     def is_final(self) -> bool:
@@ -227,6 +229,7 @@ def from_proto(status: protos.MessageStatus) -> Status:
         death_reason=word(DeathReason, "DEATH_REASON_", status.death_reason) if status.death_reason else "",
         result=decoded(status.result) if status.HasField("result") else None,
         content_type=status.result.content_type,
+        result_dropped=status.result_dropped,
     )
 
 

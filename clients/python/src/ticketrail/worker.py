@@ -71,8 +71,9 @@ class Worker(BaseWorker):
     replaced and its result ignored.
 
     In a queue with `keep_results`, the worker stores what the handler returns, unless that is None, and the traceback
-    of an exception. A result that cannot be stored is logged, and the message is acknowledged without it. In any other
-    queue the result is ignored. Where OpenTelemetry is installed, a handler runs in the trace context of its message.
+    of an exception. A result that cannot be stored is logged, and the message is acknowledged without it: its status
+    has the reason in `result_dropped`. In any other queue the result is ignored. Where OpenTelemetry is installed, a
+    handler runs in the trace context of its message.
 
     The worker waits for an unreachable cluster. Only a refusal ends it, such as for a deleted queue. Then it logs the
     error, and `start`, `wait`, `stop`, `run` and the end of a `with` block raise it. It also logs a warning when its

@@ -4932,6 +4932,8 @@ pub struct ScheduleSettings {
     ///
     /// A time that daylight saving skips fires once, at the end of the gap. A time that occurs twice fires the first time. An
     /// expression whose hour begins with `*` runs through both hours.
+    ///
+    /// Since release 0.5.0 a range may wrap around, as in `23-6` and `FRI-MON`.
     #[prost(string, tag = "1")]
     pub cron: ::prost::alloc::string::String,
     /// The time zone of `cron`, by its IANA name, such as `Europe/Zurich`; default UTC. Not allowed with `every`.
@@ -4994,6 +4996,15 @@ pub struct Schedule {
     /// Why its last attempt to publish failed. UNSPECIFIED if it did not, or if the schedule is paused.
     #[prost(enumeration = "SkipReason", tag = "11")]
     pub failure: i32,
+    /// With the failure PREVIOUS_FAILING, the id of the message that fails; 0 once that has ended. Since release 0.5.0.
+    #[prost(uint64, tag = "12")]
+    pub failing_message_id: u64,
+    /// The queue that has that message. Empty if the caller may not watch it. Since release 0.5.0.
+    #[prost(string, tag = "13")]
+    pub failing_queue: ::prost::alloc::string::String,
+    /// What its settings probably do not mean, as sentences: a step in `cron` that is longer than its field. Since release 0.5.0.
+    #[prost(string, repeated, tag = "14")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// One published message, or consecutive occurrences that were skipped for one reason.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5255,6 +5266,8 @@ pub enum SkipReason {
     QuotaFull = 7,
     /// The message exceeded another limit: on a queue's ordering keys, or on the copies of a publish.
     Refused = 8,
+    /// As OVERLAP, but the previous message had failed and was being retried, or a dead message held its ordering key. Since release 0.5.0.
+    PreviousFailing = 9,
 }
 impl SkipReason {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -5272,6 +5285,7 @@ impl SkipReason {
             Self::QueueFull => "SKIP_REASON_QUEUE_FULL",
             Self::QuotaFull => "SKIP_REASON_QUOTA_FULL",
             Self::Refused => "SKIP_REASON_REFUSED",
+            Self::PreviousFailing => "SKIP_REASON_PREVIOUS_FAILING",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -5286,6 +5300,7 @@ impl SkipReason {
             "SKIP_REASON_QUEUE_FULL" => Some(Self::QueueFull),
             "SKIP_REASON_QUOTA_FULL" => Some(Self::QuotaFull),
             "SKIP_REASON_REFUSED" => Some(Self::Refused),
+            "SKIP_REASON_PREVIOUS_FAILING" => Some(Self::PreviousFailing),
             _ => None,
         }
     }
@@ -13978,6 +13993,9 @@ pub struct MessageStatus {
     /// For DONE, the result, if the acknowledgement had one.
     #[prost(message, optional, tag = "16")]
     pub result: ::core::option::Option<JobResult>,
+    /// For DONE, why the job's result was dropped. Empty if it was stored, or if the job had none. Since release 0.5.0.
+    #[prost(string, tag = "17")]
+    pub result_dropped: ::prost::alloc::string::String,
 }
 /// What a job has produced.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -14085,7 +14103,7 @@ pub struct SettleWithOutputRequest {
     #[prost(message, optional, tag = "1")]
     pub item: ::core::option::Option<SettleItem>,
     /// The output. Exactly one must be set.
-    #[prost(oneof = "settle_with_output_request::Output", tags = "2, 3")]
+    #[prost(oneof = "settle_with_output_request::Output", tags = "2, 3, 4")]
     pub output: ::core::option::Option<settle_with_output_request::Output>,
 }
 /// Nested message and enum types in `SettleWithOutputRequest`.
@@ -14099,6 +14117,10 @@ pub mod settle_with_output_request {
         /// The traceback of the failure. Only with NACK and REJECT. Of a text over 16 KiB, the server keeps the first and the last 8 KiB.
         #[prost(string, tag = "3")]
         Traceback(::prost::alloc::string::String),
+        /// Why the job's result cannot be stored, for its status; not empty. Only with ACK. The server keeps the first 256 bytes, even if the
+        /// namespace's quota is full. Since release 0.5.0: an older cluster refuses it.
+        #[prost(string, tag = "4")]
+        ResultDropped(::prost::alloc::string::String),
     }
 }
 /// The settlement is committed.
@@ -14274,8 +14296,9 @@ pub mod status_service_client {
         }
         /// Returns the status of a message. The read is linearizable, on any node.
         ///
-        /// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
-        /// duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+        /// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message needs no
+        /// permission, nor does one whose duplicate had the same body, headers and ordering key. Everybody else gets NOT_ALLOWED, whether
+        /// the message exists or not.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
         pub async fn get_message_status(
@@ -14309,7 +14332,7 @@ pub mod status_service_client {
         /// is. Safe to repeat.
         ///
         /// It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
-        /// published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+        /// published the message or such a duplicate needs only to be allowed to publish somewhere in the namespace.
         ///
         /// Errors: as GetMessageStatus.
         pub async fn cancel_message(
@@ -14370,7 +14393,7 @@ pub mod status_service_client {
         }
         /// Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
         ///
-        /// After these errors the delivery is not settled. Settle it without the output then:
+        /// After these errors the delivery is not settled. Settle it with `result_dropped` in place of a result then, or else without an output:
         ///
         /// * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
         /// * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.
@@ -14418,8 +14441,9 @@ pub mod status_service_server {
     pub trait StatusService: std::marker::Send + std::marker::Sync + 'static {
         /// Returns the status of a message. The read is linearizable, on any node.
         ///
-        /// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
-        /// duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+        /// It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message needs no
+        /// permission, nor does one whose duplicate had the same body, headers and ordering key. Everybody else gets NOT_ALLOWED, whether
+        /// the message exists or not.
         ///
         /// Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
         async fn get_message_status(
@@ -14434,7 +14458,7 @@ pub mod status_service_server {
         /// is. Safe to repeat.
         ///
         /// It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
-        /// published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+        /// published the message or such a duplicate needs only to be allowed to publish somewhere in the namespace.
         ///
         /// Errors: as GetMessageStatus.
         async fn cancel_message(
@@ -14459,7 +14483,7 @@ pub mod status_service_server {
         >;
         /// Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
         ///
-        /// After these errors the delivery is not settled. Settle it without the output then:
+        /// After these errors the delivery is not settled. Settle it with `result_dropped` in place of a result then, or else without an output:
         ///
         /// * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
         /// * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.
@@ -16820,7 +16844,7 @@ pub struct AccessCount {
     #[prost(message, optional, tag = "8")]
     pub last_at: ::core::option::Option<::prost_types::Timestamp>,
 }
-/// A kind of access that a permission grants. Each kind except `backup` and `audit` includes `watch`
+/// A kind of access that a permission grants. Each kind except `backup`, `audit` and `impersonate` includes `watch`
 /// on the same names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -16842,7 +16866,7 @@ pub enum Right {
     Operate = 6,
     /// Everything, in the whole cluster: also users, namespaces, nodes and backups.
     Admin = 7,
-    /// A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are those below.
+    /// A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are the next three.
     Redrive = 8,
     /// A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases.
     Pause = 9,
@@ -16850,6 +16874,8 @@ pub enum Right {
     Backup = 10,
     /// A part of RIGHT_ADMIN: read the audit log and the authentication activity.
     Audit = 11,
+    /// A part of RIGHT_ADMIN: publish messages whose `user_id` names another user, as a shovel does. Since release 0.5.0.
+    Impersonate = 12,
 }
 impl Right {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -16870,6 +16896,7 @@ impl Right {
             Self::Pause => "RIGHT_PAUSE",
             Self::Backup => "RIGHT_BACKUP",
             Self::Audit => "RIGHT_AUDIT",
+            Self::Impersonate => "RIGHT_IMPERSONATE",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -16887,6 +16914,7 @@ impl Right {
             "RIGHT_PAUSE" => Some(Self::Pause),
             "RIGHT_BACKUP" => Some(Self::Backup),
             "RIGHT_AUDIT" => Some(Self::Audit),
+            "RIGHT_IMPERSONATE" => Some(Self::Impersonate),
             _ => None,
         }
     }

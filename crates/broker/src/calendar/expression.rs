@@ -5,18 +5,10 @@ use croner::{Cron, CronError, Weekday};
 use jiff::civil::{Date, DateTime, Time};
 use ticketrail_proto::error::Problem;
 
+use super::fields::{FIELDS, Field, unwrapped};
+
 /// How far ahead a match is looked for. The rarest days, such as a 29 February that is a Monday, are up to 40 years apart.
 const YEARS_MAX: i16 = 41;
-
-/// The fields of an expression with seconds, as (name, allowed values).
-const FIELDS: [(&str, &str); 6] = [
-    ("second", "0-59"),
-    ("minute", "0-59"),
-    ("hour", "0-23"),
-    ("day of the month", "1-31, or L for the last"),
-    ("month", "1-12 or JAN-DEC"),
-    ("day of the week", "0-7 or SUN-SAT"),
-];
 
 /// A valid expression that matches some time.
 #[derive(Debug)]
@@ -99,7 +91,8 @@ impl Expression {
 fn parse(text: &str) -> Result<Cron, CronError> {
     // Sloppy ranges are those like `5/15`, which many crons accept.
     let parser = CronParser::builder().year(Year::Disallowed);
-    parser.sloppy_ranges(true).build().parse(text)
+    let parser = parser.sloppy_ranges(true).build();
+    parser.parse(unwrapped(text).as_deref().unwrap_or(text))
 }
 
 /// Explains why an expression does not parse. The wrong field is the first that fails among wildcards.
@@ -113,7 +106,7 @@ fn mistake(text: &str) -> Problem {
         (first..).zip(&given).find_map(|(place, field)| {
             let mut alone = ["*"; FIELDS.len()];
             alone[place] = field;
-            let (name, values) = FIELDS[place];
+            let Field { name, values, .. } = FIELDS[place];
             let field = field.escape_debug();
             parse(&alone.join(" ")).is_err().then(|| format!(
                 "have a valid {name}, not `{field}`: the values are {values}, alone or as in `*`, `1,3`, `1-5` and `*/2`"

@@ -1,8 +1,9 @@
 //! When a schedule is due. Everything here is a pure function of a recurrence and a time.
 //!
-//! Start at [`Calendar`]. `expression` matches civil times, and `zone` turns them into instants.
+//! Start at [`Calendar`]. `expression` matches civil times, and `zone` turns them into instants. `fields` reads what the parser does not.
 
 mod expression;
+mod fields;
 #[cfg(test)]
 mod tests;
 mod zone;
@@ -95,6 +96,19 @@ pub(crate) fn first_occurrence(
 ) -> Result<WallTime, Problem> {
     let first = Calendar::new(recurrence)?.after(now);
     first.ok_or_else(|| Problem::field_must("cron", "match a time in the future"))
+}
+
+/// Whether a recurrence has a range such as `23-6`, which releases before 0.5.0 refuse.
+pub(crate) fn has_wrapping_range(recurrence: &Recurrence) -> bool {
+    matches!(recurrence, Recurrence::Cron { expression, .. } if fields::unwrapped(expression).is_some())
+}
+
+/// What a recurrence probably does not mean, as sentences.
+pub(crate) fn warnings(recurrence: &Recurrence) -> Vec<String> {
+    match recurrence {
+        Recurrence::Cron { expression, .. } => fields::long_steps(expression),
+        Recurrence::Interval { .. } => Vec::new(),
+    }
 }
 
 /// Parses an expression, or finds it in the cache.

@@ -63,6 +63,43 @@ fn days_and_seconds_match_as_in_cron() {
 }
 
 #[test]
+#[rustfmt::skip]
+fn a_range_may_wrap_around() {
+    let utc = |expression, times| check(expression, "UTC", times);
+    utc("0 23-1 * * *", "2025-06-12T12:00Z 2025-06-12T23:00Z 2025-06-13T00:00Z 2025-06-13T01:00Z 2025-06-13T23:00Z");
+    utc("0 21-4/3,12 * * *", "2025-06-12T12:00Z 2025-06-12T21:00Z 2025-06-13T00:00Z 2025-06-13T03:00Z 2025-06-13T12:00Z");
+    utc("0 0 * * sat-MON", "2025-06-12T00:00Z 2025-06-14T00:00Z 2025-06-15T00:00Z 2025-06-16T00:00Z 2025-06-21T00:00Z");
+    utc("0 0 * * 5-2/2", "2025-06-12T00:00Z 2025-06-13T00:00Z 2025-06-15T00:00Z 2025-06-17T00:00Z 2025-06-20T00:00Z");
+    utc("0 0 31-1 DEC-JAN *", "2025-06-12T00:00Z 2025-12-01T00:00Z 2025-12-31T00:00Z 2026-01-01T00:00Z 2026-01-31T00:00Z");
+    utc("0 0 1-7 * +7-1", "2025-06-12T00:00Z 2025-07-06T00:00Z 2025-07-07T00:00Z 2025-08-03T00:00Z");
+    // Older nodes read these, so they must not wait for an upgrade.
+    for known in ["0 9-17 * * MON-FRI", "0 0 * * SAT-SUN", "0 0 * * 5-7", "@daily"] {
+        assert_eq!(super::fields::unwrapped(known), None, "{known}");
+    }
+    for wrong in ["0 24-6 * * *", "0 23-6/0 * * *", "0 0 * * 8-1", "0 0 5-0 * *"] {
+        assert!(cron(wrong, "UTC").is_err(), "{wrong}");
+    }
+}
+
+#[test]
+fn a_step_beyond_its_field_gets_a_warning() {
+    let warnings = |expression| super::fields::long_steps(expression).len();
+    assert_eq!(
+        ["*/90 * * * *", "0 0/36 */45 * *", "*/61 * * * * *"].map(warnings),
+        [1, 2, 1]
+    );
+    assert_eq!(
+        ["*/60 */24 * * *", "*/45 * * * *", "@hourly"].map(warnings),
+        [0; 3]
+    );
+    check(
+        "*/90 * * * *",
+        "UTC",
+        "2025-06-12T00:00Z 2025-06-12T01:00Z 2025-06-12T02:00Z",
+    );
+}
+
+#[test]
 fn a_mistake_is_named() {
     for (expression, zone, expected) in [
         ("0 0 30 2 *", "UTC", "`0 0 30 2 *` never fires"),

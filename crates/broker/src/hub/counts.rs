@@ -22,7 +22,7 @@ const ENTRY_BYTES_BOUNDS: &[u64] = &[
 ];
 
 /// The reasons for which occurrences are skipped, with their words in metrics.
-pub const SKIP_REASONS: [(SkipReason, &str); 8] = [
+pub const SKIP_REASONS: [(SkipReason, &str); 9] = [
     (SkipReason::Missed, "missed"),
     (SkipReason::Paused, "paused"),
     (SkipReason::Overlap, "overlap"),
@@ -31,6 +31,7 @@ pub const SKIP_REASONS: [(SkipReason, &str); 8] = [
     (SkipReason::QueueFull, "queue_full"),
     (SkipReason::QuotaFull, "quota_full"),
     (SkipReason::Refused, "refused"),
+    (SkipReason::PreviousFailing, "previous_failing"),
 ];
 
 /// The broker's metrics, updated by the code that does the work.

@@ -14,10 +14,13 @@ use super::limits::{PROPERTY_BYTES_MAX, RESULT_BYTES_MAX, TRACEBACK_BYTES_MAX};
 
 /// Stands for the middle of a long traceback.
 const CUT: &str = "\n[...]\n";
+/// How much is kept of why a result was dropped. No quota refuses that text, so it must be short.
+const DROPPED_BYTES_MAX: usize = 256;
 
 /// Checks the output of a settlement of this kind, and encodes it as a stored message.
 pub(crate) fn output(given: Option<Output>, kind: SettleKind) -> Result<Bytes, Problem> {
     let wrong_kind = |must| Err(Problem::invalid_field("item.kind", must));
+    let mut headers = Vec::new();
     let (body, content_type) = match (given, kind) {
         (Some(Output::Result(result)), SettleKind::Ack) => {
             at_most(result.body.len(), RESULT_BYTES_MAX, "result.body")?;
@@ -31,6 +34,22 @@ pub(crate) fn output(given: Option<Output>, kind: SettleKind) -> Result<Bytes, P
         (Some(Output::Traceback(text)), SettleKind::Nack { .. } | SettleKind::Reject) => {
             (shortened(text).into(), String::new())
         }
+        (Some(Output::ResultDropped(mut why)), SettleKind::Ack) => {
+            if why.is_empty() {
+                return Err(Problem::invalid_field(
+                    "result_dropped",
+                    "a reason, it is empty",
+                ));
+            }
+            let end = (0..=DROPPED_BYTES_MAX).rfind(|at| why.is_char_boundary(*at));
+            why.truncate(end.unwrap_or(0));
+            headers.push(v1::Header {
+                key: "dropped".to_owned(),
+                ..v1::Header::default()
+            });
+            (why.into(), String::new())
+        }
+        (Some(Output::ResultDropped(_)), _) => return wrong_kind("ACK for `result_dropped`"),
         (Some(Output::Result(_)), _) => return wrong_kind("ACK for a `result`"),
         (Some(Output::Traceback(_)), _) => return wrong_kind("NACK or REJECT for a `traceback`"),
         (None, _) => {
@@ -40,13 +59,18 @@ pub(crate) fn output(given: Option<Output>, kind: SettleKind) -> Result<Bytes, P
     };
     Ok(encode_message(&v1::Message {
         body,
-        headers: Vec::new(),
+        headers,
         // Always present, since an output must have at least one byte.
         properties: Some(v1::Properties {
             content_type,
             ..v1::Properties::default()
         }),
     }))
+}
+
+/// Whether a stored output says why a result was dropped. No other output has a header.
+pub(crate) fn is_dropped_result(output: &v1::Message) -> bool {
+    !output.headers.is_empty()
 }
 
 /// Keeps both ends of a long traceback: the cause is at its start in some languages, and at its end in others.

@@ -5,11 +5,11 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
-    ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, EARLIER_DECLARATIONS,
-    ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES, REFUSED_TOGETHER,
-    RELEASE_0_4_0, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
-    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, DROPPED_RESULTS,
+    EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES,
+    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES,
+    REFUSED_TOGETHER, RELEASE_0_4_0, RELEASE_0_5_0, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES,
+    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -21,6 +21,7 @@ use ticketrail_proto::{scram, v1};
 use super::kinds::{self, A_GROUP, A_JOB, A_USER, AN_EXCHANGE, ENDING_LEASES, OVER_REDIS};
 use super::needs::{Needs, each, since};
 use super::settings::{of_changes, of_settings};
+use crate::calendar::has_wrapping_range;
 use crate::input::message::NewMessage;
 
 /// The state machine stores any verifier, but an older node would refuse every login with a secret that has these keys.
@@ -123,7 +124,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::StartJob(StartJob { namespace: _, queue, task, filter, rate: _ }) => of_name(queue).and(kinds::job_task(task)).and(of_filter(filter)),
         Command::ChangeJob(ChangeJob { namespace: _, job: _, change }) => kinds::job_change(*change),
 
-        Command::SettleWithOutput(SettleWithOutput { settle, bytes: _ }) => since(STATUSES, "a result or a traceback").and(each(&settle.ranges, of_range)),
+        Command::SettleWithOutput(SettleWithOutput { settle, bytes: _, result_dropped }) => since(STATUSES, "a result or a traceback").and(since(DROPPED_RESULTS, "`result_dropped`").when(*result_dropped)).and(each(&settle.ranges, of_range)),
         Command::ReportProgress(ReportProgress { queue: _, offset: _, fence: _, progress: Progress { millionths: _, note: _ } }) => since(STATUSES, "`progress`"),
         Command::CancelMessage(CancelMessage { at }) => since(STATUSES, "cancelling a message").and(of_place(at)),
 
@@ -144,14 +145,16 @@ fn of_name(queue: &str) -> Needs {
 
 fn of_schedule(settings: &ScheduleSettings) -> Needs {
     let ScheduleSettings {
-        recurrence: _,
+        recurrence,
         exchange: _,
         routing_key: _,
         message: _,
         on_missed: _,
         skip_overlapping: _,
     } = settings;
-    A_SCHEDULE
+    // The state machine does not read the expression, but an older leader could not.
+    let wraps = has_wrapping_range(recurrence);
+    A_SCHEDULE.and(since(RELEASE_0_5_0, "a range that wraps around in `cron`").when(wraps))
 }
 
 fn of_publish(publish: &Publish) -> Needs {

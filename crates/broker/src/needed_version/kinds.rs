@@ -6,7 +6,7 @@ use ticketrail_core::command::{
 };
 use ticketrail_core::version::{
     CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, LISTS_AND_NAMES,
-    NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
+    NARROW_RIGHTS, RELEASE_0_5_0, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, End, ExchangeType, JobTask, OnKeyFailure, OnReject,
@@ -201,5 +201,6 @@ pub(super) fn right(right: Right) -> Needs {
         Right::Pause => since(NARROW_RIGHTS, "the permission `pause`"),
         Right::Backup => since(NARROW_RIGHTS, "the permission `backup`"),
         Right::Audit => since(NARROW_RIGHTS, "the permission `audit`"),
+        Right::Impersonate => since(RELEASE_0_5_0, "the permission `impersonate`"),
     }
 }

@@ -3,7 +3,8 @@
 use std::iter::successors;
 
 use ticketrail_core::{
-    OccurrenceOutcome, Occurrences, Rejection, Right, ScheduleName, ScheduleRow, State, WallTime,
+    OccurrenceOutcome, Occurrences, Rejection, Right, ScheduleName, ScheduleRow, SkipReason, State,
+    WallTime,
 };
 use ticketrail_hints::nearest_name;
 use ticketrail_proto::error::Problem;
@@ -13,7 +14,7 @@ use tokio::task::consume_budget;
 use tokio::time::Instant;
 
 use crate::broker::AuthorizedBroker;
-use crate::calendar::Calendar;
+use crate::calendar::{Calendar, warnings};
 use crate::input::names::{Name, Namespace};
 use crate::input::schedule::message_of;
 use crate::input::valid::PageSize;
@@ -75,11 +76,10 @@ impl AuthorizedBroker {
                 .collect()
         };
         let found = self.read_namespace(namespace, deadline, look).await?;
-        let (visibility, now) = (self.visibility(), self.log().wall_now());
+        let visibility = self.visibility();
         let mut page = Vec::new();
         for (name, row) in found.iter().take(size.get()) {
-            let calendar = Calendar::new(&row.settings.recurrence).ok();
-            page.push(describe(&visibility, namespace, name, row, calendar, now));
+            page.push(self.without_message(&visibility, namespace, name, row));
             consume_budget().await;
         }
         let last = page.last().filter(|_| found.len() > size.get());
@@ -116,13 +116,40 @@ impl AuthorizedBroker {
         ScheduleName { namespace, name }: &ScheduleName,
         row: &ScheduleRow,
     ) -> Result<v1::Schedule, Problem> {
-        let (visibility, now) = (self.visibility(), self.log().wall_now());
-        let calendar = Calendar::new(&row.settings.recurrence).ok();
-        let mut schedule = describe(&visibility, namespace, name, row, calendar, now);
+        let visibility = self.visibility();
+        let mut schedule = self.without_message(&visibility, namespace, name, row);
         if visibility.may(Right::Peek, namespace, name) {
             schedule.settings.get_or_insert_default().message = Some(message_of(&row.settings)?);
         }
         Ok(schedule)
+    }
+
+    /// The public form of a schedule, which names the previous message if that makes it fail.
+    fn without_message(
+        &self,
+        visibility: &Visibility,
+        namespace: &str,
+        name: &str,
+        row: &ScheduleRow,
+    ) -> v1::Schedule {
+        let (calendar, now) = (
+            Calendar::new(&row.settings.recurrence).ok(),
+            self.log().wall_now(),
+        );
+        let mut schedule = describe(visibility, namespace, name, row, calendar, now);
+        let find = |state: &State| {
+            let (queue, id) = state.failing_previous(row)?;
+            Some((state.queue_by_id(queue)?.name.to_owned(), id))
+        };
+        if row.failure() == Some(SkipReason::PreviousFailing)
+            && let Some((queue, id)) = self.replica().with_state(find)
+        {
+            schedule.failing_message_id = id.0;
+            if visibility.sees(namespace, &queue) {
+                schedule.failing_queue = queue;
+            }
+        }
+        schedule
     }
 
     /// The error for a missing schedule, with the visible one that may have been meant.
@@ -183,6 +210,8 @@ fn describe(
         skipped: row.skipped,
         history: row.history.iter().rev().map(record).collect(),
         failure: row.failure().map(public::skip_reason).unwrap_or_default() as i32,
+        warnings: warnings(&row.settings.recurrence),
+        ..v1::Schedule::default()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use ticketrail_core::command::{CancelMessage, MessageAt};
-use ticketrail_core::{Act, Command, Outcome, Removal, Right, Stage};
+use ticketrail_core::{Command, Outcome, Removal, Right, Stage};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::cancel_message_request::Key;
@@ -73,10 +73,15 @@ impl AuthorizedBroker {
                 Some(snapshot) if !snapshot.is_final() => snapshot,
                 ended => return Ok(ended),
             };
-            let act = match is_publisher {
-                true => None,
-                false => Some(self.require_to_cancel(namespace, &snapshot).await?),
-            };
+            if !is_publisher {
+                self.require_to_cancel(namespace, &snapshot).await?;
+            }
+            // Only those who cancel their own message leave no audit entry.
+            let act = (!(is_publisher && located.is_first)).then(|| {
+                let queue = snapshot.queue.as_deref().unwrap_or_default();
+                let detail = format!("message {}", snapshot.view.message_id);
+                self.act("CancelMessage", namespace, queue, detail)
+            });
             let view = &mut snapshot.view;
             if let Stage::InFlight {
                 cancel_requested: true,
@@ -118,19 +123,13 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Requires `operate` on the queue that has the message now, and returns the audit entry.
-    async fn require_to_cancel(
-        &self,
-        namespace: &str,
-        snapshot: &Snapshot,
-    ) -> Result<Act, Problem> {
+    /// Requires `operate` on the queue that has the message now.
+    async fn require_to_cancel(&self, namespace: &str, snapshot: &Snapshot) -> Result<(), Problem> {
         let queue = snapshot.queue.as_deref().unwrap_or_default();
         // The first check gives the error, which must not name a hidden queue.
         let shown = self.visibility().shown(namespace, queue);
         self.require(Right::Operate, namespace, &shown).await?;
         self.caller()
-            .check(Right::Operate, Resource::name(namespace, queue))?;
-        let detail = format!("message {}", snapshot.view.message_id);
-        Ok(self.act("CancelMessage", namespace, queue, detail))
+            .check(Right::Operate, Resource::name(namespace, queue))
     }
 }

@@ -28,8 +28,10 @@ pub(super) struct Wanted<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Located {
     pub(super) at: MovedTo,
-    /// Whether the caller has published the message or a duplicate of it.
+    /// Whether the caller has published the message, or a duplicate with its content.
     pub(super) is_own: bool,
+    /// Whether it was the caller's publish that stored the message.
+    pub(super) is_first: bool,
 }
 
 impl<'a> Wanted<'a> {
@@ -133,10 +135,11 @@ impl AuthorizedBroker {
 
     fn located(&self, queue: QueueId, offset: Offset) -> Located {
         let (at, user) = (MovedTo { queue, offset }, self.caller().user());
-        let is_own = self
-            .replica()
-            .with_state(|state: &State| state.is_published_by(at, user));
-        Located { at, is_own }
+        self.replica().with_state(|state: &State| Located {
+            at,
+            is_own: state.is_published_by(at, user),
+            is_first: state.first_publisher(at) == Some(user),
+        })
     }
 
     /// Whether the caller may read a message's status as its publisher. Clients without a login share one user, so they must at least

@@ -18,6 +18,7 @@ use crate::input::check;
 use crate::input::limits::STATUS_WAIT_MAX;
 use crate::input::message::read_message;
 use crate::input::names::Name;
+use crate::input::output::is_dropped_result;
 use crate::overload::{Bound, Share};
 
 /// How often a waiting call looks at its message without a signal, since a purge, a deleted queue and a snapshot give none.
@@ -135,6 +136,9 @@ fn with_output(
     output: v1::Message,
 ) -> v1::MessageStatus {
     match snapshot.view.stage {
+        Stage::Done { .. } if is_dropped_result(&output) => {
+            status.result_dropped = String::from_utf8_lossy(&output.body).into_owned();
+        }
         Stage::Done { .. } => {
             status.result = Some(v1::JobResult {
                 body: output.body,

@@ -3,6 +3,7 @@
 use ticketrail_core::command::{ReportProgress, SettleKind, SettleRange, SettleWithOutput};
 use ticketrail_core::{Command, Outcome, Progress, Rejection, State};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1::settle_with_output_request::Output;
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
@@ -33,6 +34,7 @@ impl AuthorizedBroker {
         let lease = lease_of(&item, |receipt| self.read_receipt(receipt), &mut reasons);
         let lease = lease.map_err(|problem| problem.inside("item"));
         let lease = self.require_lease(lease, deadline).await?;
+        let result_dropped = matches!(request.output, Some(Output::ResultDropped(_)));
         let output = [output(request.output, lease.kind)?];
         let bytes = output[0].len() as u32;
         // Workers must be able to empty the queues during a shortage, but large results would make it worse.
@@ -40,7 +42,11 @@ impl AuthorizedBroker {
             self.admission().check_publish()?;
         }
         let settle = reasons.command(None, vec![lease]);
-        let command = Command::SettleWithOutput(SettleWithOutput { settle, bytes });
+        let command = Command::SettleWithOutput(SettleWithOutput {
+            settle,
+            bytes,
+            result_dropped,
+        });
         let applied = self
             .log()
             .applied(None, &command, &output, Urgency::Now, deadline);

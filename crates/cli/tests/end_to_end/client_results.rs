@@ -105,10 +105,10 @@ async fn a_result_that_cannot_be_stored_does_not_fail_the_ack(client: &Client) {
         .await
         .unwrap();
     // The second result fills the quota.
-    for (bytes, is_stored) in [
-        (RESULT_BYTES_MAX + 1, false),
-        (RESULT_BYTES_MAX, true),
-        (20_000, false),
+    for (bytes, why_dropped) in [
+        (RESULT_BYTES_MAX + 1, "exceeds 1 MiB"),
+        (RESULT_BYTES_MAX, ""),
+        (20_000, "quota"),
     ] {
         let id = publish(client, "sized", bytes.to_string()).await;
         let status = client
@@ -117,9 +117,10 @@ async fn a_result_that_cannot_be_stored_does_not_fail_the_ack(client: &Client) {
             .unwrap();
         assert_eq!(
             (status.kind(), status.result.is_some()),
-            (Kind::Done, is_stored),
+            (Kind::Done, why_dropped.is_empty()),
             "{bytes}"
         );
+        assert!(status.result_dropped.contains(why_dropped), "{status:?}");
     }
     assert_eq!(worker.drain().await.unwrap().acknowledged, 3);
 }

@@ -13,6 +13,7 @@ pub(crate) fn all(dev: &Dev, folder: &Path) {
     waiting_is_refused_where_it_cannot_work(dev);
     a_message_is_followed_to_its_result(dev, folder);
     a_command_has_a_result_or_a_traceback(dev);
+    a_dropped_result_is_no_success(dev);
     a_cancel_stops_the_command(dev);
 }
 
@@ -128,6 +129,29 @@ fn a_command_has_a_result_or_a_traceback(dev: &Dev) {
     ] {
         assert_has(&text, part);
     }
+    assert!(worker.wait().unwrap().success());
+}
+
+fn a_dropped_result_is_no_success(dev: &Dev) {
+    dev.ok(&words("queue create large --keep-results 1d"));
+    let script = "head -c 2000000 /dev/zero";
+    let mut worker = dev.command(&["consume", "large", "--count", "1", "--exec", script]);
+    let worker = worker.stdout(Stdio::null()).stderr(Stdio::null());
+    let mut worker = worker.spawn().unwrap();
+    for line in [
+        "publish large x --deduplication-id one --wait",
+        "message status large --deduplication-id one --raw",
+    ] {
+        let (code, text) = dev.refused(&words(line));
+        assert_eq!(code, 1, "{text}");
+        assert_has(&text, "its result was dropped: it exceeds 1 MiB");
+    }
+    assert_eq!(
+        status(dev, "large --deduplication-id one")["status"],
+        "done"
+    );
+    let shown = dev.ok(&words("message status large --deduplication-id one"));
+    assert_has(&shown, "dropped: it exceeds 1 MiB");
     assert!(worker.wait().unwrap().success());
 }
 

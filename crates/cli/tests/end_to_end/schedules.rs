@@ -2,11 +2,12 @@
 
 use std::fs;
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use crate::dev::Dev;
-use crate::keys::{assert_has, receive, words};
+use crate::keys::{assert_has, receipt, receive, words};
 
 pub(crate) fn all(dev: &Dev, folder: &Path) {
     dev.ok(&words("queue create ticks"));
@@ -15,6 +16,8 @@ pub(crate) fn all(dev: &Dev, folder: &Path) {
     ));
     a_schedule_is_changed_in_parts_and_survives_a_file(dev, folder);
     wrong_schedules_change_nothing(dev, folder);
+    odd_expressions_are_taken_or_doubted(dev, folder);
+    a_schedule_names_the_failing_message_that_blocks_it(dev);
     let tick = receive(dev, "ticks");
     assert_eq!(
         json!([tick["body"], tick["headers"]["ticketrail-schedule"]]),
@@ -102,4 +105,51 @@ fn wrong_schedules_change_nothing(dev: &Dev, folder: &Path) {
     let apply = [in_night("topology apply"), vec![file.to_str().unwrap()]].concat();
     assert_has(&dev.refused(&apply).1, "line 3: `cron`");
     assert_eq!(dev.json(&in_night("schedule list")).len(), 1);
+}
+
+fn odd_expressions_are_taken_or_doubted(dev: &Dev, folder: &Path) {
+    let remarks = |args: Vec<&str>| {
+        let output = dev.run(&args);
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let create = in_night("schedule create odd --queue reports --cron");
+    assert_eq!(remarks([create, vec!["0 23-6 * * FRI-MON"]].concat()), "");
+    let update = [in_night("schedule update odd --cron"), vec!["*/90 * * * *"]].concat();
+    let doubt = "the step of `*/90` exceeds the 60 values of the minute";
+    assert_has(&remarks(update), doubt);
+    let file = folder.join("odd.toml");
+    fs::write(&file, dev.ok(&in_night("topology export"))).unwrap();
+    let apply = [in_night("topology apply"), vec![file.to_str().unwrap()]].concat();
+    assert_has(&remarks(apply), doubt);
+}
+
+fn a_schedule_names_the_failing_message_that_blocks_it(dev: &Dev) {
+    dev.ok(&words("queue create brittle"));
+    dev.ok(&words(
+        "schedule create brittle --every 1s --queue brittle --skip-overlapping",
+    ));
+    let id = dev.json(&words("schedule run brittle"))[0]["message_id"].clone();
+    let mut run = receive(dev, "brittle");
+    while run["message_id"] != id {
+        run = receive(dev, "brittle");
+    }
+    dev.ok(&["settle", "brittle", receipt(&run), "--nack"]);
+    let began = Instant::now();
+    let failing = loop {
+        if let Some(failing) = dev.json(&words("schedule list --failing")).pop() {
+            break failing;
+        }
+        assert!(
+            began.elapsed() < Duration::from_secs(30),
+            "no schedule is failing"
+        );
+    };
+    assert_eq!(
+        json!([failing["failure"], failing["failing_message"]]),
+        json!(["previous_failing", { "message_id": id, "queue": "brittle" }])
+    );
+    let warning = String::from_utf8(dev.run(&words("schedule show brittle")).stderr).unwrap();
+    assert_has(&warning, &format!("message status brittle {id}"));
+    dev.ok(&words("schedule delete brittle"));
 }

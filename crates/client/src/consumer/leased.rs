@@ -56,7 +56,7 @@ impl Leased {
 
     /// Acknowledges the message, and stores its result in the same log entry. A result that cannot be stored is logged, and the
     /// message is acknowledged without it: it exceeds 1 MiB or the namespace's quota, or the delivery
-    /// [keeps none](Delivery::keeps_result).
+    /// [keeps none](Delivery::keeps_result). The message's status then has the reason in `result_dropped`.
     ///
     /// Unlike other settlements, this one does not renew the leases of later deliveries.
     pub fn ack_with_result(mut self, result: impl IntoJobResult) -> Settling {

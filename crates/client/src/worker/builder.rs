@@ -52,7 +52,8 @@ impl ConsumerBuilder {
 
     /// As [`handle`](Self::handle), for a handler that returns a result. A queue with
     /// [`keep_results`](crate::QueueOptions::keep_results) stores it with the ack, and any other queue gets a plain ack. A result that
-    /// exceeds 1 MiB or the namespace's quota is logged, and the message is acknowledged without it.
+    /// exceeds 1 MiB or the namespace's quota is logged, and the message is acknowledged without it. Its status then has the reason in
+    /// `result_dropped`.
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, Failure, Job};

@@ -156,6 +156,7 @@ fn whole(found: &Schedule) -> Value {
         told
     });
     let mut told = schedule::json(found);
+    told["failing_message"] = with_exact_ids(told["failing_message"].take());
     told["history"] = history.collect();
     told["when"] = schedule::recurrence_words(&settings).into();
     told["problem"] = schedule_problem(found).into();

@@ -6,11 +6,14 @@ use super::publish::check_publish;
 use super::{Answer, check};
 use crate::command::{AdvanceSchedule, Publish, RunSchedule, ScheduleStep};
 use crate::data::exchange::MessageHeaders;
-use crate::data::id::Position;
+use crate::data::id::{MessageId, Position, QueueId};
 use crate::data::limits::SCHEDULE_COPIES_MAX;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::schedule::{OccurrenceOutcome, Occurrences, ScheduleName, SkipReason};
+use crate::data::schedule::{
+    OccurrenceOutcome, Occurrences, ScheduleName, ScheduleRow, SkipReason,
+};
 use crate::data::trace::MovedTo;
+use crate::data::version::RELEASE_0_5_0;
 use crate::state::State;
 
 impl State {
@@ -45,7 +48,13 @@ impl State {
                 OccurrenceOutcome::Skipped(SkipReason::Paused)
             }
             ScheduleStep::Skip { .. } => OccurrenceOutcome::Skipped(SkipReason::Missed),
-            ScheduleStep::Publish(_) if overlaps => OccurrenceOutcome::Skipped(SkipReason::Overlap),
+            ScheduleStep::Publish(_) if overlaps => {
+                let fails = self.has(RELEASE_0_5_0) && self.failing_previous(row).is_some();
+                OccurrenceOutcome::Skipped(match fails {
+                    true => SkipReason::PreviousFailing,
+                    false => SkipReason::Overlap,
+                })
+            }
             ScheduleStep::Publish(publish) => {
                 outcome_of(&self.publish_scheduled(at, name, publish, headers)?)
             }
@@ -118,6 +127,23 @@ impl State {
             self.change_schedule(name, |row| row.previous = places);
         }
         Ok(outcome)
+    }
+
+    /// The failed message because of which a schedule's previous message is not done, with its queue. That is the previous message itself
+    /// while it is retried, or the parked message that holds its key.
+    #[must_use]
+    pub fn failing_previous(&self, row: &ScheduleRow) -> Option<(QueueId, MessageId)> {
+        let (context, store) = (&self.context, &self.context.messages);
+        let mut pending = row.previous.iter().filter(|at| self.is_pending(**at));
+        pending.find_map(|at| {
+            let queue = self.queues.get(&at.queue)?;
+            let failed = queue.failures(at.offset, context).map(|_| at.offset);
+            let offset = failed.or_else(|| {
+                let key = self.key(at.queue, queue.key_of(store, at.offset)?)?;
+                key.is_held.then_some(key.head)
+            })?;
+            Some((at.queue, queue.message(store, offset)?.id))
+        })
     }
 
     /// Whether a message is ready, delayed or leased.

@@ -2,15 +2,18 @@
 
 use alloc::boxed::Box;
 use alloc::vec;
+use alloc::vec::Vec;
 use core::num::NonZeroU32;
 
 use super::{Answer, check};
 use crate::command::{CancelMessage, ReportProgress, SettleKind, SettleRange, SettleWithOutput};
 use crate::data::event::Event;
-use crate::data::id::Position;
+use crate::data::exchange::MessageHeaders;
+use crate::data::id::{BodyRef, DeduplicationHash, Position, QueueId};
 use crate::data::limits::{ALL_NOTES_BYTES_MAX, NOTE_BYTES_MAX, OUTPUT_BYTES_MAX, PROGRESS_WHOLE};
 use crate::data::outcome::{Outcome, Rejection, Removal};
 use crate::data::status::{Output, Progress, StatusRecord};
+use crate::data::version::{DROPPED_RESULTS, OWN_DUPLICATES};
 use crate::group::settled::fence_minus_offset;
 use crate::state::State;
 
@@ -33,7 +36,9 @@ impl State {
         };
         let bytes = NonZeroU32::new(command.bytes).filter(|bytes| bytes.get() <= OUTPUT_BYTES_MAX);
         let bytes = bytes.ok_or(invalid("bytes", "be 1 byte to 1 MiB"))?;
-        self.check_output(range, bytes.get().into())?;
+        // A full quota is one of the reasons that such an output tells.
+        let is_exempt = command.result_dropped && self.has(DROPPED_RESULTS);
+        self.check_output(range, bytes.get().into(), is_exempt)?;
         let Position { index, place } = at;
         let output = Output {
             index,
@@ -44,7 +49,12 @@ impl State {
     }
 
     /// Checks that a message can keep an output. A message that has left needs no check: its settlement tells what became of it.
-    fn check_output(&self, range: &SettleRange, bytes: u64) -> Result<(), Rejection> {
+    fn check_output(
+        &self,
+        range: &SettleRange,
+        bytes: u64,
+        is_exempt: bool,
+    ) -> Result<(), Rejection> {
         let (store, at) = (&self.context.messages, range.first_offset);
         let Some(queue) = self.queues.get(&range.queue) else {
             return Ok(());
@@ -62,7 +72,7 @@ impl State {
         let namespace = self.find_namespace(&queue.namespace)?;
         let limit = namespace.row.quota.max_bytes;
         let room = u128::from(limit).saturating_sub(self.bytes_in(namespace)) + freed;
-        if limit == 0 || u128::from(bytes) <= room {
+        if limit == 0 || is_exempt || u128::from(bytes) <= room {
             return Ok(());
         }
         Err(Rejection::QuotaFull {
@@ -70,6 +80,28 @@ impl State {
             limit,
             never_fits: bytes > limit,
         })
+    }
+
+    /// The digests that status records in `queues` need, for the messages from `first` on, which have these deduplication ids. Empty if
+    /// they need none. A digest reads the whole message, so all queues share it.
+    pub(super) fn contents(
+        &self,
+        queues: &[QueueId],
+        first: BodyRef,
+        ids: &[Option<DeduplicationHash>],
+        messages: &dyn MessageHeaders,
+    ) -> Vec<Option<u64>> {
+        let keeps_results = |id: &QueueId| {
+            let queue = self.queues.get(id);
+            queue.is_some_and(|queue| queue.settings.keep_results_ms.is_some())
+        };
+        if ids.is_empty() || !self.has(OWN_DUPLICATES) || !queues.iter().any(keeps_results) {
+            return Vec::new();
+        }
+        let items = ids.iter().zip(first.item..);
+        items
+            .map(|(id, item)| id.map(|_| messages.content(first.position.place, item)))
+            .collect()
     }
 
     pub(super) fn report_progress(&mut self, command: &ReportProgress) -> Answer {

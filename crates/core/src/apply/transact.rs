@@ -50,7 +50,7 @@ impl State {
             return Ok(Outcome::TransactionRefused { settlements, items });
         }
         self.settle_as_foreseen(at.place, &command.settle);
-        let (accepted, _) = self.store(at, &command.publish, judged);
+        let (accepted, _) = self.store(at, &command.publish, judged, headers);
         if let Some(request) = command.request {
             self.remember_transaction(request, &accepted);
         }

@@ -87,7 +87,8 @@ pub struct AdvanceSchedule {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ScheduleStep {
     /// Publishes one occurrence, or records why that was not possible: see [`crate::SkipReason`]. With `skip_overlapping`, it is skipped while
-    /// a copy in the row's `previous` is ready, delayed or leased.
+    /// a copy in the row's `previous` is ready, delayed or leased. From version 5 on, the reason is `PreviousFailing` if such a copy has a failed
+    /// delivery, or a parked message holds its key.
     Publish(Box<Publish>),
     /// Skips occurrences.
     Skip {

@@ -7,13 +7,14 @@
 //!
 //! * A publish makes a record in each queue with `keep_results_ms`, with the publisher and the message's deduplication id. A later publish
 //!   that such a queue leaves out for that id adds its user to the newest record of the newest message with the id, up to
-//!   [`crate::limits::OTHER_PUBLISHERS_MAX`] users.
+//!   [`crate::limits::OTHER_PUBLISHERS_MAX`] users. From version 5 on, a record with an id also gets the
+//!   [digest of its message's content](crate::MessageHeaders::content), and a user is added only for a message with the record's digest.
 //! * A message without a record gets one, without a publisher, when a rule below needs it.
 //! * When a message leaves its queue, its record loses its progress and its cancel mark, and gets a [`crate::Departure`] until the wall time
 //!   plus its retention. With a retention of 0 it is removed instead. A message that is dropped, or leaves as a dead letter, leaves a copy
 //!   of its failures in the record. A parked message has not left.
 //! * When a message moves, the first target that is a work queue *continues* its record: the new record has the same publishers,
-//!   deduplication id and progress, takes over the traceback, and has the old retention as its `keep_ms`. That happens only if the message had
+//!   deduplication id, digest and progress, takes over the traceback, and has the old retention as its `keep_ms`. That happens only if the message had
 //!   a record, or a retention above 0. Any other work queue with `keep_results_ms` that gets the message makes a new record. If no target is a
 //!   work queue, the traceback stays in the old record.
 //! * A correction (`takes`) counts as a move to the queues that store the publish's first message, but the progress is dropped. If no queue
@@ -41,13 +42,15 @@ use crate::data::status::Progress;
 /// * If the queue has the message, in any state: for an ack `result` must "be for a queue with keep_results". That is, the message's retention
 ///   must be above 0.
 /// * If the queue has the message: `QuotaFull` if the output is larger than the namespace's room (see [`super::SetQuota`]). An ack frees the
-///   bytes of its message first.
+///   bytes of its message first. From version 5 on, `result_dropped` skips this check.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SettleWithOutput {
     /// The settlement.
     pub settle: Settle,
     /// The stored size of the output, 1..=[`crate::limits::OUTPUT_BYTES_MAX`].
     pub bytes: u32,
+    /// Whether the output only says why the result was dropped. Nodes keep that text short. Requires state version 5.
+    pub result_dropped: bool,
 }
 
 /// Stores the progress of a leased message in its status record. A field of `progress` that is `None` keeps its value. The lease does not

@@ -129,6 +129,11 @@ pub type Headers = Vec<(String, Vec<u8>)>;
 pub trait MessageHeaders {
     /// The headers of an item of the publish at `place` in the entry; empty if there is no such message.
     fn headers(&self, place: u32, item: u32) -> Headers;
+
+    /// A digest of that item's content, for its [status record](crate::command::statuses). By default all messages are alike.
+    fn content(&self, _place: u32, _item: u32) -> u64 {
+        0
+    }
 }
 
 /// No message has any headers.

@@ -30,6 +30,8 @@ pub enum Right {
     Backup,
     /// The part of `Admin` that reads the audit log and the activity of logins.
     Audit,
+    /// The part of `Admin` that publishes messages whose `user_id` names another user.
+    Impersonate,
 }
 
 /// A right on the names that match some patterns: see [`pattern_matches`].
@@ -58,7 +60,7 @@ pub fn pattern_matches(pattern: &str, name: &str) -> bool {
 
 impl Right {
     /// All rights, ascending.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Watch,
         Self::Publish,
         Self::Consume,
@@ -70,6 +72,7 @@ impl Right {
         Self::Pause,
         Self::Backup,
         Self::Audit,
+        Self::Impersonate,
     ];
 
     /// The rights that exist in version 3, ascending. Every newer right is included in one of them.
@@ -98,13 +101,17 @@ impl Right {
             Self::Pause => "pause",
             Self::Backup => "backup",
             Self::Audit => "audit",
+            Self::Impersonate => "impersonate",
         }
     }
 
     /// Whether the right applies to the whole cluster, and so takes no pattern.
     #[must_use]
     pub const fn is_cluster_wide(self) -> bool {
-        matches!(self, Self::Admin | Self::Backup | Self::Audit)
+        matches!(
+            self,
+            Self::Admin | Self::Backup | Self::Audit | Self::Impersonate
+        )
     }
 
     /// Whether it can be limited to some consumer groups.
@@ -139,7 +146,9 @@ impl Permission {
         }
     }
 
-    pub(crate) fn allows(&self, right: Right, namespace: &str, name: &str, group: &str) -> bool {
+    /// Whether it gives the right on a name. An empty `group` means none.
+    #[must_use]
+    pub fn allows(&self, right: Right, namespace: &str, name: &str, group: &str) -> bool {
         self.allows_somewhere(right, namespace)
             && pattern_matches(&self.name, name)
             && self.covers_group(right, group)

@@ -132,10 +132,12 @@ pub enum SkipReason {
     QuotaFull,
     /// The message exceeded another limit: on a queue's keys, or on the copies of a publish.
     Refused,
+    /// The previous message was not done because of a failure: see [`crate::State::failing_previous`]. From version 5 on.
+    PreviousFailing,
 }
 
 impl SkipReason {
-    /// Whether the schedule tried to publish and could not, so that somebody should look at it.
+    /// Whether the schedule could not publish because something is wrong, so that somebody should look at it.
     #[must_use]
     pub fn is_failure(self) -> bool {
         !matches!(self, Self::Missed | Self::Paused | Self::Overlap)

@@ -60,6 +60,8 @@ pub enum Exit {
 pub struct StatusDetails {
     /// The deduplication id with which the message was published.
     pub deduplication_id: Option<DeduplicationHash>,
+    /// The [digest of its content](crate::MessageHeaders::content), if it was published with a deduplication id from version 5 on.
+    pub content: Option<u64>,
     /// The other users whose publishes were duplicates of the message.
     pub other_publishers: Box<[UserId]>,
     /// How long the queue that the message came from would have kept the record; 0 if it did not come from such a queue.

@@ -166,6 +166,13 @@ impl State {
         record.is_some_and(|record| record.is_published_by(user))
     }
 
+    /// The user whose publish stored the message, if the record at an offset names one.
+    #[must_use]
+    pub fn first_publisher(&self, at: MovedTo) -> Option<UserId> {
+        let record = self.context.statuses.get(at.queue, at.offset);
+        record.map(|record| record.publisher)
+    }
+
     /// The status of the message that is or was at an offset of a work queue. `None` if the queue knows nothing of that offset.
     #[must_use]
     pub fn status(&self, mut place: MovedTo) -> Option<StatusView> {

@@ -29,6 +29,7 @@ impl Queue {
         &self,
         run: &Run,
         ids: &[Option<DeduplicationHash>],
+        contents: &[Option<u64>],
         publisher: UserId,
         context: &mut ApplyContext,
     ) {
@@ -36,21 +37,28 @@ impl Queue {
         for k in 0..u64::from(run.count) {
             let id = ids.get(k as usize).copied().flatten();
             let record = StatusRecord::new(run.id_at(k), publisher);
-            let record = record.with_details(|details| details.deduplication_id = id);
+            let content = contents.get(k as usize).copied().flatten();
+            let record = record.with_details(|details| {
+                (details.deduplication_id, details.content) = (id, content);
+            });
             self.put_status(first.plus(k), record, context);
         }
     }
 
-    /// Lets the user who has published a duplicate read the status of the original.
+    /// Lets the user who has published a duplicate read the status of the original. An id can be guessed, so the `content` must be equal,
+    /// too. It is `None` before version 5, where no record has one.
     pub(crate) fn add_publisher(
         &self,
         id: DeduplicationHash,
+        content: Option<u64>,
         user: UserId,
         context: &mut ApplyContext,
     ) {
         let found = context.statuses.of(self.id).and_then(|statuses| {
             let at = statuses.find_deduplication_id(id)?;
-            (!statuses.get(at)?.is_published_by(user)).then_some(at)
+            let record = statuses.get(at)?;
+            let is_alike = record.details.as_ref()?.content == content;
+            (is_alike && !record.is_published_by(user)).then_some(at)
         });
         if let Some(at) = found.filter(|_| self.settings.keep_results_ms.is_some()) {
             self.change_details(at, context, |details| {

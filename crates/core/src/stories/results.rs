@@ -145,6 +145,23 @@ fn outputs_count_towards_the_quota_until_they_are_forgotten() {
     assert_eq!(script.state.quota("default").unwrap().1.bytes, 20);
 }
 
+#[test]
+fn a_full_quota_has_room_for_why_a_result_was_dropped() {
+    let mut script = Script::newest_with(with_results(impatient()));
+    script.run(set(None, Some(10), None));
+    script.run(publish("q", 1));
+    let mut command = script.prepare_output("q", ACK, 80);
+    assert!(matches!(
+        script.refused(command.clone()),
+        Rejection::QuotaFull { .. }
+    ));
+    if let Command::SettleWithOutput(output) = &mut command {
+        output.result_dropped = true;
+    }
+    assert_eq!(script.exceptions(command), []);
+    assert_eq!(script.status("q", 1), "#1 done with 80 B");
+}
+
 impl Script {
     /// Advances the wall time in one entry.
     fn leap(&mut self, ms: u64) {

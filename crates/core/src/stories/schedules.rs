@@ -241,7 +241,10 @@ fn an_occurrence_is_skipped_while_the_previous_message_is_pending() {
     script.take("q", 1);
     assert_eq!(script.occur(), overlap);
     script.end("q", 0, NACK);
-    assert_eq!(script.occur(), overlap);
+    assert_eq!(script.occur(), Skipped(SkipReason::PreviousFailing));
+    assert_eq!(script.state.failing_schedules().len(), 1);
+    let named = script.state.failing_previous(script.schedule());
+    assert_eq!(named, Some((script.queue("q").id, MessageId(1))));
     script.work("q", 1, ACK, "");
     assert_eq!(script.occur(), Published(MessageId(2)));
     script.work("q", 1, REJECT, "");
@@ -250,8 +253,30 @@ fn an_occurrence_is_skipped_while_the_previous_message_is_pending() {
         Published(MessageId(3)),
         "a parked message has ended"
     );
-    assert_eq!(script.history()[1], (2_000, 3, overlap));
+    assert_eq!(script.history()[1], (2_000, 2, overlap));
     assert_eq!(script.state.failing_schedules().len(), 0);
+}
+
+#[test]
+fn a_schedule_fails_while_a_dead_message_holds_its_key() {
+    let holding = QueueSettings {
+        on_key_failure: OnKeyFailure::Hold,
+        ..dead_to("missing", 9)
+    };
+    let mut script = with_schedule(holding, |it| it.skip_overlapping = true);
+    let run_with_key = |script: &mut Script, request| {
+        let mut command = script.manual_run(request);
+        if let Command::RunSchedule(run) = &mut command {
+            run.publish.keys = vec![Some(KeyHash::new(7))];
+        }
+        script.run(command);
+    };
+    run_with_key(&mut script, 1);
+    script.work("q", 1, REJECT, "");
+    run_with_key(&mut script, 2);
+    assert_eq!(script.occur(), Skipped(SkipReason::PreviousFailing));
+    let named = script.state.failing_previous(script.schedule());
+    assert_eq!(named, Some((script.queue("q").id, MessageId(1))));
 }
 
 #[test]

@@ -119,7 +119,11 @@ impl Script {
         let Command::Settle(settle) = settle_because(&grants, kind, "why") else {
             unreachable!("a settle is one");
         };
-        Command::SettleWithOutput(SettleWithOutput { settle, bytes })
+        Command::SettleWithOutput(SettleWithOutput {
+            settle,
+            bytes,
+            result_dropped: false,
+        })
     }
 
     /// Receives the next message, and settles it with an output.

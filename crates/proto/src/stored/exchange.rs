@@ -10,7 +10,7 @@ use ticketrail_core::{
 use super::bodies::Bodies;
 use super::command::StoredCommand;
 use super::error::{DecodeError, required};
-use super::message::decode_message;
+use super::message::{content_digest, decode_message};
 use crate::store::{self, binding::To};
 use crate::v1;
 
@@ -107,6 +107,12 @@ pub fn header_value_of(bytes: &[u8]) -> Option<v1::HeaderValue> {
 impl MessageHeaders for Bodies {
     fn headers(&self, place: u32, item: u32) -> Headers {
         headers_of(self.get(place, item).map(|stored| stored.message.clone()))
+    }
+
+    fn content(&self, place: u32, item: u32) -> u64 {
+        let stored = self.get(place, item);
+        let message = stored.and_then(|stored| decode_message(stored.message.clone()).ok());
+        content_digest(&message.unwrap_or_default())
     }
 }
 

@@ -1,5 +1,6 @@
 use bytes::Bytes;
 use prost::Message as _;
+use xxhash_rust::xxh3::Xxh3;
 
 use super::DecodeError;
 use crate::{store, v1};
@@ -20,6 +21,31 @@ pub fn encode_message(message: &v1::Message) -> Bytes {
 /// When the bytes are not a message.
 pub fn decode_message(stored: Bytes) -> Result<v1::Message, DecodeError> {
     v1::Message::decode(stored).map_err(DecodeError::malformed("StoredMessage"))
+}
+
+/// A digest of what a message asks for: its body, its ordering key, and its headers in any order. The trace and the other properties
+/// differ between honest requests for the same job. Digests are stored, so this function never changes.
+pub(super) fn content_digest(message: &v1::Message) -> u64 {
+    let mut hash = Xxh3::new();
+    let mut add = |part: &[u8]| {
+        hash.update(&(part.len() as u64).to_le_bytes());
+        hash.update(part);
+    };
+    add(&message.body);
+    let key = message
+        .properties
+        .as_ref()
+        .map(v1::Properties::ordering_key);
+    add(key.unwrap_or_default());
+    let mut headers = Vec::from_iter(&message.headers);
+    headers.retain(|header| !matches!(header.key.as_str(), "traceparent" | "tracestate"));
+    headers.sort_by(|one, other| one.key.cmp(&other.key));
+    for header in headers {
+        add(header.key.as_bytes());
+        let value = header.value.as_ref().map(|value| value.encode_to_vec());
+        add(&value.unwrap_or_default());
+    }
+    hash.digest()
 }
 
 /// As [`encode_message`], for a message that replaces a dead letter. The correction comes first, so that the first byte

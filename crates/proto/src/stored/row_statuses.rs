@@ -122,6 +122,7 @@ fn details(record: u32, details: &StatusDetails) -> store::StatusDetails {
         record,
         deduplication_id: details.deduplication_id.map(|hash| id128(hash.get())),
         other_publishers: details.other_publishers.iter().map(|it| it.0).collect(),
+        content: details.content,
         keep_ms: details.keep_ms,
         is_out_of_order: details.is_out_of_order,
         cancel_requested: details.cancel_requested,
@@ -141,6 +142,7 @@ fn details_from(stored: store::StatusDetails) -> Option<StatusDetails> {
     Some(StatusDetails {
         deduplication_id: optional(stored.deduplication_id, hash)?,
         other_publishers: stored.other_publishers.into_iter().map(UserId).collect(),
+        content: stored.content,
         keep_ms: stored.keep_ms,
         is_out_of_order: stored.is_out_of_order,
         cancel_requested: stored.cancel_requested,

@@ -125,6 +125,7 @@ fn skip_reason(reason: SkipReason) -> store::SkipReason {
         SkipReason::QueueFull => store::SkipReason::QueueFull,
         SkipReason::QuotaFull => store::SkipReason::QuotaFull,
         SkipReason::Refused => store::SkipReason::Refused,
+        SkipReason::PreviousFailing => store::SkipReason::PreviousFailing,
     }
 }
 
@@ -139,6 +140,7 @@ fn skip_reason_from(reason: i32) -> Result<SkipReason, DecodeError> {
         Ok(store::SkipReason::QueueFull) => Ok(SkipReason::QueueFull),
         Ok(store::SkipReason::QuotaFull) => Ok(SkipReason::QuotaFull),
         Ok(store::SkipReason::Refused) => Ok(SkipReason::Refused),
+        Ok(store::SkipReason::PreviousFailing) => Ok(SkipReason::PreviousFailing),
         Ok(store::SkipReason::Unspecified) | Err(_) => Err(DecodeError::OutOfRange { field }),
     }
 }

@@ -247,6 +247,7 @@ fn right(right: Right) -> store::Right {
         Right::Pause => store::Right::Pause,
         Right::Backup => store::Right::Backup,
         Right::Audit => store::Right::Audit,
+        Right::Impersonate => store::Right::Impersonate,
     }
 }
 

@@ -428,7 +428,12 @@ async fn results_stay_through_compaction_and_a_restart() {
         let bytes = result.len() as u32;
         let stored = StoredCommand {
             messages: vec![result.clone()],
-            ..Command::SettleWithOutput(SettleWithOutput { settle, bytes }).into()
+            ..Command::SettleWithOutput(SettleWithOutput {
+                settle,
+                bytes,
+                result_dropped: false,
+            })
+            .into()
         };
         let payload = encode_entry(Stamps::default(), vec![stored], version);
         let term = scene.replica().leadership().borrow().term;

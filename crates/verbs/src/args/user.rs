@@ -22,6 +22,8 @@ Permissions:
   admin      everything in the cluster, including users, namespaces, nodes and backups; no pattern
   backup     part of admin: create backups; no pattern
   audit      part of admin: read the audit log and the refusals; no pattern
+  impersonate
+             part of admin: publish messages whose user id names another user; no pattern
 
 Examples:
   ticketrail user allow billing publish 'orders*'
@@ -101,7 +103,7 @@ pub(crate) enum User {
         /// The permission
         #[arg(value_parser = parse_right)]
         right: Right,
-        /// The queue or exchange. `admin`, `backup` and `audit` need none
+        /// The queue or exchange. `admin`, `backup`, `audit` and `impersonate` need none
         queue: Option<String>,
         /// A consumer group of that stream
         #[arg(long)]
@@ -255,7 +257,7 @@ pub(crate) struct UserSettings {
 pub(crate) struct Permissions {
     /// The user
     pub(crate) name: String,
-    /// The permissions, separated by commas: watch, publish, consume, peek, configure, operate, redrive, pause, admin, backup, audit
+    /// The permissions, separated by commas: watch, publish, consume, peek, configure, operate, redrive, pause, admin, backup, audit, impersonate
     #[arg(value_parser = parse_rights)]
     pub(crate) rights: Rights,
     /// Names of queues and exchanges, or prefixes followed by `*`. Quote a `*` for the shell. --namespace accepts a pattern, too

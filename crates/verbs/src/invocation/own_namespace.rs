@@ -30,7 +30,7 @@ impl Context {
         let on_names = user
             .permissions
             .iter()
-            .filter(|one| !matches!(one.right().word(), "backup" | "audit"));
+            .filter(|one| !matches!(one.right().word(), "backup" | "audit" | "impersonate"));
         let own: BTreeSet<&str> = on_names.map(|one| one.namespace.as_str()).collect();
         if own.is_empty() || own.iter().any(|pattern| matches(pattern, "default")) {
             return Ok(self);

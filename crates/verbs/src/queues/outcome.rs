@@ -54,10 +54,17 @@ pub(crate) async fn wait(
     }
 }
 
-/// Fails unless the message is done. The error has the next step, where one helps.
+/// Fails unless the message is done, and its result was not dropped. The error has the next step, where one helps.
 pub(crate) fn require_done(status: &MessageStatus, queue: &str) -> Result {
     if status.kind() == MessageStatusKind::Done {
-        return Ok(());
+        return match status.result_dropped.as_str() {
+            "" => Ok(()),
+            why => Err(Failure::Refused(format!(
+                "message {} is done, but its result was dropped: {}",
+                status.message_id,
+                name(why)
+            ))),
+        };
     }
     let step = match has_ended(status) {
         true => status::next_step(status, queue),

@@ -3,7 +3,7 @@
 use prost_types::Timestamp;
 use ticketrail_client::proto::{Schedule, ScheduleSettings, SkipReason};
 use ticketrail_client::{Message, MissedPolicy};
-use ticketrail_views::json::schedule::{queue, record_words, recurrence_words, skip_reason_words};
+use ticketrail_views::json::schedule::{failure_words, queue, record_words, recurrence_words};
 use ticketrail_views::text::times::show_in_zone;
 use ticketrail_views::text::units::{show_count, show_duration};
 
@@ -94,6 +94,17 @@ pub(crate) fn warning(schedule: &Schedule) -> Option<String> {
         (SkipReason::TargetMissing, None) => {
             format!("create it: ticketrail exchange create {exchange} --type TYPE")
         }
+        (SkipReason::PreviousFailing, _) => {
+            match (schedule.failing_message_id, quoted(&schedule.failing_queue)) {
+                (0, _) => "that message has ended, so the next time is published".to_owned(),
+                _ if schedule.failing_queue.is_empty() => {
+                    "its queue needs `max_deliveries`".to_owned()
+                }
+                (id, queue) => format!(
+                    "repair its worker, delete it, or give the queue `max_deliveries`; see it: ticketrail message status {queue} {id}"
+                ),
+            }
+        }
         (SkipReason::QuotaFull, _) => {
             format!(
                 "see it: ticketrail namespace quota {}",
@@ -103,10 +114,22 @@ pub(crate) fn warning(schedule: &Schedule) -> Option<String> {
         (_, Some(_)) => format!("see the queue: ticketrail queue show {key}"),
         (_, None) => format!("see its route: ticketrail route explain {exchange} {key}"),
     };
-    let (name, why) = (name(&schedule.name), skip_reason_words(schedule.failure()));
+    let (name, why) = (name(&schedule.name), failure_words(schedule));
     Some(format!(
         "warning: schedule `{name}` could not publish: {why}; {step}"
     ))
+}
+
+/// What the settings of a schedule probably do not mean.
+pub(crate) fn doubts(schedule: &Schedule) -> impl Iterator<Item = String> {
+    let doubt = move |text: &String| {
+        format!(
+            "warning: schedule `{}`: {}",
+            name(&schedule.name),
+            name(text)
+        )
+    };
+    schedule.warnings.iter().map(doubt)
 }
 
 fn state(schedule: &Schedule) -> &'static str {

@@ -25,6 +25,8 @@ pub(crate) fn whole(status: &MessageStatus, queue: &str) -> String {
             content_type => format!("{size}, {}", name(content_type)),
         }
     });
+    let dropped = || format!("dropped: {}", name(&status.result_dropped));
+    let result = result.unwrap_or_else(|| only_if(!status.result_dropped.is_empty(), dropped));
     let mut lines = vec![
         ("message", id),
         ("status", words(status)),
@@ -48,7 +50,7 @@ pub(crate) fn whole(status: &MessageStatus, queue: &str) -> String {
         ),
         ("published", time(&status.published_at)),
         ("ended", time(&status.ended_at)),
-        ("result", result.unwrap_or_default()),
+        ("result", result),
     ];
     lines.retain(|(_, value)| !value.is_empty());
     let body = status.result.as_ref().map(|result| &result.body[..]);

@@ -53,6 +53,7 @@ impl Grant<'_> {
             [Right::Admin] => return "administer the cluster".to_owned(),
             [Right::Backup] => return "make backups".to_owned(),
             [Right::Audit] => return "read the audit log".to_owned(),
+            [Right::Impersonate] => return "publish in the name of other users".to_owned(),
             _ => {}
         }
         let rights = rights(&self.rights, ", ");

@@ -25,7 +25,20 @@ pub fn json(schedule: &Schedule) -> Value {
         "skipped": schedule.skipped,
         "history": schedule.history.iter().map(record_json).collect::<Value>(),
         "failure": (schedule.failure != 0).then(|| skip_reason(schedule.failure())),
+        "failing_message": (schedule.failing_message_id != 0).then(|| json!({
+            "message_id": schedule.failing_message_id,
+            "queue": text(&schedule.failing_queue),
+        })),
+        "warnings": schedule.warnings,
     })
+}
+
+/// Why a schedule cannot publish, as a clause: `the queue was full`. It names the message that blocks the schedule.
+pub fn failure_words(schedule: &Schedule) -> String {
+    match schedule.failing_message_id {
+        0 => skip_reason_words(schedule.failure()).to_owned(),
+        id => format!("it skips overlapping times, and message {id} has failed"),
+    }
 }
 
 /// The settings of a schedule. `message` is null in lists, and for a user who may not peek.
@@ -115,5 +128,6 @@ fn names(reason: SkipReason) -> (&'static str, &'static str) {
         SkipReason::QueueFull => ("queue_full", "the queue was full"),
         SkipReason::QuotaFull => ("quota_full", "the namespace's quota of bytes was full"),
         SkipReason::Refused => ("refused", "the message exceeded a limit on ordering keys or copies"),
+        SkipReason::PreviousFailing => ("previous_failing", "the previous message was failing"),
     }
 }

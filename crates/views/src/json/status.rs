@@ -26,6 +26,7 @@ pub fn json(status: &MessageStatus) -> Value {
         "traceback": text(&status.traceback),
         "reason": (status.death_reason != 0).then(|| reason(status.death_reason())),
         "result": status.result.as_ref().map(result_json),
+        "result_dropped": text(&status.result_dropped),
     })
 }
 

@@ -4,7 +4,7 @@ use ticketrail_core::command::{
     CancelMessage, Command, MessageAt, ReportProgress, Settle, SettleKind, SettleRange,
     SettleWithOutput, Transact,
 };
-use ticketrail_core::version::STATUSES;
+use ticketrail_core::version::{DROPPED_RESULTS, STATUSES};
 use ticketrail_core::{MessageId, Offset, Progress, QueueId, QueueKind, UserId, limits};
 
 use super::super::state::{Message, Model, Queue};
@@ -57,7 +57,11 @@ impl Generator {
                     true => *self.dice.pick(&[0, most, most + 1]),
                     false => *self.dice.pick(&[1, 100, 5_000]),
                 };
-                *command = Command::SettleWithOutput(SettleWithOutput { settle, bytes });
+                *command = Command::SettleWithOutput(SettleWithOutput {
+                    settle,
+                    bytes,
+                    result_dropped: false,
+                });
             }
             _ => {}
         }
@@ -95,6 +99,7 @@ impl Generator {
         Some(Command::SettleWithOutput(SettleWithOutput {
             settle,
             bytes,
+            result_dropped: model.version >= DROPPED_RESULTS && bytes == 100,
         }))
     }
 

@@ -36,7 +36,11 @@ fn command(dice: &mut Dice) -> Command {
                 settle.ranges.truncate(1);
                 settle.ranges.iter_mut().for_each(|range| range.count = 1);
             }
-            Command::SettleWithOutput(SettleWithOutput { settle, bytes })
+            Command::SettleWithOutput(SettleWithOutput {
+                settle,
+                bytes,
+                result_dropped: revision % 2 == 1,
+            })
         }
         1 => Command::ReportProgress(ReportProgress {
             queue,

@@ -59,7 +59,7 @@ pub(super) fn many_records() -> Played {
     stage.end()
 }
 
-/// A schedule finds its queue full, then its namespace, and then no queue.
+/// A schedule finds its last message failing, then its queue full, then its namespace, and then no queue.
 pub(super) fn failing_schedule() -> Played {
     let mut stage = Stage::new()?;
     let settings = QueueSettings {
@@ -76,7 +76,7 @@ pub(super) fn failing_schedule() -> Played {
             routing_key: "reports".to_owned(),
             message: [].into(),
             on_missed: OnMissed::Once,
-            skip_overlapping: false,
+            skip_overlapping: true,
         }),
         first: stage.pair.model.wall_now,
     }))?;
@@ -100,8 +100,14 @@ pub(super) fn failing_schedule() -> Played {
         }
     };
     assert_eq!(occur(&mut stage)?, None);
-    assert_eq!(occur(&mut stage)?, Some(SkipReason::QueueFull));
     stage.receive("reports", 1, 1)?;
+    stage.settle_all(queue, SettleKind::Nack { delay_ms: Some(0) })?;
+    assert_eq!(occur(&mut stage)?, Some(SkipReason::PreviousFailing));
+    stage.receive("reports", 1, 2)?;
+    stage.settle_all(queue, SettleKind::Ack)?;
+    stage.publish("reports", 1)?;
+    assert_eq!(occur(&mut stage)?, Some(SkipReason::QueueFull));
+    stage.receive("reports", 1, 3)?;
     stage.settle_all(queue, SettleKind::Ack)?;
     stage.one(max_bytes(1))?;
     assert_eq!(occur(&mut stage)?, Some(SkipReason::QuotaFull));
@@ -142,6 +148,7 @@ pub(super) fn full_quota() -> Played {
         let answer = stage.one(Command::SettleWithOutput(SettleWithOutput {
             settle,
             bytes,
+            result_dropped: false,
         }))?;
         assert_eq!(
             matches!(answer, Outcome::Settled { .. }),

@@ -360,7 +360,7 @@ fn permissions(who: &Who) -> Vec<Permission> {
         Who::Anonymous => (Vec::new(), "", ""),
     };
     let one = |right: Right| match right {
-        Right::Admin | Right::Backup | Right::Audit => with!(Permission {
+        Right::Admin | Right::Backup | Right::Audit | Right::Impersonate => with!(Permission {
             right: right,
             namespace: ""
         }),

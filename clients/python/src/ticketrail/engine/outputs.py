@@ -16,7 +16,7 @@ from ticketrail.drivers import run
 from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import RELEASE, Job
 from ticketrail.engine.leases import Leases
-from ticketrail.errors import Error, Unavailable
+from ticketrail.errors import Error, Unavailable, failure_reason
 from ticketrail.greenlets import new_queue
 from ticketrail.outputs import Report
 from ticketrail.v1 import consumer_service_pb2 as consuming
@@ -31,6 +31,11 @@ CALL_WITHIN_S = 10  # then it is checked whether the worker has ended
 SLOW_CALL_WITHIN_S = 600
 ALWAYS_TAKEN_BYTES_MAX = 16 << 10  # a cluster that is short of memory or disk space refuses larger results
 TOLD_EVERY_S = 30
+# The node's own sentences say that the message is not settled.
+WHY_DROPPED = {
+    "QUEUE_FULL": "it does not fit into the namespace's quota of bytes",
+    "OVERLOADED": "it exceeds 16 KiB, and the cluster is overloaded or short of space",
+}
 
 
 class Pool:
@@ -123,19 +128,28 @@ class Outputs:
             self.leases.note_stored(job)
 
     def store(self, job: Job) -> None:
-        """If the output is refused, the job keeps its settlement, and the stream sends that."""
+        """If no output is stored, the job keeps its settlement, and the stream sends that."""
         try:
             if job.settlement.kind != consuming.SETTLE_KIND_ACK and (report := job.message._report):
                 while not self.report(job, report):  # the next attempt resumes from it
                     pass
-            if job.output and (kind := job.output.WhichOneof("output")):
-                try:
-                    self.settle(job, job.output)
-                except Exception as error:
-                    if not self.is_closed:
-                        self.warn(kind, job, error)
+            if job.output and job.output.WhichOneof("output"):
+                self.store_or_drop(job, job.output)
         finally:
             self.leases.note_stored(job)
+
+    def store_or_drop(self, job: Job, request: protos.SettleWithOutputRequest) -> None:
+        """In place of a result that is refused, it stores why. A cluster before release 0.5.0 refuses that, too."""
+        kind = request.WhichOneof("output")
+        try:
+            self.settle(job, request)
+        except Exception as error:
+            if self.is_closed or kind == "result_dropped":
+                return
+            self.warn(str(kind), job, error)
+            if kind == "result":
+                why = WHY_DROPPED.get(getattr(error, "reason", "")) or failure_reason(error)
+                self.store_or_drop(job, protos.SettleWithOutputRequest(result_dropped=why))
 
     def settle(self, job: Job, request: protos.SettleWithOutputRequest) -> None:
         request.item.CopyFrom(consuming.SettleItem(receipt=job.delivery.receipt, **job.settlement.fields()))

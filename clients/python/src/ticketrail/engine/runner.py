@@ -62,7 +62,8 @@ class Runner(ABC):
             return SettleWithOutputRequest(result=to_result(result, self.encoder))
         except Exception as error:  # also any of the program's own encoder
             log.warning("the result of message %d of %s is not stored: %s", job.message.id, self.failures.title, error)
-            return None
+            why = settlement_after(error).reason or type(error).__name__
+            return SettleWithOutputRequest(result_dropped=why) if job.delivery.keeps_result else None
 
     def fail(self, job: Job, error: BaseException) -> bool:
         """The handler has raised. False if the job was settled without it."""

@@ -16,55 +16,55 @@ from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__
 from ticketrail.v1 import message_pb2 as ticketrail_dot_v1_dot_message__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$ticketrail/v1/schedule_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bticketrail/v1/message.proto\"\xf2\x01\n\x10ScheduleSettings\x12\x0c\n\x04\x63ron\x18\x01 \x01(\t\x12\x0c\n\x04zone\x18\x02 \x01(\t\x12(\n\x05\x65very\x18\x03 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x10\n\x08\x65xchange\x18\x04 \x01(\t\x12\x13\n\x0brouting_key\x18\x05 \x01(\t\x12\'\n\x07message\x18\x06 \x01(\x0b\x32\x16.ticketrail.v1.Message\x12.\n\ton_missed\x18\x07 \x01(\x0e\x32\x1b.ticketrail.v1.MissedPolicy\x12\x18\n\x10skip_overlapping\x18\x08 \x01(\x08\"\xdc\x02\n\x08Schedule\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x31\n\x08settings\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.ScheduleSettings\x12\x0c\n\x04\x65tag\x18\x04 \x01(\t\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06paused\x18\x06 \x01(\x08\x12.\n\nnext_times\x18\x07 \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x11\n\tpublished\x18\x08 \x01(\x04\x12\x0f\n\x07skipped\x18\t \x01(\x04\x12.\n\x07history\x18\n \x03(\x0b\x32\x1d.ticketrail.v1.ScheduleRecord\x12*\n\x07\x66\x61ilure\x18\x0b \x01(\x0e\x32\x19.ticketrail.v1.SkipReason\"\xd2\x01\n\x0eScheduleRecord\x12.\n\nfirst_time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\tlast_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05\x63ount\x18\x03 \x01(\x04\x12\x12\n\nmessage_id\x18\x04 \x01(\x04\x12.\n\x0bskip_reason\x18\x05 \x01(\x0e\x32\x19.ticketrail.v1.SkipReason\x12\x0e\n\x06manual\x18\x06 \x01(\x08\"k\n\x15\x43reateScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x31\n\x08settings\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.ScheduleSettings\"\x8d\x01\n\x16\x43reateScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12\x17\n\x0f\x61lready_existed\x18\x02 \x01(\x08\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"5\n\x12GetScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"@\n\x13GetScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\"y\n\x14ListSchedulesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x16\n\tpage_size\x18\x02 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x03 \x01(\t\x12\x14\n\x0c\x66\x61iling_only\x18\x04 \x01(\x08\x42\x0c\n\n_page_size\"\\\n\x15ListSchedulesResponse\x12*\n\tschedules\x18\x01 \x03(\x0b\x32\x17.ticketrail.v1.Schedule\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"y\n\x15UpdateScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x31\n\x08settings\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.ScheduleSettings\x12\x0c\n\x04\x65tag\x18\x04 \x01(\t\"t\n\x16UpdateScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"7\n\x14PauseScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"s\n\x15PauseScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"8\n\x15ResumeScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"t\n\x16ResumeScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"I\n\x12RunScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\nrequest_id\x18\x03 \x01(\t\"m\n\x13RunScheduleResponse\x12\x12\n\nmessage_id\x18\x01 \x01(\x04\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"8\n\x15\x44\x65leteScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"I\n\x16\x44\x65leteScheduleResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition*t\n\x0cMissedPolicy\x12\x1d\n\x19MISSED_POLICY_UNSPECIFIED\x10\x00\x12\x16\n\x12MISSED_POLICY_ONCE\x10\x01\x12\x16\n\x12MISSED_POLICY_SKIP\x10\x02\x12\x15\n\x11MISSED_POLICY_ALL\x10\x03*\xff\x01\n\nSkipReason\x12\x1b\n\x17SKIP_REASON_UNSPECIFIED\x10\x00\x12\x16\n\x12SKIP_REASON_MISSED\x10\x01\x12\x16\n\x12SKIP_REASON_PAUSED\x10\x02\x12\x17\n\x13SKIP_REASON_OVERLAP\x10\x03\x12\x1e\n\x1aSKIP_REASON_TARGET_MISSING\x10\x04\x12\x1a\n\x16SKIP_REASON_UNROUTABLE\x10\x05\x12\x1a\n\x16SKIP_REASON_QUEUE_FULL\x10\x06\x12\x1a\n\x16SKIP_REASON_QUOTA_FULL\x10\x07\x12\x17\n\x13SKIP_REASON_REFUSED\x10\x08\x32\xf1\x05\n\x0fScheduleService\x12]\n\x0e\x43reateSchedule\x12$.ticketrail.v1.CreateScheduleRequest\x1a%.ticketrail.v1.CreateScheduleResponse\x12T\n\x0bGetSchedule\x12!.ticketrail.v1.GetScheduleRequest\x1a\".ticketrail.v1.GetScheduleResponse\x12Z\n\rListSchedules\x12#.ticketrail.v1.ListSchedulesRequest\x1a$.ticketrail.v1.ListSchedulesResponse\x12]\n\x0eUpdateSchedule\x12$.ticketrail.v1.UpdateScheduleRequest\x1a%.ticketrail.v1.UpdateScheduleResponse\x12Z\n\rPauseSchedule\x12#.ticketrail.v1.PauseScheduleRequest\x1a$.ticketrail.v1.PauseScheduleResponse\x12]\n\x0eResumeSchedule\x12$.ticketrail.v1.ResumeScheduleRequest\x1a%.ticketrail.v1.ResumeScheduleResponse\x12T\n\x0bRunSchedule\x12!.ticketrail.v1.RunScheduleRequest\x1a\".ticketrail.v1.RunScheduleResponse\x12]\n\x0e\x44\x65leteSchedule\x12$.ticketrail.v1.DeleteScheduleRequest\x1a%.ticketrail.v1.DeleteScheduleResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$ticketrail/v1/schedule_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bticketrail/v1/message.proto\"\xf2\x01\n\x10ScheduleSettings\x12\x0c\n\x04\x63ron\x18\x01 \x01(\t\x12\x0c\n\x04zone\x18\x02 \x01(\t\x12(\n\x05\x65very\x18\x03 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x10\n\x08\x65xchange\x18\x04 \x01(\t\x12\x13\n\x0brouting_key\x18\x05 \x01(\t\x12\'\n\x07message\x18\x06 \x01(\x0b\x32\x16.ticketrail.v1.Message\x12.\n\ton_missed\x18\x07 \x01(\x0e\x32\x1b.ticketrail.v1.MissedPolicy\x12\x18\n\x10skip_overlapping\x18\x08 \x01(\x08\"\xa1\x03\n\x08Schedule\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x31\n\x08settings\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.ScheduleSettings\x12\x0c\n\x04\x65tag\x18\x04 \x01(\t\x12.\n\ncreated_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06paused\x18\x06 \x01(\x08\x12.\n\nnext_times\x18\x07 \x03(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x11\n\tpublished\x18\x08 \x01(\x04\x12\x0f\n\x07skipped\x18\t \x01(\x04\x12.\n\x07history\x18\n \x03(\x0b\x32\x1d.ticketrail.v1.ScheduleRecord\x12*\n\x07\x66\x61ilure\x18\x0b \x01(\x0e\x32\x19.ticketrail.v1.SkipReason\x12\x1a\n\x12\x66\x61iling_message_id\x18\x0c \x01(\x04\x12\x15\n\rfailing_queue\x18\r \x01(\t\x12\x10\n\x08warnings\x18\x0e \x03(\t\"\xd2\x01\n\x0eScheduleRecord\x12.\n\nfirst_time\x18\x01 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12-\n\tlast_time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\r\n\x05\x63ount\x18\x03 \x01(\x04\x12\x12\n\nmessage_id\x18\x04 \x01(\x04\x12.\n\x0bskip_reason\x18\x05 \x01(\x0e\x32\x19.ticketrail.v1.SkipReason\x12\x0e\n\x06manual\x18\x06 \x01(\x08\"k\n\x15\x43reateScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x31\n\x08settings\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.ScheduleSettings\"\x8d\x01\n\x16\x43reateScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12\x17\n\x0f\x61lready_existed\x18\x02 \x01(\x08\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"5\n\x12GetScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"@\n\x13GetScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\"y\n\x14ListSchedulesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x16\n\tpage_size\x18\x02 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x03 \x01(\t\x12\x14\n\x0c\x66\x61iling_only\x18\x04 \x01(\x08\x42\x0c\n\n_page_size\"\\\n\x15ListSchedulesResponse\x12*\n\tschedules\x18\x01 \x03(\x0b\x32\x17.ticketrail.v1.Schedule\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"y\n\x15UpdateScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x31\n\x08settings\x18\x03 \x01(\x0b\x32\x1f.ticketrail.v1.ScheduleSettings\x12\x0c\n\x04\x65tag\x18\x04 \x01(\t\"t\n\x16UpdateScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"7\n\x14PauseScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"s\n\x15PauseScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"8\n\x15ResumeScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"t\n\x16ResumeScheduleResponse\x12)\n\x08schedule\x18\x01 \x01(\x0b\x32\x17.ticketrail.v1.Schedule\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"I\n\x12RunScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\x12\x12\n\nrequest_id\x18\x03 \x01(\t\"m\n\x13RunScheduleResponse\x12\x12\n\nmessage_id\x18\x01 \x01(\x04\x12\x11\n\tduplicate\x18\x02 \x01(\x08\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"8\n\x15\x44\x65leteScheduleRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"I\n\x16\x44\x65leteScheduleResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition*t\n\x0cMissedPolicy\x12\x1d\n\x19MISSED_POLICY_UNSPECIFIED\x10\x00\x12\x16\n\x12MISSED_POLICY_ONCE\x10\x01\x12\x16\n\x12MISSED_POLICY_SKIP\x10\x02\x12\x15\n\x11MISSED_POLICY_ALL\x10\x03*\xa1\x02\n\nSkipReason\x12\x1b\n\x17SKIP_REASON_UNSPECIFIED\x10\x00\x12\x16\n\x12SKIP_REASON_MISSED\x10\x01\x12\x16\n\x12SKIP_REASON_PAUSED\x10\x02\x12\x17\n\x13SKIP_REASON_OVERLAP\x10\x03\x12\x1e\n\x1aSKIP_REASON_TARGET_MISSING\x10\x04\x12\x1a\n\x16SKIP_REASON_UNROUTABLE\x10\x05\x12\x1a\n\x16SKIP_REASON_QUEUE_FULL\x10\x06\x12\x1a\n\x16SKIP_REASON_QUOTA_FULL\x10\x07\x12\x17\n\x13SKIP_REASON_REFUSED\x10\x08\x12 \n\x1cSKIP_REASON_PREVIOUS_FAILING\x10\t2\xf1\x05\n\x0fScheduleService\x12]\n\x0e\x43reateSchedule\x12$.ticketrail.v1.CreateScheduleRequest\x1a%.ticketrail.v1.CreateScheduleResponse\x12T\n\x0bGetSchedule\x12!.ticketrail.v1.GetScheduleRequest\x1a\".ticketrail.v1.GetScheduleResponse\x12Z\n\rListSchedules\x12#.ticketrail.v1.ListSchedulesRequest\x1a$.ticketrail.v1.ListSchedulesResponse\x12]\n\x0eUpdateSchedule\x12$.ticketrail.v1.UpdateScheduleRequest\x1a%.ticketrail.v1.UpdateScheduleResponse\x12Z\n\rPauseSchedule\x12#.ticketrail.v1.PauseScheduleRequest\x1a$.ticketrail.v1.PauseScheduleResponse\x12]\n\x0eResumeSchedule\x12$.ticketrail.v1.ResumeScheduleRequest\x1a%.ticketrail.v1.ResumeScheduleResponse\x12T\n\x0bRunSchedule\x12!.ticketrail.v1.RunScheduleRequest\x1a\".ticketrail.v1.RunScheduleResponse\x12]\n\x0e\x44\x65leteSchedule\x12$.ticketrail.v1.DeleteScheduleRequest\x1a%.ticketrail.v1.DeleteScheduleResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'ticketrail.v1.schedule_service_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
-  _MISSEDPOLICY._serialized_start=2459
-  _MISSEDPOLICY._serialized_end=2575
-  _SKIPREASON._serialized_start=2578
-  _SKIPREASON._serialized_end=2833
+  _MISSEDPOLICY._serialized_start=2528
+  _MISSEDPOLICY._serialized_end=2644
+  _SKIPREASON._serialized_start=2647
+  _SKIPREASON._serialized_end=2936
   _SCHEDULESETTINGS._serialized_start=150
   _SCHEDULESETTINGS._serialized_end=392
   _SCHEDULE._serialized_start=395
-  _SCHEDULE._serialized_end=743
-  _SCHEDULERECORD._serialized_start=746
-  _SCHEDULERECORD._serialized_end=956
-  _CREATESCHEDULEREQUEST._serialized_start=958
-  _CREATESCHEDULEREQUEST._serialized_end=1065
-  _CREATESCHEDULERESPONSE._serialized_start=1068
-  _CREATESCHEDULERESPONSE._serialized_end=1209
-  _GETSCHEDULEREQUEST._serialized_start=1211
-  _GETSCHEDULEREQUEST._serialized_end=1264
-  _GETSCHEDULERESPONSE._serialized_start=1266
-  _GETSCHEDULERESPONSE._serialized_end=1330
-  _LISTSCHEDULESREQUEST._serialized_start=1332
-  _LISTSCHEDULESREQUEST._serialized_end=1453
-  _LISTSCHEDULESRESPONSE._serialized_start=1455
-  _LISTSCHEDULESRESPONSE._serialized_end=1547
-  _UPDATESCHEDULEREQUEST._serialized_start=1549
-  _UPDATESCHEDULEREQUEST._serialized_end=1670
-  _UPDATESCHEDULERESPONSE._serialized_start=1672
-  _UPDATESCHEDULERESPONSE._serialized_end=1788
-  _PAUSESCHEDULEREQUEST._serialized_start=1790
-  _PAUSESCHEDULEREQUEST._serialized_end=1845
-  _PAUSESCHEDULERESPONSE._serialized_start=1847
-  _PAUSESCHEDULERESPONSE._serialized_end=1962
-  _RESUMESCHEDULEREQUEST._serialized_start=1964
-  _RESUMESCHEDULEREQUEST._serialized_end=2020
-  _RESUMESCHEDULERESPONSE._serialized_start=2022
-  _RESUMESCHEDULERESPONSE._serialized_end=2138
-  _RUNSCHEDULEREQUEST._serialized_start=2140
-  _RUNSCHEDULEREQUEST._serialized_end=2213
-  _RUNSCHEDULERESPONSE._serialized_start=2215
-  _RUNSCHEDULERESPONSE._serialized_end=2324
-  _DELETESCHEDULEREQUEST._serialized_start=2326
-  _DELETESCHEDULEREQUEST._serialized_end=2382
-  _DELETESCHEDULERESPONSE._serialized_start=2384
-  _DELETESCHEDULERESPONSE._serialized_end=2457
-  _SCHEDULESERVICE._serialized_start=2836
-  _SCHEDULESERVICE._serialized_end=3589
+  _SCHEDULE._serialized_end=812
+  _SCHEDULERECORD._serialized_start=815
+  _SCHEDULERECORD._serialized_end=1025
+  _CREATESCHEDULEREQUEST._serialized_start=1027
+  _CREATESCHEDULEREQUEST._serialized_end=1134
+  _CREATESCHEDULERESPONSE._serialized_start=1137
+  _CREATESCHEDULERESPONSE._serialized_end=1278
+  _GETSCHEDULEREQUEST._serialized_start=1280
+  _GETSCHEDULEREQUEST._serialized_end=1333
+  _GETSCHEDULERESPONSE._serialized_start=1335
+  _GETSCHEDULERESPONSE._serialized_end=1399
+  _LISTSCHEDULESREQUEST._serialized_start=1401
+  _LISTSCHEDULESREQUEST._serialized_end=1522
+  _LISTSCHEDULESRESPONSE._serialized_start=1524
+  _LISTSCHEDULESRESPONSE._serialized_end=1616
+  _UPDATESCHEDULEREQUEST._serialized_start=1618
+  _UPDATESCHEDULEREQUEST._serialized_end=1739
+  _UPDATESCHEDULERESPONSE._serialized_start=1741
+  _UPDATESCHEDULERESPONSE._serialized_end=1857
+  _PAUSESCHEDULEREQUEST._serialized_start=1859
+  _PAUSESCHEDULEREQUEST._serialized_end=1914
+  _PAUSESCHEDULERESPONSE._serialized_start=1916
+  _PAUSESCHEDULERESPONSE._serialized_end=2031
+  _RESUMESCHEDULEREQUEST._serialized_start=2033
+  _RESUMESCHEDULEREQUEST._serialized_end=2089
+  _RESUMESCHEDULERESPONSE._serialized_start=2091
+  _RESUMESCHEDULERESPONSE._serialized_end=2207
+  _RUNSCHEDULEREQUEST._serialized_start=2209
+  _RUNSCHEDULEREQUEST._serialized_end=2282
+  _RUNSCHEDULERESPONSE._serialized_start=2284
+  _RUNSCHEDULERESPONSE._serialized_end=2393
+  _DELETESCHEDULEREQUEST._serialized_start=2395
+  _DELETESCHEDULEREQUEST._serialized_end=2451
+  _DELETESCHEDULERESPONSE._serialized_start=2453
+  _DELETESCHEDULERESPONSE._serialized_end=2526
+  _SCHEDULESERVICE._serialized_start=2939
+  _SCHEDULESERVICE._serialized_end=3692
 # @@protoc_insertion_point(module_scope)

@@ -76,6 +76,8 @@ class _SkipReasonEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._Enu
     """The namespace had reached its `max_bytes`."""
     SKIP_REASON_REFUSED: _SkipReason.ValueType  # 8
     """The message exceeded another limit: on a queue's ordering keys, or on the copies of a publish."""
+    SKIP_REASON_PREVIOUS_FAILING: _SkipReason.ValueType  # 9
+    """As OVERLAP, but the previous message had failed and was being retried, or a dead message held its ordering key. Since release 0.5.0."""
 
 class SkipReason(_SkipReason, metaclass=_SkipReasonEnumTypeWrapper):
     """Why an occurrence was not published. With TARGET_MISSING and all later values, the schedule has tried and failed."""
@@ -98,6 +100,8 @@ SKIP_REASON_QUOTA_FULL: SkipReason.ValueType  # 7
 """The namespace had reached its `max_bytes`."""
 SKIP_REASON_REFUSED: SkipReason.ValueType  # 8
 """The message exceeded another limit: on a queue's ordering keys, or on the copies of a publish."""
+SKIP_REASON_PREVIOUS_FAILING: SkipReason.ValueType  # 9
+"""As OVERLAP, but the previous message had failed and was being retried, or a dead message held its ordering key. Since release 0.5.0."""
 global___SkipReason = SkipReason
 
 @typing.final
@@ -120,6 +124,8 @@ class ScheduleSettings(google.protobuf.message.Message):
 
     A time that daylight saving skips fires once, at the end of the gap. A time that occurs twice fires the first time. An
     expression whose hour begins with `*` runs through both hours.
+
+    Since release 0.5.0 a range may wrap around, as in `23-6` and `FRI-MON`.
     """
     zone: builtins.str
     """The time zone of `cron`, by its IANA name, such as `Europe/Zurich`; default UTC. Not allowed with `every`."""
@@ -177,6 +183,9 @@ class Schedule(google.protobuf.message.Message):
     SKIPPED_FIELD_NUMBER: builtins.int
     HISTORY_FIELD_NUMBER: builtins.int
     FAILURE_FIELD_NUMBER: builtins.int
+    FAILING_MESSAGE_ID_FIELD_NUMBER: builtins.int
+    FAILING_QUEUE_FIELD_NUMBER: builtins.int
+    WARNINGS_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """Its namespace."""
     name: builtins.str
@@ -191,6 +200,10 @@ class Schedule(google.protobuf.message.Message):
     """The number of its occurrences that were skipped."""
     failure: global___SkipReason.ValueType
     """Why its last attempt to publish failed. UNSPECIFIED if it did not, or if the schedule is paused."""
+    failing_message_id: builtins.int
+    """With the failure PREVIOUS_FAILING, the id of the message that fails; 0 once that has ended. Since release 0.5.0."""
+    failing_queue: builtins.str
+    """The queue that has that message. Empty if the caller may not watch it. Since release 0.5.0."""
     @property
     def settings(self) -> global___ScheduleSettings:
         """Its settings, defaults filled in. `message` is absent in lists, and for a user who may not peek."""
@@ -207,6 +220,10 @@ class Schedule(google.protobuf.message.Message):
     def history(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ScheduleRecord]:
         """What became of its latest occurrences and manual runs: up to 10 records, the newest first."""
 
+    @property
+    def warnings(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """What its settings probably do not mean, as sentences: a step in `cron` that is longer than its field. Since release 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -221,9 +238,12 @@ class Schedule(google.protobuf.message.Message):
         skipped: builtins.int = ...,
         history: collections.abc.Iterable[global___ScheduleRecord] | None = ...,
         failure: global___SkipReason.ValueType = ...,
+        failing_message_id: builtins.int = ...,
+        failing_queue: builtins.str = ...,
+        warnings: collections.abc.Iterable[builtins.str] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["created_at", b"created_at", "settings", b"settings"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["created_at", b"created_at", "etag", b"etag", "failure", b"failure", "history", b"history", "name", b"name", "namespace", b"namespace", "next_times", b"next_times", "paused", b"paused", "published", b"published", "settings", b"settings", "skipped", b"skipped"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["created_at", b"created_at", "etag", b"etag", "failing_message_id", b"failing_message_id", "failing_queue", b"failing_queue", "failure", b"failure", "history", b"history", "name", b"name", "namespace", b"namespace", "next_times", b"next_times", "paused", b"paused", "published", b"published", "settings", b"settings", "skipped", b"skipped", "warnings", b"warnings"]) -> None: ...
 
 global___Schedule = Schedule
 

@@ -17,35 +17,35 @@ from ticketrail.v1 import consumer_service_pb2 as ticketrail_dot_v1_dot_consumer
 from ticketrail.v1 import message_pb2 as ticketrail_dot_v1_dot_message__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\"ticketrail/v1/status_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\"\x9b\x04\n\rMessageStatus\x12.\n\x04kind\x18\x01 \x01(\x0e\x32 .ticketrail.v1.MessageStatusKind\x12\x12\n\nmessage_id\x18\x02 \x01(\x04\x12\r\n\x05queue\x18\x03 \x01(\t\x12\x0e\n\x06offset\x18\x04 \x01(\x04\x12\x30\n\x0cpublished_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\x0e\x64\x65livery_count\x18\x06 \x01(\r\x12)\n\x05until\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x65nded_at\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x15\n\rconsumer_name\x18\t \x01(\t\x12\x0e\n\x06\x63lient\x18\n \x01(\t\x12\x18\n\x10\x63\x61ncel_requested\x18\x0b \x01(\x08\x12)\n\x08progress\x18\x0c \x01(\x0b\x32\x17.ticketrail.v1.Progress\x12)\n\x08\x66\x61ilures\x18\r \x01(\x0b\x32\x17.ticketrail.v1.Failures\x12\x11\n\ttraceback\x18\x0e \x01(\t\x12\x30\n\x0c\x64\x65\x61th_reason\x18\x0f \x01(\x0e\x32\x1a.ticketrail.v1.DeathReason\x12(\n\x06result\x18\x10 \x01(\x0b\x32\x18.ticketrail.v1.JobResult\"/\n\tJobResult\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\x12\x14\n\x0c\x63ontent_type\x18\x02 \x01(\t\"\x9d\x01\n\x17GetMessageStatusRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x14\n\nmessage_id\x18\x03 \x01(\x04H\x00\x12\x1a\n\x10\x64\x65\x64uplication_id\x18\x04 \x01(\tH\x00\x12\'\n\x04wait\x18\x05 \x01(\x0b\x32\x19.google.protobuf.DurationB\x05\n\x03key\"H\n\x18GetMessageStatusResponse\x12,\n\x06status\x18\x01 \x01(\x0b\x32\x1c.ticketrail.v1.MessageStatus\"q\n\x14\x43\x61ncelMessageRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x14\n\nmessage_id\x18\x03 \x01(\x04H\x00\x12\x1a\n\x10\x64\x65\x64uplication_id\x18\x04 \x01(\tH\x00\x42\x05\n\x03key\"E\n\x15\x43\x61ncelMessageResponse\x12,\n\x06status\x18\x01 \x01(\x0b\x32\x1c.ticketrail.v1.MessageStatus\"S\n\x15ReportProgressRequest\x12\x0f\n\x07receipt\x18\x01 \x01(\x0c\x12)\n\x08progress\x18\x02 \x01(\x0b\x32\x17.ticketrail.v1.Progress\"F\n\x16ReportProgressResponse\x12\x12\n\nlease_lost\x18\x01 \x01(\x08\x12\x18\n\x10\x63\x61ncel_requested\x18\x02 \x01(\x08\"\x8d\x01\n\x17SettleWithOutputRequest\x12\'\n\x04item\x18\x01 \x01(\x0b\x32\x19.ticketrail.v1.SettleItem\x12*\n\x06result\x18\x02 \x01(\x0b\x32\x18.ticketrail.v1.JobResultH\x00\x12\x13\n\ttraceback\x18\x03 \x01(\tH\x00\x42\x08\n\x06output\"\x9d\x01\n\x18SettleWithOutputResponse\x12-\n\x07outcome\x18\x01 \x01(\x0e\x32\x1c.ticketrail.v1.SettleOutcome\x12!\n\x04\x66\x61te\x18\x02 \x01(\x0b\x32\x13.ticketrail.v1.Fate\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition*\xe3\x02\n\x11MessageStatusKind\x12#\n\x1fMESSAGE_STATUS_KIND_UNSPECIFIED\x10\x00\x12\x1f\n\x1bMESSAGE_STATUS_KIND_DELAYED\x10\x01\x12\x1d\n\x19MESSAGE_STATUS_KIND_READY\x10\x02\x12!\n\x1dMESSAGE_STATUS_KIND_IN_FLIGHT\x10\x03\x12 \n\x1cMESSAGE_STATUS_KIND_RETRYING\x10\x04\x12\x1c\n\x18MESSAGE_STATUS_KIND_DONE\x10\x05\x12\x1c\n\x18MESSAGE_STATUS_KIND_DEAD\x10\x06\x12!\n\x1dMESSAGE_STATUS_KIND_CANCELLED\x10\x07\x12\x1c\n\x18MESSAGE_STATUS_KIND_GONE\x10\x08\x12\'\n#MESSAGE_STATUS_KIND_NEVER_PUBLISHED\x10\t2\x94\x03\n\rStatusService\x12\x63\n\x10GetMessageStatus\x12&.ticketrail.v1.GetMessageStatusRequest\x1a\'.ticketrail.v1.GetMessageStatusResponse\x12Z\n\rCancelMessage\x12#.ticketrail.v1.CancelMessageRequest\x1a$.ticketrail.v1.CancelMessageResponse\x12]\n\x0eReportProgress\x12$.ticketrail.v1.ReportProgressRequest\x1a%.ticketrail.v1.ReportProgressResponse\x12\x63\n\x10SettleWithOutput\x12&.ticketrail.v1.SettleWithOutputRequest\x1a\'.ticketrail.v1.SettleWithOutputResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\"ticketrail/v1/status_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\"\xb3\x04\n\rMessageStatus\x12.\n\x04kind\x18\x01 \x01(\x0e\x32 .ticketrail.v1.MessageStatusKind\x12\x12\n\nmessage_id\x18\x02 \x01(\x04\x12\r\n\x05queue\x18\x03 \x01(\t\x12\x0e\n\x06offset\x18\x04 \x01(\x04\x12\x30\n\x0cpublished_at\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x16\n\x0e\x64\x65livery_count\x18\x06 \x01(\r\x12)\n\x05until\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12,\n\x08\x65nded_at\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x15\n\rconsumer_name\x18\t \x01(\t\x12\x0e\n\x06\x63lient\x18\n \x01(\t\x12\x18\n\x10\x63\x61ncel_requested\x18\x0b \x01(\x08\x12)\n\x08progress\x18\x0c \x01(\x0b\x32\x17.ticketrail.v1.Progress\x12)\n\x08\x66\x61ilures\x18\r \x01(\x0b\x32\x17.ticketrail.v1.Failures\x12\x11\n\ttraceback\x18\x0e \x01(\t\x12\x30\n\x0c\x64\x65\x61th_reason\x18\x0f \x01(\x0e\x32\x1a.ticketrail.v1.DeathReason\x12(\n\x06result\x18\x10 \x01(\x0b\x32\x18.ticketrail.v1.JobResult\x12\x16\n\x0eresult_dropped\x18\x11 \x01(\t\"/\n\tJobResult\x12\x0c\n\x04\x62ody\x18\x01 \x01(\x0c\x12\x14\n\x0c\x63ontent_type\x18\x02 \x01(\t\"\x9d\x01\n\x17GetMessageStatusRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x14\n\nmessage_id\x18\x03 \x01(\x04H\x00\x12\x1a\n\x10\x64\x65\x64uplication_id\x18\x04 \x01(\tH\x00\x12\'\n\x04wait\x18\x05 \x01(\x0b\x32\x19.google.protobuf.DurationB\x05\n\x03key\"H\n\x18GetMessageStatusResponse\x12,\n\x06status\x18\x01 \x01(\x0b\x32\x1c.ticketrail.v1.MessageStatus\"q\n\x14\x43\x61ncelMessageRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x14\n\nmessage_id\x18\x03 \x01(\x04H\x00\x12\x1a\n\x10\x64\x65\x64uplication_id\x18\x04 \x01(\tH\x00\x42\x05\n\x03key\"E\n\x15\x43\x61ncelMessageResponse\x12,\n\x06status\x18\x01 \x01(\x0b\x32\x1c.ticketrail.v1.MessageStatus\"S\n\x15ReportProgressRequest\x12\x0f\n\x07receipt\x18\x01 \x01(\x0c\x12)\n\x08progress\x18\x02 \x01(\x0b\x32\x17.ticketrail.v1.Progress\"F\n\x16ReportProgressResponse\x12\x12\n\nlease_lost\x18\x01 \x01(\x08\x12\x18\n\x10\x63\x61ncel_requested\x18\x02 \x01(\x08\"\xa7\x01\n\x17SettleWithOutputRequest\x12\'\n\x04item\x18\x01 \x01(\x0b\x32\x19.ticketrail.v1.SettleItem\x12*\n\x06result\x18\x02 \x01(\x0b\x32\x18.ticketrail.v1.JobResultH\x00\x12\x13\n\ttraceback\x18\x03 \x01(\tH\x00\x12\x18\n\x0eresult_dropped\x18\x04 \x01(\tH\x00\x42\x08\n\x06output\"\x9d\x01\n\x18SettleWithOutputResponse\x12-\n\x07outcome\x18\x01 \x01(\x0e\x32\x1c.ticketrail.v1.SettleOutcome\x12!\n\x04\x66\x61te\x18\x02 \x01(\x0b\x32\x13.ticketrail.v1.Fate\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition*\xe3\x02\n\x11MessageStatusKind\x12#\n\x1fMESSAGE_STATUS_KIND_UNSPECIFIED\x10\x00\x12\x1f\n\x1bMESSAGE_STATUS_KIND_DELAYED\x10\x01\x12\x1d\n\x19MESSAGE_STATUS_KIND_READY\x10\x02\x12!\n\x1dMESSAGE_STATUS_KIND_IN_FLIGHT\x10\x03\x12 \n\x1cMESSAGE_STATUS_KIND_RETRYING\x10\x04\x12\x1c\n\x18MESSAGE_STATUS_KIND_DONE\x10\x05\x12\x1c\n\x18MESSAGE_STATUS_KIND_DEAD\x10\x06\x12!\n\x1dMESSAGE_STATUS_KIND_CANCELLED\x10\x07\x12\x1c\n\x18MESSAGE_STATUS_KIND_GONE\x10\x08\x12\'\n#MESSAGE_STATUS_KIND_NEVER_PUBLISHED\x10\t2\x94\x03\n\rStatusService\x12\x63\n\x10GetMessageStatus\x12&.ticketrail.v1.GetMessageStatusRequest\x1a\'.ticketrail.v1.GetMessageStatusResponse\x12Z\n\rCancelMessage\x12#.ticketrail.v1.CancelMessageRequest\x1a$.ticketrail.v1.CancelMessageResponse\x12]\n\x0eReportProgress\x12$.ticketrail.v1.ReportProgressRequest\x1a%.ticketrail.v1.ReportProgressResponse\x12\x63\n\x10SettleWithOutput\x12&.ticketrail.v1.SettleWithOutputRequest\x1a\'.ticketrail.v1.SettleWithOutputResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'ticketrail.v1.status_service_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
-  _MESSAGESTATUSKIND._serialized_start=1658
-  _MESSAGESTATUSKIND._serialized_end=2013
+  _MESSAGESTATUSKIND._serialized_start=1708
+  _MESSAGESTATUSKIND._serialized_end=2063
   _MESSAGESTATUS._serialized_start=186
-  _MESSAGESTATUS._serialized_end=725
-  _JOBRESULT._serialized_start=727
-  _JOBRESULT._serialized_end=774
-  _GETMESSAGESTATUSREQUEST._serialized_start=777
-  _GETMESSAGESTATUSREQUEST._serialized_end=934
-  _GETMESSAGESTATUSRESPONSE._serialized_start=936
-  _GETMESSAGESTATUSRESPONSE._serialized_end=1008
-  _CANCELMESSAGEREQUEST._serialized_start=1010
-  _CANCELMESSAGEREQUEST._serialized_end=1123
-  _CANCELMESSAGERESPONSE._serialized_start=1125
-  _CANCELMESSAGERESPONSE._serialized_end=1194
-  _REPORTPROGRESSREQUEST._serialized_start=1196
-  _REPORTPROGRESSREQUEST._serialized_end=1279
-  _REPORTPROGRESSRESPONSE._serialized_start=1281
-  _REPORTPROGRESSRESPONSE._serialized_end=1351
-  _SETTLEWITHOUTPUTREQUEST._serialized_start=1354
-  _SETTLEWITHOUTPUTREQUEST._serialized_end=1495
-  _SETTLEWITHOUTPUTRESPONSE._serialized_start=1498
-  _SETTLEWITHOUTPUTRESPONSE._serialized_end=1655
-  _STATUSSERVICE._serialized_start=2016
-  _STATUSSERVICE._serialized_end=2420
+  _MESSAGESTATUS._serialized_end=749
+  _JOBRESULT._serialized_start=751
+  _JOBRESULT._serialized_end=798
+  _GETMESSAGESTATUSREQUEST._serialized_start=801
+  _GETMESSAGESTATUSREQUEST._serialized_end=958
+  _GETMESSAGESTATUSRESPONSE._serialized_start=960
+  _GETMESSAGESTATUSRESPONSE._serialized_end=1032
+  _CANCELMESSAGEREQUEST._serialized_start=1034
+  _CANCELMESSAGEREQUEST._serialized_end=1147
+  _CANCELMESSAGERESPONSE._serialized_start=1149
+  _CANCELMESSAGERESPONSE._serialized_end=1218
+  _REPORTPROGRESSREQUEST._serialized_start=1220
+  _REPORTPROGRESSREQUEST._serialized_end=1303
+  _REPORTPROGRESSRESPONSE._serialized_start=1305
+  _REPORTPROGRESSRESPONSE._serialized_end=1375
+  _SETTLEWITHOUTPUTREQUEST._serialized_start=1378
+  _SETTLEWITHOUTPUTREQUEST._serialized_end=1545
+  _SETTLEWITHOUTPUTRESPONSE._serialized_start=1548
+  _SETTLEWITHOUTPUTRESPONSE._serialized_end=1705
+  _STATUSSERVICE._serialized_start=2066
+  _STATUSSERVICE._serialized_end=2470
 # @@protoc_insertion_point(module_scope)

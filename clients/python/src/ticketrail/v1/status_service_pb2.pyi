@@ -101,6 +101,7 @@ class MessageStatus(google.protobuf.message.Message):
     TRACEBACK_FIELD_NUMBER: builtins.int
     DEATH_REASON_FIELD_NUMBER: builtins.int
     RESULT_FIELD_NUMBER: builtins.int
+    RESULT_DROPPED_FIELD_NUMBER: builtins.int
     kind: global___MessageStatusKind.ValueType
     """What is happening to it."""
     message_id: builtins.int
@@ -121,6 +122,8 @@ class MessageStatus(google.protobuf.message.Message):
     """The traceback of the last of `failures`, if the worker sent one."""
     death_reason: ticketrail.v1.message_pb2.DeathReason.ValueType
     """For DEAD, why."""
+    result_dropped: builtins.str
+    """For DONE, why the job's result was dropped. Empty if it was stored, or if the job had none. Since release 0.5.0."""
     @property
     def published_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time of publishing (replicated UTC), while it is in a queue."""
@@ -164,9 +167,10 @@ class MessageStatus(google.protobuf.message.Message):
         traceback: builtins.str = ...,
         death_reason: ticketrail.v1.message_pb2.DeathReason.ValueType = ...,
         result: global___JobResult | None = ...,
+        result_dropped: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["ended_at", b"ended_at", "failures", b"failures", "progress", b"progress", "published_at", b"published_at", "result", b"result", "until", b"until"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["cancel_requested", b"cancel_requested", "client", b"client", "consumer_name", b"consumer_name", "death_reason", b"death_reason", "delivery_count", b"delivery_count", "ended_at", b"ended_at", "failures", b"failures", "kind", b"kind", "message_id", b"message_id", "offset", b"offset", "progress", b"progress", "published_at", b"published_at", "queue", b"queue", "result", b"result", "traceback", b"traceback", "until", b"until"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["cancel_requested", b"cancel_requested", "client", b"client", "consumer_name", b"consumer_name", "death_reason", b"death_reason", "delivery_count", b"delivery_count", "ended_at", b"ended_at", "failures", b"failures", "kind", b"kind", "message_id", b"message_id", "offset", b"offset", "progress", b"progress", "published_at", b"published_at", "queue", b"queue", "result", b"result", "result_dropped", b"result_dropped", "traceback", b"traceback", "until", b"until"]) -> None: ...
 
 global___MessageStatus = MessageStatus
 
@@ -360,8 +364,13 @@ class SettleWithOutputRequest(google.protobuf.message.Message):
     ITEM_FIELD_NUMBER: builtins.int
     RESULT_FIELD_NUMBER: builtins.int
     TRACEBACK_FIELD_NUMBER: builtins.int
+    RESULT_DROPPED_FIELD_NUMBER: builtins.int
     traceback: builtins.str
     """The traceback of the failure. Only with NACK and REJECT. Of a text over 16 KiB, the server keeps the first and the last 8 KiB."""
+    result_dropped: builtins.str
+    """Why the job's result cannot be stored, for its status; not empty. Only with ACK. The server keeps the first 256 bytes, even if the
+    namespace's quota is full. Since release 0.5.0: an older cluster refuses it.
+    """
     @property
     def item(self) -> ticketrail.v1.consumer_service_pb2.SettleItem:
         """The settlement: an ACK, a NACK or a REJECT. Required."""
@@ -376,10 +385,11 @@ class SettleWithOutputRequest(google.protobuf.message.Message):
         item: ticketrail.v1.consumer_service_pb2.SettleItem | None = ...,
         result: global___JobResult | None = ...,
         traceback: builtins.str = ...,
+        result_dropped: builtins.str = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["item", b"item", "output", b"output", "result", b"result", "traceback", b"traceback"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["item", b"item", "output", b"output", "result", b"result", "traceback", b"traceback"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["output", b"output"]) -> typing.Literal["result", "traceback"] | None: ...
+    def HasField(self, field_name: typing.Literal["item", b"item", "output", b"output", "result", b"result", "result_dropped", b"result_dropped", "traceback", b"traceback"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["item", b"item", "output", b"output", "result", b"result", "result_dropped", b"result_dropped", "traceback", b"traceback"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["output", b"output"]) -> typing.Literal["result", "traceback", "result_dropped"] | None: ...
 
 global___SettleWithOutputRequest = SettleWithOutputRequest
 

@@ -50,8 +50,9 @@ class StatusServiceServicer(object):
     def GetMessageStatus(self, request, context):
         """Returns the status of a message. The read is linearizable, on any node.
 
-        It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message or a
-        duplicate of it needs no permission. Everybody else gets NOT_ALLOWED, whether the message exists or not.
+        It needs the permission `peek` on the queue. In a queue with `keep_results`, a user who has published the message needs no
+        permission, nor does one whose duplicate had the same body, headers and ordering key. Everybody else gets NOT_ALLOWED, whether
+        the message exists or not.
 
         Errors: NOT_FOUND QUEUE_NOT_FOUND; INVALID_ARGUMENT INVALID_FIELD: also if the queue is a stream.
         """
@@ -65,7 +66,7 @@ class StatusServiceServicer(object):
         is. Safe to repeat.
 
         It needs the permission `operate` on the queue that has the message now. In a queue with `keep_results`, a user who has
-        published the message or a duplicate of it needs only to be allowed to publish somewhere in the namespace.
+        published the message or such a duplicate needs only to be allowed to publish somewhere in the namespace.
 
         Errors: as GetMessageStatus.
         """
@@ -88,7 +89,7 @@ class StatusServiceServicer(object):
     def SettleWithOutput(self, request, context):
         """Settles one delivery as ConsumerService.Settle does, and stores a result or a traceback in the same log entry. Safe to repeat.
 
-        After these errors the delivery is not settled. Settle it without the output then:
+        After these errors the delivery is not settled. Settle it with `result_dropped` in place of a result then, or else without an output:
 
         * INVALID_ARGUMENT INVALID_FIELD: also if the result is too large, or the delivery does not have `keeps_result`.
         * RESOURCE_EXHAUSTED QUEUE_FULL, with the metadata `quota`: the output does not fit into the namespace's `max_bytes`.

@@ -47,16 +47,18 @@ class _RightEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumType
     RIGHT_ADMIN: _Right.ValueType  # 7
     """Everything, in the whole cluster: also users, namespaces, nodes and backups."""
     RIGHT_REDRIVE: _Right.ValueType  # 8
-    """A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are those below."""
+    """A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are the next three."""
     RIGHT_PAUSE: _Right.ValueType  # 9
     """A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases."""
     RIGHT_BACKUP: _Right.ValueType  # 10
     """A part of RIGHT_ADMIN: create a backup, which contains all messages."""
     RIGHT_AUDIT: _Right.ValueType  # 11
     """A part of RIGHT_ADMIN: read the audit log and the authentication activity."""
+    RIGHT_IMPERSONATE: _Right.ValueType  # 12
+    """A part of RIGHT_ADMIN: publish messages whose `user_id` names another user, as a shovel does. Since release 0.5.0."""
 
 class Right(_Right, metaclass=_RightEnumTypeWrapper):
-    """A kind of access that a permission grants. Each kind except `backup` and `audit` includes `watch`
+    """A kind of access that a permission grants. Each kind except `backup`, `audit` and `impersonate` includes `watch`
     on the same names.
     """
 
@@ -79,13 +81,15 @@ RIGHT_OPERATE: Right.ValueType  # 6
 RIGHT_ADMIN: Right.ValueType  # 7
 """Everything, in the whole cluster: also users, namespaces, nodes and backups."""
 RIGHT_REDRIVE: Right.ValueType  # 8
-"""A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are those below."""
+"""A part of RIGHT_OPERATE: redrive dead letters; pause, cancel and undo a redrive. Since release 0.4.0, as are the next three."""
 RIGHT_PAUSE: Right.ValueType  # 9
 """A part of RIGHT_OPERATE: pause and resume a queue or group, and end leases."""
 RIGHT_BACKUP: Right.ValueType  # 10
 """A part of RIGHT_ADMIN: create a backup, which contains all messages."""
 RIGHT_AUDIT: Right.ValueType  # 11
 """A part of RIGHT_ADMIN: read the audit log and the authentication activity."""
+RIGHT_IMPERSONATE: Right.ValueType  # 12
+"""A part of RIGHT_ADMIN: publish messages whose `user_id` names another user, as a shovel does. Since release 0.5.0."""
 global___Right = Right
 
 class _SecretKind:

@@ -63,7 +63,8 @@ async fn settle(
     shared.asked.notify_one();
 }
 
-/// Settles with the output, or else without it: work that is done must not be repeated because its result cannot be stored.
+/// Settles with the output, or else without it: work that is done must not be repeated because its result cannot be stored. The
+/// status of the message then says why.
 async fn with_or_without(
     client: &Client,
     shared: &Shared,
@@ -71,27 +72,45 @@ async fn with_or_without(
     output: Output,
 ) -> Result<Vec<Settled>> {
     let what = match output {
-        Output::Result(_) => "result",
+        Output::Result(_) | Output::ResultDropped(_) => "result",
         Output::Traceback(_) => "traceback",
     };
+    let is_result = matches!(output, Output::Result(_));
     let (receipt, settlement, reason) = &call.items[0];
     let item = settle_item(receipt, *settlement, reason);
     // A shortage may end only when the queues are emptied, so the ack must not wait for that.
     let is_large = result_bytes(&output) > SMALL_RESULT_BYTES_MAX;
     let lacks_room =
         |error: &Error| error.is(Reason::QueueFull) || is_large && error.is(Reason::Overloaded);
-    match client.settle_with_output(item, output).await {
+    match client.settle_with_output(item.clone(), output).await {
         Ok(settled) => Ok(vec![settled]),
         Err(error) if error.is_transient() && !lacks_room(&error) => Err(error),
         Err(error) => {
             // The node's sentence says that the delivery is not settled, which is about to become untrue.
-            let error = match error.is(Reason::QueueFull) {
-                true => error.with_message("it does not fit into the namespace's quota of bytes"),
-                false => error,
+            let error = if error.is(Reason::QueueFull) {
+                error.with_message("it does not fit into the namespace's quota of bytes")
+            } else if error.is(Reason::Overloaded) {
+                error.with_message(
+                    "it exceeds 16 KiB, and the cluster is overloaded or short of space",
+                )
+            } else if error.field() == Some("result.body") {
+                error.with_message("it exceeds 1 MiB; store it elsewhere, and return its address")
+            } else {
+                error
             };
             let (queue, reason) = (shared.queue(), error.reason());
             tracing::warn!(queue = &*queue, %error, reason, "the {what} is not stored; the message is settled without it");
-            let answers = client.settle_with_fates("", call.items.clone()).await?;
+            let why = Output::ResultDropped(error.message().to_owned());
+            let told = match is_result {
+                true => Some(client.settle_with_output(item, why).await),
+                false => None,
+            };
+            let answers = match told {
+                Some(Ok(settled)) => vec![settled],
+                Some(Err(error)) if error.is_transient() => return Err(error),
+                // A cluster refuses the reason, too, if it is older than 0.5.0 or the queue keeps no results.
+                _ => client.settle_with_fates("", call.items.clone()).await?,
+            };
             let with_error = |answer| Settled {
                 output_refused: Some(error.to_string()),
                 ..answer
@@ -104,6 +123,6 @@ async fn with_or_without(
 fn result_bytes(output: &Output) -> usize {
     match output {
         Output::Result(result) => result.body.len(),
-        Output::Traceback(_) => 0,
+        Output::Traceback(_) | Output::ResultDropped(_) => 0,
     }
 }

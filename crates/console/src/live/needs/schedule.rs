@@ -1,7 +1,7 @@
 //! Alerts for schedules that cannot publish. A schedule has no labels, so its alert cannot be snoozed; pausing the schedule ends it.
 
 use ticketrail_client::proto::{Schedule, SkipReason};
-use ticketrail_views::json::schedule::skip_reason_words;
+use ticketrail_views::json::schedule::failure_words;
 
 use super::sentence::Sentence;
 use super::{Kind, Need, Subject, Weight};
@@ -17,9 +17,15 @@ pub(crate) fn schedule_problem(schedule: &Schedule) -> Option<String> {
         SkipReason::Unroutable => "Bind a queue, or change the schedule's routing key",
         SkipReason::QueueFull => "Add workers, or raise the queue's limit",
         SkipReason::QuotaFull => "Remove messages, or raise the quota",
+        SkipReason::PreviousFailing if schedule.failing_message_id == 0 => {
+            "That message has ended, so the next occurrence is published"
+        }
+        SkipReason::PreviousFailing => {
+            "Repair its worker or delete it, and give its queue a limit on deliveries"
+        }
         _ => "Change the schedule's message or its target",
     };
-    let why = skip_reason_words(schedule.failure());
+    let why = failure_words(schedule);
     Some(format!("{why}. {remedy}"))
 }
 

@@ -89,12 +89,12 @@ impl State {
             return Ok(refuse_all(judged, saturating_u32(count_messages(command))));
         }
         let (accepted, refused) = match takes {
-            Some(taken) => self.store_in_place_of(taken.at(), at, command, judged),
+            Some(taken) => self.store_in_place_of(taken.at(), at, command, judged, headers),
             None => {
                 if let Some(places) = places {
                     places.extend(self.ends_of_work_queues(judged.first_queues()));
                 }
-                self.store(at, command, judged)
+                self.store(at, command, judged, headers)
             }
         };
         if let Some(request) = request {

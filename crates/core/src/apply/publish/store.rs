@@ -6,6 +6,7 @@ use super::judge::{Judged, Verdict};
 use super::router::Queues;
 use crate::command::{MessageAt, Publish, PublishRun};
 use crate::context::ApplyContext;
+use crate::data::exchange::MessageHeaders;
 use crate::data::id::{
     BodyRef, DeduplicationHash, KeyHash, MessageId, Position, QueueId, UserId, saturating_u32,
 };
@@ -28,6 +29,8 @@ struct Piece<'a> {
     keys: &'a [Option<KeyHash>],
     /// One deduplication id per message, or empty.
     ids: &'a [Option<DeduplicationHash>],
+    /// One digest per message with a deduplication id, or empty.
+    contents: &'a [Option<u64>],
     publisher: UserId,
 }
 
@@ -37,6 +40,7 @@ impl State {
         at: Position,
         command: &Publish,
         judged: Judged,
+        headers: &dyn MessageHeaders,
     ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
         let mut accepted: Vec<AcceptedRange> = Vec::new();
         let mut refused = Vec::new();
@@ -56,7 +60,7 @@ impl State {
                     };
                     if let Some(run) = command.runs.get(run) {
                         let piece = self.piece(command, run, body, count, id);
-                        self.put(&queues, piece);
+                        self.put(&queues, piece, headers);
                         if queues == Queues::None {
                             self.count_unroutable(&command.namespace, &run.exchange, count);
                         }
@@ -86,7 +90,8 @@ impl State {
             refused.sort_by_key(|refused| refused.item);
         }
         for (run, item, queues) in &judged.left_out {
-            self.count_deduplicated(queues, command, *run, *item);
+            let (position, item) = (at, *item);
+            self.count_deduplicated(queues, command, *run, BodyRef { position, item }, headers);
         }
         if let (Some(claim), false) = (&command.producer, accepted.is_empty()) {
             let window = window(self.working_producers());
@@ -105,12 +110,13 @@ impl State {
         at: Position,
         command: &Publish,
         judged: Judged,
+        headers: &dyn MessageHeaders,
     ) -> (Vec<AcceptedRange>, Vec<RefusedItem>) {
         let (heir, new_id) = (self.heir_among(judged.first_queues()), self.next_message_id);
         let status = self.status_for_heir(old.queue, old.offset, heir);
         let exit = heir.map_or(Exit::Deleted, |to| Exit::Moved { to, death: None });
         let place = self.delete_taken(old, exit);
-        let stored = self.store(at, command, judged);
+        let stored = self.store(at, command, judged, headers);
         self.fill_place(place);
         if let Some((to, mut status)) = heir.zip(status)
             && let Some(queue) = self.queues.get(&to.queue)
@@ -175,11 +181,14 @@ impl State {
             readiness: Readiness::of(&run.timing, command.takes.is_some(), row.published_at),
             keys: keys.unwrap_or_default(),
             ids: ids.unwrap_or_default(),
+            contents: &[],
             publisher: command.publisher,
         }
     }
 
-    fn put(&mut self, queues: &Queues, mut piece: Piece<'_>) {
+    fn put(&mut self, queues: &Queues, piece: Piece<'_>, headers: &dyn MessageHeaders) {
+        let contents = &self.contents(queues.ids(), piece.row.body, piece.ids, headers);
+        let mut piece = Piece { contents, ..piece };
         piece.row.shared = queues.len() > 1;
         for queue in queues.ids() {
             self.put_in(*queue, &piece);
@@ -187,14 +196,23 @@ impl State {
     }
 
     /// Counts a message as deduplicated in `queues`, which skip it because they already know its deduplication id.
-    fn count_deduplicated(&mut self, queues: &Queues, command: &Publish, run: usize, item: u32) {
+    fn count_deduplicated(
+        &mut self,
+        queues: &Queues,
+        command: &Publish,
+        run: usize,
+        body: BodyRef,
+        headers: &dyn MessageHeaders,
+    ) {
         let run = command.runs.get(run);
-        let hash = command.deduplication_ids.get(item as usize);
+        let hash = command.deduplication_ids.get(body.item as usize);
+        let contents = self.contents(queues.ids(), body, hash.copied().as_slice(), headers);
+        let content = contents.first().copied().flatten();
         for id in queues.ids() {
             if let Some((queue, context)) = self.change(*id) {
                 queue.counters.deduplicated = queue.counters.deduplicated.saturating_add(1);
                 if let Some(Some(hash)) = hash {
-                    queue.add_publisher(*hash, command.publisher, context);
+                    queue.add_publisher(*hash, content, command.publisher, context);
                 }
                 if run.is_some_and(|run| run.exchange.is_empty()) {
                     queue.note_use(context);
@@ -244,7 +262,7 @@ impl State {
         }
         queue.remember_ids(piece, context);
         if queue.settings.keep_results_ms.is_some() {
-            queue.open_statuses(&row, piece.ids, piece.publisher, context);
+            queue.open_statuses(&row, piece.ids, piece.contents, piece.publisher, context);
         }
         queue.append(row, &arrival, context);
         if run.exchange.is_empty() {

@@ -32,6 +32,7 @@ impl Generator {
                     reasons: vec![self.reason()],
                 },
                 bytes: self.from32(1, 5_000),
+                result_dropped: offset.0 % 4 == 3,
             }),
             4 => Command::ReportProgress(ReportProgress {
                 queue,

@@ -13,6 +13,7 @@ pub(super) fn output(command: &SettleWithOutput, messages: &[Bytes]) -> store::S
     store::SettleWithOutput {
         settle: Some(settle(&command.settle)),
         bytes: command.bytes,
+        result_dropped: command.result_dropped,
         messages: messages.to_vec(),
     }
 }
@@ -23,6 +24,7 @@ pub(super) fn output_from(
     Ok(SettleWithOutput {
         settle: settle_from(required(stored.settle, "SettleWithOutput.settle")?)?,
         bytes: stored.bytes,
+        result_dropped: stored.result_dropped,
     })
 }
 

@@ -69,6 +69,7 @@ pub(super) fn row() -> BoxedStrategy<Row> {
         QueueFull,
         QuotaFull,
         Refused,
+        PreviousFailing,
     ];
     let outcome = prop_oneof![
         any::<u64>().prop_map(|id| OccurrenceOutcome::Published(MessageId(id))),

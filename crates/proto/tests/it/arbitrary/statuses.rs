@@ -14,10 +14,14 @@ use super::{deduplication_hash, message_at, name, settle};
 
 /// A settlement and its output.
 pub(crate) fn output() -> BoxedStrategy<(Command, Vec<Vec<u8>>)> {
-    let parts = (settle(), any::<u32>(), vec(any::<u8>(), 0..40));
-    let command = |(settle, bytes, output)| {
+    let parts = (settle(), any::<(u32, bool)>(), vec(any::<u8>(), 0..40));
+    let command = |(settle, (bytes, result_dropped), output)| {
         (
-            Command::SettleWithOutput(SettleWithOutput { settle, bytes }),
+            Command::SettleWithOutput(SettleWithOutput {
+                settle,
+                bytes,
+                result_dropped,
+            }),
             vec![output],
         )
     };
@@ -99,7 +103,7 @@ fn details() -> BoxedStrategy<StatusDetails> {
     let parts = (
         of(deduplication_hash()),
         users,
-        any::<(u64, bool, bool)>(),
+        any::<(u64, bool, bool, Option<u64>)>(),
         of(progress()),
         of(failures),
         of(output_at()),
@@ -108,6 +112,7 @@ fn details() -> BoxedStrategy<StatusDetails> {
         |(deduplication_id, users, plain, progress, failures, traceback)| StatusDetails {
             deduplication_id,
             other_publishers: users.into(),
+            content: plain.3,
             keep_ms: plain.0,
             is_out_of_order: plain.1,
             cancel_requested: plain.2,

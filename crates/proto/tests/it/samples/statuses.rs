@@ -24,7 +24,15 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         ranges: vec![range],
         reasons: vec!["no stock".to_owned()],
     };
-    let output = SettleWithOutput { settle, bytes: 8 };
+    let output = SettleWithOutput {
+        settle,
+        bytes: 8,
+        result_dropped: false,
+    };
+    let dropped = SettleWithOutput {
+        result_dropped: true,
+        ..output.clone()
+    };
     let report = ReportProgress {
         queue,
         offset,
@@ -41,6 +49,11 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             "settle_with_output",
             Command::SettleWithOutput(output),
             vec![Bytes::from_static(b"\x0a\x06line 7")],
+        ),
+        (
+            "settle_with_dropped_result",
+            Command::SettleWithOutput(dropped),
+            vec![Bytes::from_static(b"\x0a\x062 MiB!")],
         ),
         (
             "report_progress",
@@ -82,6 +95,7 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     let details = StatusDetails {
         deduplication_id: Some(DeduplicationHash::new(ID)),
         other_publishers: [UserId(4), UserId(5)].into(),
+        content: None,
         keep_ms: 60_000,
         is_out_of_order: true,
         cancel_requested: true,
@@ -108,7 +122,23 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
         (Offset(64 + 2 * k), record)
     });
     let key = RowKey::Statuses(QueueId(7), Offset(64));
-    vec![("statuses", key, Row::Statuses(records.collect()))]
+    let with_content = StatusRecord {
+        message_id: MessageId(77),
+        publisher: UserId(3),
+        departure: None,
+        details: Some(Box::new(StatusDetails {
+            content: Some(0x1234_5678_9abc_def0),
+            ..details.clone()
+        })),
+    };
+    vec![
+        ("statuses", key.clone(), Row::Statuses(records.collect())),
+        (
+            "statuses_with_content",
+            key,
+            Row::Statuses(vec![(Offset(64), with_content)]),
+        ),
+    ]
 }
 
 fn progress() -> Progress {

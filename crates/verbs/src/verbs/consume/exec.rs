@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ticketrail_client::{
     CancellationToken, ConsumerBuilder, Error, Failure as JobFailure, FateKind, Job, JobReport,
-    JobResult, RESULT_BYTES_MAX, Settled, Worker,
+    JobResult, Settled, Worker,
 };
 use ticketrail_views::text::units::{plural, show_duration};
 use tokio::process::Command;
@@ -187,7 +187,7 @@ impl Exec {
         let failure = match (ran.ended, self.not_now) {
             (Ended::Code(0), _) => {
                 self.progress().has_worked = true;
-                return Ok(result(&job, ran.output));
+                return Ok(result_of(ran.output.into()).filter(|result| !result.body.is_empty()));
             }
             // A release deletes a cancelled message, and does not count towards the backoff.
             (Ended::Cancelled, _) => JobFailure::not_now(ran, Duration::ZERO),
@@ -220,7 +220,10 @@ impl Exec {
             (Ok(settled), Some(ran)) => remark(&self.describe(&report, ran.ended, settled).await),
             (Ok(settled), None) => {
                 if let Some(why) = &settled.output_refused {
-                    tell_no_result(report.message_id, why);
+                    let id = report.message_id;
+                    remark(&format!(
+                        "message {id} is done, but its result is not stored: {why}"
+                    ));
                 }
             }
             (Err(error), _) => {
@@ -295,21 +298,6 @@ impl Exec {
         let locked = self.progress.lock();
         locked.expect("nothing panics while it holds this lock")
     }
-}
-
-/// A command's standard output as its result; `None` if it is empty or too large.
-fn result(job: &Job, output: Vec<u8>) -> Option<JobResult> {
-    if output.len() > RESULT_BYTES_MAX {
-        tell_no_result(job.message_id(), "the command's output exceeds 1 MiB");
-        return None;
-    }
-    result_of(output.into()).filter(|result| !result.body.is_empty())
-}
-
-fn tell_no_result(id: u64, why: &str) {
-    remark(&format!(
-        "message {id} is done, but its result is not stored: {why}"
-    ));
 }
 
 /// Gives a message back without using up a delivery.

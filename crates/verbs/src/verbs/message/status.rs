@@ -33,7 +33,7 @@ pub(super) async fn show(context: &Context, args: &Status) -> Result {
     match (args.raw, &found.result) {
         (false, _) => context.done(&status::whole(&found, queue), &status::json(&found))?,
         (true, Some(result)) => context.show.body(&result.body, true)?,
-        (true, None) if found.kind() == Kind::Done => {
+        (true, None) if found.kind() == Kind::Done && found.result_dropped.is_empty() => {
             show::remark("the message is done, and has no result")
         }
         (true, None) => {}

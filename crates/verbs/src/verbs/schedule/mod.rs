@@ -4,13 +4,16 @@ mod settings;
 
 use serde_json::json;
 use ticketrail_client::Reason;
-use ticketrail_client::proto::{self, Right, ScheduleSettings};
+use ticketrail_client::proto::{self, Right, ScheduleSettings, Topology};
 
 use crate::args::{Schedule, ScheduleFlags};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
 use crate::invocation::rights::may_here;
 use crate::show::{quoted, schedule};
+
+/// How many schedules of a topology file are looked up for warnings.
+const LOOKS_MAX: usize = 200;
 
 pub(super) async fn run(context: &Context, verb: Schedule) -> Result {
     let client = &context.client;
@@ -44,6 +47,20 @@ pub(super) async fn run(context: &Context, verb: Schedule) -> Result {
     }
 }
 
+/// Prints the cluster's doubts about the schedules that a topology file declares. Only a step in an expression causes any.
+pub(super) async fn look_at_declared(context: &Context, topology: &Topology) {
+    let has_step = |settings: &ScheduleSettings| settings.cron.contains('/');
+    let mut doubtful = Vec::from_iter(&topology.schedules);
+    doubtful.retain(|one| one.settings.as_ref().is_some_and(has_step));
+    doubtful.truncate(LOOKS_MAX);
+    for one in doubtful {
+        // A failure of this lookup must not fail the command.
+        if let Ok(found) = context.client.get_schedule(&one.name).await {
+            schedule::doubts(&found).for_each(|doubt| context.remark(&doubt));
+        }
+    }
+}
+
 async fn create(context: &Context, name: &str, flags: ScheduleFlags) -> Result {
     let mut wanted = ScheduleSettings::default();
     settings::apply(flags, &mut wanted)?;
@@ -62,6 +79,7 @@ async fn create(context: &Context, name: &str, flags: ScheduleFlags) -> Result {
     let created = response.schedule.unwrap_or_default();
     let mut object = schedule::json(&created);
     object["already_existed"] = response.already_existed.into();
+    schedule::doubts(&created).for_each(|doubt| context.advise(&doubt));
     context.done(&sentence(&created, what), &object)
 }
 
@@ -83,7 +101,13 @@ async fn list(context: &Context, failing_only: bool) -> Result {
         }
     }
     if !all.is_empty() {
-        return Ok(context.show.line(&schedule::table(&all))?);
+        context.show.line(&schedule::table(&all))?;
+        let warnings = all
+            .iter()
+            .filter(|_| failing_only)
+            .filter_map(schedule::warning);
+        warnings.for_each(|warning| context.advise(&warning));
+        return Ok(());
     }
     let namespace = &context.global.namespace;
     context.advise(&match failing_only {
@@ -98,7 +122,7 @@ async fn list(context: &Context, failing_only: bool) -> Result {
 async fn show(context: &Context, name: &str) -> Result {
     let found = context.client.get_schedule(name).await?;
     context.done(&schedule::whole(&found), &schedule::json(&found))?;
-    if let Some(warning) = schedule::warning(&found) {
+    for warning in schedule::doubts(&found).chain(schedule::warning(&found)) {
         context.advise(&warning);
     }
     Ok(())
@@ -138,6 +162,7 @@ async fn update(
 }
 
 fn report(context: &Context, changed: &proto::Schedule, what: &str) -> Result {
+    schedule::doubts(changed).for_each(|doubt| context.advise(&doubt));
     context.done(&sentence(changed, what), &schedule::json(changed))
 }
 

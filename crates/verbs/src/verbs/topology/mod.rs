@@ -53,6 +53,7 @@ async fn apply(context: &Context, args: &ApplyFile) -> Result {
     }
     make(context, args, &declared).await?;
     look_at_declared(context, &declared.topology).await;
+    super::schedule::look_at_declared(context, &declared.topology).await;
     Ok(())
 }
 

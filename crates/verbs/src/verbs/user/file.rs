@@ -147,7 +147,7 @@ impl Allow {
                 .map(|right| permission(*right, "", "", ""))
                 .collect());
         } else if wide > 0 {
-            "`admin`, `backup` and `audit` apply to the whole cluster: give them an `allow` of their own, with no other key"
+            "`admin`, `backup`, `audit` and `impersonate` apply to the whole cluster: give them an `allow` of their own, with no other key"
         } else if rights.is_empty() || self.names.is_empty() || self.names.contains(&String::new())
         {
             "each `allow` needs `rights` and `names`, such as names = [\"orders*\"]"
