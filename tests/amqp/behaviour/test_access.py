@@ -187,6 +187,26 @@ def test_a_lost_right_ends_publishers_and_consumers(closed):
     wait_for(lambda: ready(watcher, "temp") == 1)
 
 
+@pytest.mark.parametrize("name", ["", "reader.own"])
+def test_a_subscriber_ends_with_its_right_to_the_exchange(closed, name):
+    user = "reader" if name else "listener"
+    exchange, got = f"news-of-{user}", []
+    channel = closed.connect(user, closed.user(user)).channel()
+    closed.cli("exchange", "create", exchange, "--type=fanout")
+    closed.cli("user", "allow", user, "consume", exchange)
+    queue = channel.queue_declare(name, exclusive=True).method.queue
+    channel.queue_bind(queue, exchange)
+    channel.basic_consume(queue, lambda *delivery: got.append(delivery[3]), auto_ack=True)
+    closed.cli("publish", "--exchange", exchange, "key", "allowed")
+    wait_for(lambda: got, channel.connection)
+
+    closed.cli("user", "disallow", user, "consume", exchange)
+    closed.cli("publish", "--exchange", exchange, "key", "secret", check=False)
+    with pytest.raises(AMQPError, match=exchange):
+        until_closed(channel.connection)
+    assert got == [b"allowed"]
+
+
 @pytest.mark.parametrize(
     "command", [["disable"], ["delete", "--yes"], ["rotate", "--end-old=0s"]], ids=lambda it: it[0]
 )

@@ -4,7 +4,10 @@ use std::fmt;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use ticketrail_core::{Act, NodeId, Right, SecretId, SecretKind, UserId, UserRow};
+use ticketrail_core::view::BindingFilter;
+use ticketrail_core::{
+    Act, ExchangeId, NodeId, Right, SecretId, SecretKind, State, UserId, UserRow,
+};
 use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, RequiredRight};
 
@@ -182,9 +185,39 @@ impl Caller {
     }
 
     /// Whether the caller may name this user as the publisher of a message. Anonymous AMQP clients use names such as `guest`.
-    pub(crate) fn may_publish_as(&self, user: &str) -> bool {
+    #[must_use]
+    pub fn may_publish_as(&self, user: &str) -> bool {
         let is_unknown = || self.0.access.directory.named(user).is_none();
-        user == self.name() || self.is_admin() || (self.is_anonymous() && is_unknown())
+        user == self.name()
+            || self.may(Right::Impersonate, Resource::CLUSTER)
+            || (self.is_anonymous() && is_unknown())
+    }
+
+    /// An exchange that is bound to the caller's exclusive queue, although the caller has lost the right to consume it. A binding that
+    /// somebody else made to an exchange that was never the caller's does not count.
+    pub(crate) fn revoked_source(&self, namespace: &str, queue: &str) -> Option<String> {
+        let current = self.0.account.current.load_full();
+        if current.revoked.is_empty() || current.is_admin {
+            return None;
+        }
+        let is_revoked = |exchange: &str| {
+            let mut revoked = current.revoked.iter();
+            !current.row.may(Right::Consume, namespace, exchange, "")
+                && revoked.any(|one| one.allows(Right::Consume, namespace, exchange, ""))
+        };
+        self.0.access.log.replica.with_state(|state: &State| {
+            let owner = state.session(state.queue(namespace, queue)?.owner?)?;
+            let mut from = (owner.user == self.user()).then_some(ExchangeId(0))?;
+            // One binding of each exchange is enough.
+            loop {
+                let to = BindingFilter::ToQueue(queue);
+                let ((exchange, _), binding) = state.bindings(namespace, to, (from, 0)).next()?;
+                if is_revoked(&binding.exchange) {
+                    return Some(binding.exchange);
+                }
+                from = ExchangeId(exchange.0 + 1);
+            }
+        })
     }
 
     /// Whether `anonymous` has a right, whoever this caller is.

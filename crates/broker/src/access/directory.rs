@@ -8,11 +8,16 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
-use ticketrail_core::{ANONYMOUS, Command, Secret, SecretId, SecretKind, State, UserRow, WallTime};
+use ticketrail_core::{
+    ANONYMOUS, Command, Permission, Secret, SecretId, SecretKind, State, UserRow, WallTime,
+};
 use tokio::sync::Notify;
 
 use super::open_to::OpenTo;
 use crate::runtime::lock;
+
+/// How many of a user's revoked permissions a node remembers.
+const REVOKED_MAX: usize = 1_000;
 
 /// This node's copy of the users, for logins and permission checks.
 pub(crate) struct Directory {
@@ -41,6 +46,8 @@ pub(super) struct AccountState {
     pub(super) is_admin: bool,
     /// The secrets that are currently valid; empty if the user is disabled or deleted.
     pub(super) working: Vec<SecretId>,
+    /// The permissions that this node has seen the user lose, the latest first.
+    pub(super) revoked: Vec<Permission>,
 }
 
 struct Index {
@@ -60,7 +67,7 @@ struct Index {
 impl Account {
     pub(super) fn new(row: Arc<UserRow>) -> Arc<Self> {
         Arc::new(Self {
-            current: ArcSwap::from_pointee(AccountState::of(row, Vec::new())),
+            current: ArcSwap::from_pointee(AccountState::of(row, Vec::new(), Vec::new())),
             connections: AtomicU32::new(0),
             remembered: Mutex::default(),
         })
@@ -72,16 +79,22 @@ impl Account {
 
     fn set(&self, row: Arc<UserRow>, working: Vec<SecretId>) {
         lock(&self.remembered).retain(|secret, _| working.contains(secret));
-        self.current.store(Arc::new(AccountState::of(row, working)));
+        let before = self.current.load_full();
+        let had = before.row.permissions.iter().chain(&before.revoked);
+        let lost = had.filter(|one| !row.permissions.contains(one));
+        let revoked = lost.take(REVOKED_MAX).cloned().collect();
+        self.current
+            .store(Arc::new(AccountState::of(row, working, revoked)));
     }
 }
 
 impl AccountState {
-    fn of(row: Arc<UserRow>, working: Vec<SecretId>) -> Self {
+    fn of(row: Arc<UserRow>, working: Vec<SecretId>, revoked: Vec<Permission>) -> Self {
         Self {
             is_admin: row.is_admin(),
             row,
             working,
+            revoked,
         }
     }
 }

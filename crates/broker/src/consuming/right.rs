@@ -10,6 +10,7 @@ use crate::input::names::is_server_named;
 use crate::input::namespace::namespace_or_default;
 
 /// How often an anonymous consumer's activity is recorded again, so that an operator about to require logins also sees long-lived streams.
+/// Any consumer is also checked once more this long after a change of rights, since a binding may have been on its way to the log.
 const NOTE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// The permission that a consumer needs to get the messages of one queue or group.
@@ -57,6 +58,15 @@ impl ConsumerRight {
 
     /// Checks the right before a consumer is attached.
     pub(crate) async fn require(&self) -> Result<(), Problem> {
+        self.require_queue().await?;
+        if let Some(exchange) = self.caller.revoked_source(&self.namespace, &self.queue) {
+            let resource = Resource::name(&self.namespace, &exchange);
+            self.caller.require(Right::Consume, resource).await?;
+        }
+        Ok(())
+    }
+
+    async fn require_queue(&self) -> Result<(), Problem> {
         let caller = &self.caller;
         if self.is_for_answers && !caller.may(Right::Consume, self.target()) {
             let namespace = &self.namespace;
@@ -74,10 +84,16 @@ impl ConsumerRight {
         caller.require(Right::Consume, self.target()).await
     }
 
-    /// Checks the right while the consumer is attached.
+    /// Checks the right while the consumer is attached. An exclusive queue is its owner's subscription to the exchanges that are bound to
+    /// it, so it also ends with the right to one of these.
     pub(crate) fn check(&self) -> Result<(), Problem> {
         match (self.holds(), self.is_for_answers) {
-            (true, _) => Ok(()),
+            (true, _) => match self.caller.revoked_source(&self.namespace, &self.queue) {
+                Some(exchange) => {
+                    (self.caller).check(Right::Consume, Resource::name(&self.namespace, &exchange))
+                }
+                None => Ok(()),
+            },
             (false, true) => {
                 (self.caller).check(Right::Publish, Resource::name(&self.namespace, ""))
             }
@@ -96,18 +112,24 @@ impl ConsumerRight {
 
     /// Resolves when the caller has lost the right.
     pub(crate) async fn lost(self) -> Problem {
+        let mut has_changed = false;
         loop {
             let revision = self.caller.revision();
             if let Err(problem) = self.check() {
                 return problem;
             }
             let changed = self.caller.changed(revision);
-            if self.caller.is_noted() {
+            let is_noted = self.caller.is_noted();
+            if is_noted {
                 self.note();
-                // Ignore the result: the loop checks again after both a timeout and a change of rights.
-                let _ = tokio::time::timeout(NOTE_AGAIN_AFTER, changed).await;
+            }
+            if is_noted || has_changed {
+                has_changed = tokio::time::timeout(NOTE_AGAIN_AFTER, changed)
+                    .await
+                    .is_ok();
             } else {
                 changed.await;
+                has_changed = true;
             }
         }
     }

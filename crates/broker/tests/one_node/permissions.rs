@@ -2,13 +2,19 @@
 
 use std::sync::Arc;
 
+use ticketrail_broker::internals::attach;
 use ticketrail_broker::{Credentials, NewUser, RequestedSecret, SecretRequest, Source, Valid};
+use ticketrail_core::command::UpdateUser;
 use ticketrail_core::version::{ACCESS_KEYS, RELEASE_0_3_0};
-use ticketrail_core::{DeadLetter, Permission, QueueSettings, Right};
+use ticketrail_core::{
+    Binding, BindingRule, DeadLetter, Destination, ExchangeSettings, ExchangeType, Permission,
+    QueueSettings, Right,
+};
 use ticketrail_proto::error::Reason;
+use ticketrail_proto::v1;
 
 use crate::handle::Handle;
-use crate::{Node, names, soon};
+use crate::{Node, consume, names, soon};
 
 pub(crate) async fn log_in_new_user(node: &Node, name: &str, rights: &[Right]) -> Handle {
     let user = NewUser {
@@ -100,4 +106,90 @@ async fn no_keys_for_scram_are_written_before_the_cluster_is_upgraded() {
     let problem = added.await.err().unwrap();
     assert_eq!(problem.reason(), Reason::NotYet);
     assert!(problem.message().contains("SCRAM"), "{problem:?}");
+}
+
+#[tokio::test]
+async fn a_subscription_ends_with_the_right_to_its_exchange_and_cannot_be_resumed() {
+    let node = Node::start().await;
+    let admin = &node.broker;
+    let consuming = |name: &str| {
+        let name = name.to_owned();
+        vec![Permission {
+            name,
+            ..Permission::everywhere(Right::Consume)
+        }]
+    };
+    let change = async |allow, disallow| {
+        let name = "reader".to_owned();
+        let update = UpdateUser {
+            name,
+            allow,
+            disallow,
+            ..UpdateUser::default()
+        };
+        admin
+            .update_user(admin.valid(update), soon())
+            .await
+            .unwrap();
+    };
+    let reader = log_in_new_user(&node, "reader", &[Right::Publish]).await;
+    let open = |session| v1::ConsumeOpen {
+        queue: String::new(),
+        exclusive: true,
+        ..consume(session, false)
+    };
+    let subscription = attach(&reader, open(None), soon()).await.unwrap();
+    let session = subscription.handle.session();
+    let queue = admin.node.replica().with_state(|state| {
+        state
+            .queue_by_id(state.session(session).unwrap().queue)
+            .unwrap()
+            .name
+            .to_owned()
+    });
+    change([consuming("news"), consuming("other")].concat(), Vec::new()).await;
+    // The reader never has a right to `gifts`.
+    for (exchange, binder) in [("gifts", admin), ("news", &reader)] {
+        let settings = ExchangeSettings {
+            kind: ExchangeType::Fanout,
+            alternate_exchange: None,
+            auto_delete: false,
+            rabbitmq_rules: false,
+        };
+        let created = admin.create_exchange(
+            names::name("", exchange),
+            admin.valid(settings),
+            Valid::no_labels(),
+            soon(),
+        );
+        created.await.unwrap();
+        let binding = Binding {
+            exchange: exchange.to_owned(),
+            to: Destination::Queue(queue.clone()),
+            rule: BindingRule::default(),
+        };
+        let bound = binder.create_binding(
+            names::namespace(""),
+            binder.valid(binding),
+            Valid::no_labels(),
+            soon(),
+        );
+        bound.await.unwrap();
+    }
+    let resume = || v1::ConsumeOpen {
+        queue: queue.clone(),
+        ..open(Some(session))
+    };
+
+    change(Vec::new(), consuming("other")).await;
+    let resumed = attach(&reader, resume(), soon()).await.unwrap();
+    change(Vec::new(), consuming("news")).await;
+    let ended = tokio::time::timeout_at(soon(), resumed.revoked())
+        .await
+        .unwrap();
+    let refused = attach(&reader, resume(), soon()).await.err().unwrap();
+    for problem in [ended, refused] {
+        assert_eq!(problem.reason(), Reason::NotAllowed);
+        assert!(problem.message().contains("`news`"), "{problem:?}");
+    }
 }

@@ -1,6 +1,7 @@
 //! Users, rights, logins and the audit log, on one cluster of `dev --secure`.
 
 mod logins;
+mod others;
 mod shell;
 
 use std::fs;
@@ -32,6 +33,7 @@ fn a_closed_cluster_lets_each_user_do_what_was_allowed() {
     logins::commands_of_consume_get_the_name_of_the_login(&shell);
     logins::a_context_keeps_a_login_for_its_own_nodes(&shell);
     logins::the_admin_socket_needs_no_login(&shell);
+    others::all(&shell);
     the_audit_says_who_did_it_and_which_node_is_silent(shell);
 }
 

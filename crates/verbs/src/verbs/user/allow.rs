@@ -5,7 +5,7 @@ use ticketrail_client::proto::{Permission, Right, UpdateUserRequest};
 use ticketrail_views::json::user::permission_json;
 
 use super::patterns::{ExistingNames, check_not_expanded, doubts, is_file};
-use super::{anonymous, named};
+use super::{anonymous, bindings, named};
 use crate::args::{By, Global, Permissions, Rights};
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -192,6 +192,8 @@ pub(super) async fn disallow(context: &Context, args: &Permissions) -> Result {
     for text in &still {
         context.remark(text);
     }
+    // The permission is revoked, so a failure of this lookup must not fail the command.
+    let _ = bindings::tell_remaining(context, &after, &removed).await;
     if removed.is_empty() {
         let anywhere = Revocation::new(args, None);
         let near = after

@@ -4,6 +4,7 @@ mod access_keys;
 mod allow;
 mod anonymous;
 mod apply;
+mod bindings;
 mod file;
 mod patterns;
 mod secrets;
