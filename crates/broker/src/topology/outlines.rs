@@ -3,7 +3,9 @@
 use ticketrail_core::command::UpdateLabels;
 use ticketrail_core::limits::ROWS_PER_HOLD;
 use ticketrail_core::row::LabelsOf;
-use ticketrail_core::{Command, Labelled, Labels, QueueSettings, Right, State, WallTime};
+use ticketrail_core::{
+    Command, Labelled, Labels, MessageId, QueueSettings, Right, State, WallTime,
+};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
@@ -31,6 +33,14 @@ impl AuthorizedBroker {
     #[must_use]
     pub fn is_upgraded_to(&self, version: u32) -> bool {
         self.log().state_version() >= version
+    }
+
+    /// The cluster that gave out a message id: this one, or one whose backup it was restored from.
+    #[must_use]
+    pub fn cluster_of_message(&self, id: u64) -> u128 {
+        let origin = |state: &State| state.cluster_of_message(MessageId(id));
+        let origin = self.replica().with_state(origin);
+        origin.unwrap_or_else(|| self.broker().cluster().cluster_id)
     }
 
     /// Whether the caller's connection may carry a secret: it has TLS, or stays on this machine.

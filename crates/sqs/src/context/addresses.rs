@@ -65,13 +65,15 @@ impl Context<'_> {
         )
     }
 
+    /// Consumers store these ids, so a restore must not change them.
     pub(crate) fn message_id(&self, id: u64) -> String {
-        uuid(self.gateway.cluster_id, id)
+        uuid(self.broker.cluster_of_message(id), id)
     }
 
     /// Each queue's copy of a routed message has its own id, as at Amazon: copies meet in one program, or in one dead-letter queue.
     pub(crate) fn id_of_copy(&self, id: u64, queue: &str) -> String {
-        uuid(self.gateway.cluster_id ^ xxh3_128(queue.as_bytes()), id)
+        let cluster = self.broker.cluster_of_message(id);
+        uuid(cluster ^ xxh3_128(queue.as_bytes()), id)
     }
 }
 
