@@ -276,7 +276,14 @@ impl Model {
     ) -> Moved {
         let at = letter.at;
         let is_here = at.queue == job.queue && at.offset < job.end;
-        let message = self.dead_letter_at(at).filter(|_| is_here);
+        let takes_any = self.version >= 5 && to.is_some();
+        let is_fresh = |m: &&Message| {
+            let is_own = self.queues[&at.queue].group.is_none();
+            takes_any && is_own && m.is_ready() && m.history.deaths.is_empty()
+        };
+        let message = self.dead_letter_at(at);
+        let message = message.or(self.letter(at).filter(is_fresh));
+        let message = message.filter(|_| is_here);
         let Some(message) = message else {
             return Moved::No;
         };
@@ -314,7 +321,7 @@ impl Model {
         }
         self.reached("redriven");
         let mut message = self.take_letter(at.queue, at.offset);
-        message.history.redriven_by = Some(id);
+        message.history.redriven_by = Some(id).filter(|_| !message.history.deaths.is_empty());
         message.history.round.clear();
         message.restore_route();
         message.set_failures_aside();

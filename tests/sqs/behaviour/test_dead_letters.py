@@ -276,6 +276,43 @@ def test_a_task_moves_to_another_queue_and_the_newest_task_is_listed_first(sqs, 
     assert len(tasks(dead)) == 1
 
 
+def test_a_task_with_a_destination_also_moves_what_was_sent_to_the_dead_letter_queue(sqs, jobs, dead):
+    dead.send("a")
+    bury(jobs, "b")
+    dead.send("c")
+    sqs.start_message_move_task(SourceArn=dead.arn, DestinationArn=jobs.arn)
+    task = task_that_is("COMPLETED", dead)
+    assert (task["ApproximateNumberOfMessagesMoved"], task["ApproximateNumberOfMessagesToMove"]) == (3, 3)
+    assert (bodies(jobs.receive()), dead.counts()) == (["a", "b", "c"], (0, 0, 0))
+
+
+def test_a_task_that_leaves_a_message_fails_and_says_why(sqs, create, jobs, dead):
+    gone = create("gone", RedrivePolicy=redrive(dead))
+    bury(gone, "its source is deleted")
+    gone.delete_queue()
+    dead.send("it has no source")
+    bury(jobs, "a")
+    sqs.start_message_move_task(SourceArn=dead.arn)
+    reason = task_that_is("FAILED", dead)["FailureReason"]
+    assert reason.startswith("2 of the messages") and "DestinationArn" in reason
+    assert (bodies(jobs.receive()), dead.counts()) == (["a"], (2, 0, 0))
+
+
+def test_no_task_lets_a_dead_letter_overtake_an_earlier_one_of_its_group(sqs, create):
+    dead = create("dead.fifo")
+    jobs = create("jobs.fifo", ContentBasedDeduplication=True, RedrivePolicy=redrive(dead))
+    for body in "ab":
+        jobs.send(body, MessageGroupId="a")
+        jobs.one(VisibilityTimeout=0)
+    first = dead.one()
+    with refused("InvalidParameterValue", "in flight"):
+        sqs.start_message_move_task(SourceArn=dead.arn)
+    dead.hide(first, 0)
+    sqs.start_message_move_task(SourceArn=dead.arn)
+    task_that_is("COMPLETED", dead)
+    assert bodies(jobs.receive()) == ["a", "b"]
+
+
 def test_a_slow_task_shows_its_progress_runs_alone_and_can_be_cancelled(sqs, jobs, dead):
     bury(jobs, *range(30))
     handle = sqs.start_message_move_task(SourceArn=dead.arn, MaxNumberOfMessagesPerSecond=1)["TaskHandle"]

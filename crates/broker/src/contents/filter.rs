@@ -41,9 +41,32 @@ pub struct MessageFilter {
     reasons: Vec<DeathReason>,
     died_after: Option<WallTime>,
     died_before: Option<WallTime>,
+    reach: Reach,
+}
+
+/// What a job's stored filter has beside the public fields. An older leader overlooks it.
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+struct Reach {
+    /// The job takes all messages of its queue, not only dead letters.
+    #[prost(bool, tag = "1000")]
+    all_messages: bool,
 }
 
 impl MessageFilter {
+    /// The filter of a redrive that is to empty its queue. The job counts each message that it cannot move as left.
+    #[must_use]
+    pub fn beyond_dead_letters() -> Self {
+        Self {
+            reach: Reach { all_messages: true },
+            ..Self::default()
+        }
+    }
+
+    /// Whether a job with this filter looks only at dead letters.
+    pub(crate) fn is_for_dead_letters(&self) -> bool {
+        !self.reach.all_messages
+    }
+
     /// Checks a filter against its limits. `None` matches all messages.
     ///
     /// # Errors
@@ -100,6 +123,7 @@ impl MessageFilter {
             reasons,
             died_after,
             died_before,
+            reach: Reach::default(),
         })
     }
 
@@ -119,14 +143,17 @@ impl MessageFilter {
     /// Encodes the filter for storage with a job.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        self.given.encode_to_vec()
+        [self.given.encode_to_vec(), self.reach.encode_to_vec()].concat()
     }
 
     /// Decodes a job's filter; `None` if this program cannot read it.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let given = v1::MessageFilter::decode(bytes).ok()?;
-        Self::checked(given).ok()
+        Some(Self {
+            reach: Reach::decode(bytes).ok()?,
+            ..Self::checked(given).ok()?
+        })
     }
 
     /// Returns the filter as the client sent it; `None` if it matches all messages.

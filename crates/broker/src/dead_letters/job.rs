@@ -213,7 +213,7 @@ impl Job {
         let filter = PeekFilter {
             states: &[],
             messages: &self.filter,
-            dead_letters_only: true,
+            dead_letters_only: self.filter.is_for_dead_letters(),
         };
         let queue = from.queue;
         let until = Instant::now() + TURN_WAIT_MAX;

@@ -35,6 +35,15 @@ impl Queue {
         self.has_offset(store, at.offset) && message.is_some_and(|message| message.id == at.message)
     }
 
+    /// Whether the message at `at` is ready in this work queue, and has never been a dead letter.
+    pub(crate) fn is_fresh(&self, store: &MessageStore, at: &MessageAt) -> bool {
+        let ready = self.group.ready.at_or_after(at.offset);
+        self.is_work_queue()
+            && ready.is_some_and(|(first, _)| first == at.offset)
+            && self.contains(store, at)
+            && self.history(store, at.offset).is_none()
+    }
+
     /// Whether the dead letter at `at` is parked or was moved here. `None` if the message is missing, is not a dead letter, or is leased.
     pub(crate) fn letter(&self, store: &MessageStore, at: &MessageAt) -> Option<LetterState> {
         let is_it = self

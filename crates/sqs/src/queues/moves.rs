@@ -1,4 +1,4 @@
-//! Move tasks. Each is a job that redrives dead letters, and its handle is the job's id.
+//! Move tasks. Each is a job that redrives all messages of a dead-letter queue, and its handle is the job's id.
 
 use ticketrail_broker::limits::PAGE_MAX;
 use ticketrail_broker::{MessageFilter, Namespace, PageSize, Valid};
@@ -36,12 +36,8 @@ pub(crate) async fn start(
         }
         to = Some(target(&destination.name));
     }
-    let has_had_letters = broker
-        .queue_stats(name.into(), context.deadline)
-        .await?
-        .dead_lettered_in
-        > 0;
-    if !has_had_letters
+    let stats = broker.queue_stats(name.into(), context.deadline).await?;
+    if stats.dead_lettered_in == 0
         && listing::names(context, "", Some(&source.name), None, 1)
             .await?
             .is_empty()
@@ -55,9 +51,16 @@ pub(crate) async fn start(
             "There is already a task running. Only one active task is allowed for a source queue arn at a given time.",
         ));
     }
+    // A task leaves what is in flight, so the later messages of its group would overtake it.
+    if source.is_fifo() && stats.in_flight > 0 && stats.waiting_for_key > 0 {
+        return Err(Error::invalid(
+            "The source queue has messages in flight, and moving the others could reorder their group. Start the task when their \
+             visibility timeouts have ended.",
+        ));
+    }
     let (request, all) = (
         Valid::redrive(to.as_ref(), rate.map(f64::from))?,
-        MessageFilter::default(),
+        MessageFilter::beyond_dead_letters(),
     );
     let job = broker
         .start_job(name.into(), request, &all, context.deadline)
@@ -90,11 +93,15 @@ pub(crate) async fn list(
                 answer.text("TaskHandle", &job.id.to_string());
             }
             let status = match job.state() {
+                JobState::Done if job.left > 0 => "FAILED",
                 JobState::Done => "COMPLETED",
                 JobState::Cancelled => "CANCELLED",
                 _ => "RUNNING",
             };
             answer.text("Status", status);
+            if status == "FAILED" {
+                answer.text("FailureReason", &failure_reason(job));
+            }
             answer.text("SourceArn", &context.arn("sqs", &job.queue));
             let to = job.to.as_ref().filter(|to| to.exchange.is_empty());
             if let Some(queue) = to.and_then(|to| to.routing_key.as_ref()) {
@@ -105,9 +112,9 @@ pub(crate) async fn list(
             }
             answer.number("ApproximateNumberOfMessagesMoved", job.moved);
             // A job does not count its letters beforehand.
-            let all = match job.progress > 0.0 {
+            let all = match job.progress > 0.0 && (job.progress < 1.0 || !is_running(job)) {
                 true => ((job.moved + job.left) as f64 / job.progress).round() as u64,
-                false => stats.ready,
+                false => job.moved + stats.ready,
             };
             answer.number("ApproximateNumberOfMessagesToMove", all);
             answer.number("StartedTimestamp", milliseconds(job.created_at));
@@ -180,6 +187,18 @@ async fn tasks_of(context: &Context<'_>, queue: &Queue) -> Result<Vec<v1::Job>> 
             && milliseconds(job.created_at) >= since
     });
     Ok(jobs)
+}
+
+/// A job counts the messages that it leaves, but does not keep why.
+fn failure_reason(job: &v1::Job) -> String {
+    let why = match job.to {
+        Some(_) => "they were in flight or delayed, or the destination was deleted",
+        None => {
+            "they were in flight, or were sent to this queue directly (CouldNotDetermineMessageSource), or their source queue was \
+             deleted. Give a DestinationArn for those without a source"
+        }
+    };
+    format!("{} of the messages were not moved: {why}.", job.left)
 }
 
 /// SQS has no word for a job that an operator has paused.
