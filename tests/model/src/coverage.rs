@@ -70,7 +70,7 @@ names! {
     ForwardDeadLetters, StartJob, AdvanceJob, ChangeJob, CancelDelayed, EndLeases, CreateExchange, UpdateExchange,
     DeleteExchange, CreateBinding, DeleteBinding, CreateLabelled, UpdateLabels, OpenProducer, DeleteProducer, Publish,
     Receive, AttachConsumer, SetPrefetch, DetachConsumer, Settle, NodeBooted, SessionsLost, AdmitNode, RetireNode,
-    RemoveMessages, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
+    RemoveMessages, RetimeMessages, Reserve, CreateGroup, SeekGroup, Transact, SetTlsPolicy, CreateUser, UpdateUser, AddSecret, EndSecret,
     DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
     Expire, AsConsumer, AcknowledgePending, Together, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
@@ -364,6 +364,10 @@ const SQS_PLACES: &[&str] = &[
     "delayed behind a key after the queue's delay was removed",
     "delayed by its queue",
     "last delivery counted without isolation",
+    "a nack waits for a reserved lease",
+    "an expiry waits for a reserved lease",
+    "expires later by its queue's new time to live",
+    "expires sooner by its queue's new time to live",
 ];
 
 /// The same for what clients of Kafka need.

@@ -309,6 +309,7 @@ impl Generator {
             let operator = self.operator(model);
             commands.extend(operator.map(|command| self.with_keys(model, command)));
             commands.extend(self.redis(model));
+            commands.extend(self.retime_or_reserve(model));
         }
         self.add_statuses(model, &mut commands);
         self.add_kafka(model, &mut commands);

@@ -61,6 +61,7 @@ mod records;
 mod removals;
 mod renewals;
 mod requests;
+mod reservations;
 mod routes;
 mod schedules;
 mod session_modes;
@@ -188,6 +189,7 @@ impl Model {
             Command::CancelDelayed(c) => self.cancel_delayed(c),
             Command::EndLeases(c) => self.end_leases(c),
             Command::RemoveMessages(c) => self.remove_messages(c),
+            Command::RetimeMessages(c) => self.retime_messages(c),
             Command::CreateExchange(c) => self.create_exchange(c),
             Command::UpdateExchange(c) => self.update_exchange(c),
             Command::DeleteExchange(c) => self.delete_exchange(c),
@@ -206,6 +208,7 @@ impl Model {
             Command::Fetch(c) => self.fetch(c),
             Command::DetachConsumer(c) => self.detach(c),
             Command::Settle(c) => self.settle(position.place, c),
+            Command::Reserve(c) => self.reserve(position.place, c),
             Command::Push(c) => self.push(position, c),
             Command::Pop(c) => self.pop(position, c),
             Command::TrimList(c) => self.trim_list(c),

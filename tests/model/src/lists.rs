@@ -339,7 +339,11 @@ impl Model {
             .any(|binding| binding.to == to)
     }
 
-    fn need_work_queue(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
+    pub(super) fn need_work_queue(
+        &self,
+        namespace: &str,
+        name: &str,
+    ) -> Result<QueueId, Rejection> {
         let queue = self.need_target(namespace, name)?;
         queue.refuse_stream()?;
         queue.refuse_others(None)?;

@@ -115,6 +115,9 @@ impl Model {
             }
             return Err(status_of_stale(&self.queues[&id], offset, fence, now));
         };
+        if self.settle_reservation(id, offset, kind) {
+            return Ok(());
+        }
         if !matches!(kind, SettleKind::Ack | SettleKind::Extend { .. }) {
             self.recall(id, offset);
         }

@@ -33,6 +33,10 @@ pub struct Model {
     pub bootstrapped: Option<(u128, u64)>,
     /// The bodies of messages that an operator moved out of a group. Their stream may still keep them.
     pub moved_from_groups: Vec<BodyRef>,
+    /// The reservations of leases, also of some that have ended.
+    pub reservations: BTreeMap<(QueueId, Fence), ticketrail_core::row::Reservation>,
+    /// The command that is being applied is a `Reserve`.
+    pub is_reserving: bool,
     /// Version of the state machine.
     pub version: u32,
     /// Whether the present command is a member of a `Together` that has passed.

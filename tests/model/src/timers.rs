@@ -123,6 +123,9 @@ impl Model {
     fn fire(&mut self, timer: Timer, most: usize) -> usize {
         match timer {
             Timer::Lease(queue, offset) => {
+                if self.wait_for_reserved(queue, offset) {
+                    return 1;
+                }
                 self.reached("lease expired");
                 let recalled = self.recall(queue, offset);
                 let message = self.queues[&queue].message(offset).expect("just listed");

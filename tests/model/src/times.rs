@@ -1,6 +1,6 @@
 //! Times on the wall: messages that wait for theirs, and messages whose time is over.
 
-use ticketrail_core::command::{CancelDelayed, Timing};
+use ticketrail_core::command::{CancelDelayed, RetimeMessages, Timing};
 use ticketrail_core::outcome::Outcome;
 use ticketrail_core::{DeathReason, Exit, Happened, MessageId, Offset, QueueId, WallTime, limits};
 
@@ -40,6 +40,43 @@ impl Model {
         let shorter = queue_ttl_ms.into_iter().chain(ttl_ms).min();
         let shorter = shorter.filter(|_| self.has_limits())?;
         Some(ready_at.unwrap_or(self.wall_now).plus_ms(shorter))
+    }
+
+    pub(super) fn retime_messages(&mut self, c: &RetimeMessages) -> Answer {
+        if !(1..=limits::PLACES_PER_COMMAND_MAX).contains(&(c.count as usize)) {
+            return Err(invalid("count"));
+        }
+        let id = self.need_work_queue(&c.namespace, &c.queue)?;
+        let now = self.wall_now;
+        let queue = self.queue_mut(id);
+        queue.became_ready = true;
+        let Some(ttl_ms) = queue.settings.message_ttl_ms else {
+            return Ok(Outcome::Done);
+        };
+        let offsets = c.first..c.first.plus(c.count.into());
+        let mut has_changed = false;
+        for m in (queue.messages.iter_mut()).filter(|m| offsets.contains(&m.offset)) {
+            let first_ready = m.scheduled_at().unwrap_or(m.published_at);
+            let start = match (m.history.deaths.last(), m.history.redriven_by) {
+                (Some(_), Some(_)) => now,
+                (Some(death), None) => death.last_time,
+                (None, _) => first_ready,
+            };
+            let (old, new) = (m.expires_at, start.plus_ms(ttl_ms));
+            m.expires_at = match c.raised_from_ms {
+                None => Some(old.map_or(new, |old| old.min(new))),
+                Some(ms) if old >= Some(first_ready.plus_ms(ms)) => old.max(Some(new)),
+                Some(_) => old,
+            };
+            has_changed |= m.expires_at != old;
+        }
+        if has_changed {
+            self.reached(match c.raised_from_ms {
+                Some(_) => "expires later by its queue's new time to live",
+                None => "expires sooner by its queue's new time to live",
+            });
+        }
+        Ok(Outcome::Done)
     }
 
     /// Lets go what nobody may get any more, the oldest first.

@@ -61,6 +61,39 @@ def test_a_batch_of_one_group_can_be_returned_in_its_order(fifo):
     assert bodies(fifo.receive()) == ["a1", "a2", "a3"]
 
 
+def counted(messages):
+    return [(message["Body"], int(message["Attributes"]["ApproximateReceiveCount"])) for message in messages]
+
+
+@pytest.mark.parametrize("seconds", [0, 1])
+def test_a_message_that_returns_waits_for_a_later_one_whose_visibility_was_changed(fifo, seconds):
+    send(fifo, "a1", "a2", "a3")
+    first, second, _ = fifo.receive()
+    fifo.hide(second, 600)
+    fifo.hide(first, seconds)
+    assert fifo.receive(WaitTimeSeconds=2 * seconds) == []
+    fifo.delete(second)
+    assert counted(fifo.receive()) == [("a1", 2), ("a3", 1)]
+
+
+def test_a_group_whose_visibility_was_changed_returns_together_and_counts_only_for_its_first(fifo):
+    send(fifo, "a1", "a2", "a3")
+    messages = fifo.receive()
+    for seconds in (600, 0):
+        for message in messages:
+            fifo.hide(message, seconds)
+    assert counted(fifo.receive()) == [("a1", 2), ("a2", 1), ("a3", 1)]
+
+
+def test_a_message_that_waits_returns_when_the_later_one_times_out(fifo):
+    send(fifo, "a1", "a2")
+    first, second = fifo.receive()
+    fifo.hide(second, 600)
+    fifo.hide(first, 0)
+    fifo.hide(second, 1)
+    assert counted(fifo.receive(WaitTimeSeconds=20)) == [("a1", 2), ("a2", 1)]
+
+
 @pytest.mark.slow
 def test_messages_that_time_out_keep_their_place(fifo):
     send(fifo, "a1", "a2", "a3")

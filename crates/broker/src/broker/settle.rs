@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::outcome::SettleException;
-use ticketrail_core::{Offset, SettleFate, State};
+use ticketrail_core::version::RELEASE_0_5_0;
+use ticketrail_core::{Command, Offset, Outcome, SettleFate, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::Receipt;
 use ticketrail_proto::{public, v1};
@@ -20,6 +21,7 @@ use crate::input::limits::SETTLE_ITEMS_MAX;
 use crate::input::namespace::namespace_or_default;
 use crate::input::settlement::kind_of_item;
 use crate::log::route::Urgency;
+use crate::log::submit::unexpected;
 
 impl AuthorizedBroker {
     /// Settles deliveries by their receipts. Each succeeds or fails independently.
@@ -32,6 +34,45 @@ impl AuthorizedBroker {
         request: &v1::SettleRequest,
         deadline: Instant,
     ) -> Result<v1::SettleResponse, Problem> {
+        let batch = self.checked_batch(request, deadline).await?;
+        let settled =
+            self.settle_leases(batch.ranges.clone(), &batch.reasons, Urgency::Now, deadline);
+        Ok(batch.response(&settled.await?))
+    }
+
+    /// As [`Self::settle`], for a few items. An extended lease then lasts even if an earlier message of its key returns: that one waits.
+    /// Until the cluster is upgraded, the lease is recalled like any other.
+    ///
+    /// # Errors
+    /// Those of [`Self::settle`].
+    pub async fn reserve(
+        &self,
+        request: &v1::SettleRequest,
+        deadline: Instant,
+    ) -> Result<v1::SettleResponse, Problem> {
+        if self.log().state_version() < RELEASE_0_5_0 {
+            return self.settle(request, deadline).await;
+        }
+        let batch = self.checked_batch(request, deadline).await?;
+        self.require_leases(&batch.ranges, deadline).await?;
+        let command = Command::Reserve(batch.reasons.command(None, batch.ranges.clone()));
+        let submitted = self.submit_checked(&request.namespace, None, &command, &[], deadline);
+        match submitted.await? {
+            (position, Outcome::Settled { exceptions, fates }) => Ok(batch.response(&Settled {
+                position,
+                exceptions,
+                fates,
+            })),
+            (_, other) => Err(unexpected(&other)),
+        }
+    }
+
+    /// Checks a request, and reads its receipts.
+    async fn checked_batch(
+        &self,
+        request: &v1::SettleRequest,
+        deadline: Instant,
+    ) -> Result<SettleBatch, Problem> {
         let (namespace, queue, items) = (&request.namespace, &request.queue, &request.items);
         check::namespace(namespace)?;
         let batch = if queue.is_empty() {
@@ -63,14 +104,7 @@ impl AuthorizedBroker {
             }
             batch
         };
-        let settled =
-            self.settle_leases(batch.ranges.clone(), &batch.reasons, Urgency::Now, deadline);
-        let settled = settled.await?;
-        Ok(v1::SettleResponse {
-            results: batch.results(&settled.exceptions),
-            position: Some(public::commit_position(settled.position)),
-            fates: batch.fates(&settled.fates),
-        })
+        Ok(batch)
     }
 
     /// Settles ranges of leases that come from the caller's receipts.
@@ -164,6 +198,14 @@ impl SettleBatch {
             }
         }
         Ok(batch)
+    }
+
+    fn response(&self, settled: &Settled) -> v1::SettleResponse {
+        v1::SettleResponse {
+            results: self.results(&settled.exceptions),
+            position: Some(public::commit_position(settled.position)),
+            fates: self.fates(&settled.fates),
+        }
     }
 
     /// One result for each item.

@@ -74,6 +74,7 @@ impl Counts {
             Command::Publish(_) | Command::Push(_) | Command::Produce(_) => &self.publishes,
             Command::Transact(transact) if !transact.publish.runs.is_empty() => &self.publishes,
             Command::Settle(_)
+            | Command::Reserve(_)
             | Command::SettleWithOutput(_)
             | Command::Transact(_)
             | Command::AcknowledgePending(_) => &self.settles,

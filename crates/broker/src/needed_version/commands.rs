@@ -7,9 +7,10 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, DROPPED_RESULTS,
     EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES,
-    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, RABBITMQ_RULES,
-    REFUSED_TOGETHER, RELEASE_0_4_0, RELEASE_0_5_0, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES,
-    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
+    RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RELEASE_0_5_0, RESTORE_EPOCHS, RUN_OPTIONS,
+    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
+    USERS,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -118,6 +119,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
             OVER_KAFKA.and(each(positions, |NewPosition { partition: _, offset: _, metadata: _, epoch }| since(RESTORE_EPOCHS, "a position's leader epoch").when(epoch.is_some())))
         }
 
+        Command::RetimeMessages(RetimeMessages { namespace: _, queue: _, first: _, count: _, raised_from_ms: _ }) => since(QUEUE_RETENTION, "a new time to live for stored messages"),
+        Command::Reserve(Settle { session: _, owner: _, ranges, reasons: _ }) => since(RELEASE_0_5_0, "a reserved lease").and(each(ranges, of_range)),
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })
         | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),

@@ -1,10 +1,10 @@
 //! Calls for a protocol that keeps the attributes of a queue in its settings and labels, and needs them in every request.
 
-use ticketrail_core::command::UpdateLabels;
-use ticketrail_core::limits::ROWS_PER_HOLD;
+use ticketrail_core::command::{RetimeMessages, UpdateLabels};
+use ticketrail_core::limits::{PLACES_PER_COMMAND_MAX, ROWS_PER_HOLD};
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::{
-    Command, Labelled, Labels, MessageId, QueueSettings, Right, State, WallTime,
+    Command, Labelled, Labels, MessageId, Offset, QueueSettings, Right, State, WallTime,
 };
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -155,6 +155,48 @@ impl AuthorizedBroker {
         self.write_checked(namespace, self.act_of(&command), &command, deadline, done)
             .await
             .map(drop)
+    }
+
+    /// Applies a queue's `message_ttl` to the messages that it has, the oldest first. They expire later if it was `raised_from_ms`, and
+    /// otherwise sooner.
+    ///
+    /// # Errors
+    /// The caller may not configure the queue; no such work queue; no leader in time. Some messages may have changed; repeat the call.
+    pub async fn retime_messages(
+        &self,
+        queue: Name<'_>,
+        raised_from_ms: Option<u64>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (namespace, name) = queue.parts();
+        self.require_all(&RequiredRights::to_manage(namespace, name))
+            .await?;
+        let look = |state: &State| {
+            state
+                .queue(namespace, name)
+                .map(|it| (it.id, it.next_offset))
+        };
+        let found = self.broker().read(deadline, look).await?;
+        let (id, end) = found.ok_or_else(|| self.not_found(namespace, name))?;
+        let mut from = Offset(0);
+        loop {
+            let next = |state: &State| state.peek(id, None, from, 1).pop();
+            let next = self.replica().with_state(next).map(|found| found.offset);
+            let Some(first) = next.filter(|first| *first < end) else {
+                return Ok(());
+            };
+            let count = (end.0 - first.0).min(PLACES_PER_COMMAND_MAX as u64);
+            let command = Command::RetimeMessages(RetimeMessages {
+                namespace: namespace.to_owned(),
+                queue: name.to_owned(),
+                first,
+                count: count as u32,
+                raised_from_ms,
+            });
+            self.write_checked(namespace, None, &command, deadline, done)
+                .await?;
+            from = first.plus(count);
+        }
     }
 }
 

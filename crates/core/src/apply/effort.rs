@@ -38,7 +38,7 @@ impl State {
         };
         let effort = match command {
             Command::Publish(c) => self.effort_to_publish(c, headers),
-            Command::Settle(c) => self.effort_to_settle(c, now),
+            Command::Settle(c) | Command::Reserve(c) => self.effort_to_settle(c, now),
             // Add one unit per range, because a transaction validates each settlement before applying it.
             Command::Transact(c) => {
                 self.effort_to_settle(&c.settle, now)
@@ -131,6 +131,7 @@ impl State {
             Command::AddSecret(_) | Command::EndSecret(_) | Command::DeleteUser(_) => USER,
             Command::ForwardDeadLetters(c) => effort_to_move(c.letters.len()),
             Command::AdvanceJob(c) => effort_to_move(c.letters.len()),
+            Command::RetimeMessages(c) => c.count.into(),
             Command::RemoveMessages(c) => effort_to_move(c.messages.len()),
             Command::NodeBooted(_) | Command::SessionsLost(_) | Command::RetireNode(_) => {
                 self.context.sessions.len() as u64

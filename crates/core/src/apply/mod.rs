@@ -42,6 +42,7 @@ mod purge_queue;
 mod push;
 mod receive;
 mod remove_messages;
+mod retime_messages;
 mod retire_node;
 mod schedules;
 mod secrets;
@@ -105,6 +106,7 @@ impl State {
             Command::CancelDelayed(command) => self.cancel_delayed(command),
             Command::EndLeases(command) => self.end_leases_of(command),
             Command::RemoveMessages(command) => self.remove_messages(command),
+            Command::RetimeMessages(command) => self.retime_messages(command),
             Command::CreateExchange(command) => self.create_exchange(command),
             Command::UpdateExchange(command) => self.update_exchange(command),
             Command::DeleteExchange(command) => self.delete_exchange(command),
@@ -122,6 +124,7 @@ impl State {
             Command::Fetch(command) => self.fetch(command),
             Command::DetachConsumer(command) => self.detach_consumer(command),
             Command::Settle(command) => self.settle(at.place, command),
+            Command::Reserve(command) => self.reserve(at.place, command),
             Command::Transact(command) => self.transact(at, command, headers),
             Command::Push(command) => self.push(at, command, headers),
             Command::Pop(command) => self.pop(command),

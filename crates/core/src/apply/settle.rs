@@ -1,4 +1,4 @@
-//! `Settle`.
+//! `Settle` and `Reserve`.
 
 use alloc::vec::Vec;
 
@@ -10,6 +10,7 @@ use crate::data::history::DeathReason;
 use crate::data::id::{Fence, Offset, SessionId, saturating_u32};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection, SettleException, SettleStatus};
+use crate::data::row::Reservation;
 use crate::data::status::{Exit, Output};
 use crate::data::trace::{Happened, ReasonAt};
 use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES, SETTLEMENTS_BY_OWNER};
@@ -33,6 +34,21 @@ impl State {
         command: &Settle,
         output: Option<Output>,
     ) -> Answer {
+        self.settle_ranges(place, command, output, false)
+    }
+
+    /// Applies a `Reserve`.
+    pub(super) fn reserve(&mut self, place: u32, command: &Settle) -> Answer {
+        self.settle_ranges(place, command, None, true)
+    }
+
+    fn settle_ranges(
+        &mut self,
+        place: u32,
+        command: &Settle,
+        output: Option<Output>,
+        reserves: bool,
+    ) -> Answer {
         check(
             (1..=limits::SETTLE_RANGES_MAX).contains(&command.ranges.len()),
             "ranges",
@@ -51,6 +67,7 @@ impl State {
             command,
             place,
             output,
+            reserves,
         };
         let mut exceptions = Vec::new();
         for (place, range) in command.ranges.iter().enumerate() {
@@ -107,6 +124,10 @@ impl State {
                 return except(at, end.0.saturating_sub(at.0), SettleStatus::NotFound);
             };
             let stop = match queue.group.current_lease(at, claimed) {
+                Some((_, lease)) if by.reserves || lease.reservation != Reservation::None => {
+                    self.settle_reserved(range, at, by);
+                    at.plus(1)
+                }
                 Some((first, lease)) => {
                     let mut stop = end.min(first.plus(u64::from(lease.count)));
                     if !matches!(range.kind, SettleKind::Ack | SettleKind::Extend { .. }) {
@@ -136,6 +157,35 @@ impl State {
             }
             at = stop;
         }
+    }
+
+    /// Settles the current lease at `at`, which has a reservation or may get one.
+    fn settle_reserved(&mut self, range: &SettleRange, at: Offset, by: &mut Settler<'_>) {
+        let Some((queue, context)) = self.change(range.queue) else {
+            return;
+        };
+        let wanted = match by.reserves {
+            true => queue.reservation_by(range.kind, at, context),
+            false => Reservation::None,
+        };
+        if wanted != Reservation::None {
+            let deadline = match range.kind {
+                SettleKind::Extend { lease_ms } => Some(context.lease_now.plus_ms(lease_ms)),
+                _ => None,
+            };
+            return queue.set_reservation(at, wanted, deadline, context);
+        }
+        let lease = queue.group.lease_of(at);
+        if lease.is_some_and(|(_, lease)| lease.reservation != Reservation::None) {
+            queue.set_reservation(at, Reservation::None, None, context);
+        }
+        let mut start = queue.group.lease_of(at).map_or(at, |(start, _)| *start);
+        if !matches!(range.kind, SettleKind::Ack | SettleKind::Extend { .. })
+            && let Some(ending) = self.recall_for(range.queue, at, at.plus(1), None)
+        {
+            start = ending.start;
+        }
+        self.settle_leases(range, start, at, 1, by);
     }
 
     /// Handles a late settlement of up to `max` consecutive messages from `at`, whose leases are no longer current.
@@ -270,6 +320,8 @@ struct Settler<'a> {
     /// The command's index in its entry.
     place: u32,
     output: Option<Output>,
+    /// Whether the command is a `Reserve`.
+    reserves: bool,
 }
 
 impl<'a> Settler<'a> {

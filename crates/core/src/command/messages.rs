@@ -1,4 +1,4 @@
-//! The command with which an operator deletes or moves single messages.
+//! The commands with which an operator deletes or moves single messages, or changes when stored messages expire.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -39,4 +39,28 @@ pub struct MessageRef {
     pub offset: Offset,
     /// The message's id.
     pub message: MessageId,
+}
+
+/// Applies a work queue's present `message_ttl_ms` to the messages that it has at `count` offsets from `first`, in any state. Without that
+/// setting it changes no message. Repeating the command is harmless. Answer: `Done`. Requires state version 5.
+///
+/// A `count` outside 1..=[`crate::data::limits::PLACES_PER_COMMAND_MAX`] is rejected with `InvalidField`. The queue is then looked up as
+/// by [`super::TrimList`].
+///
+/// A message's *new expiry* is that time after its start. That is its delivery time while it waits for that, or else now if it was redriven
+/// last, or else the time of its last death, or else that of its publish. The queue counts as having got a ready message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RetimeMessages {
+    /// The queue's namespace.
+    pub namespace: String,
+    /// The queue's name.
+    pub queue: String,
+    /// The first offset.
+    pub first: Offset,
+    /// How many offsets.
+    pub count: u32,
+    /// With `None`, each message expires no later than at its new expiry. Otherwise this is an earlier, shorter `message_ttl_ms`, and a
+    /// message expires no sooner than at its new expiry. That leaves out a message which expires less than this time after the delivery time
+    /// that it waits for, or else after its publish: it has a time to live of its own.
+    pub raised_from_ms: Option<u64>,
 }

@@ -196,7 +196,7 @@ impl Entry {
     #[must_use]
     pub fn reason(&self, at: ReasonAt) -> &str {
         match self.commands.get(at.place as usize) {
-            Some(Command::Settle(settle)) => settle.reason(at.index),
+            Some(Command::Settle(settle) | Command::Reserve(settle)) => settle.reason(at.index),
             Some(Command::Transact(transact)) => transact.settle.reason(at.index),
             Some(Command::SettleWithOutput(command)) => command.settle.reason(at.index),
             _ => "",
@@ -257,6 +257,8 @@ pub enum Command {
     EndLeases(EndLeases),
     /// Deletes or moves single messages.
     RemoveMessages(RemoveMessages),
+    /// Applies a queue's time to live to messages that it already has.
+    RetimeMessages(RetimeMessages),
     /// Makes an exchange.
     CreateExchange(CreateExchange),
     /// Changes an exchange.
@@ -291,6 +293,9 @@ pub enum Command {
     DetachConsumer(DetachConsumer),
     /// Ends or prolongs leases.
     Settle(Settle),
+    /// Settles likewise, but no earlier message of their key recalls the leases that it extends: see [`crate::row::Reservation`]. Requires state
+    /// version 5.
+    Reserve(Settle),
     /// Ends leases and stores messages, all or nothing.
     Transact(Transact),
     /// Stores messages in a list or stream, which it may create.

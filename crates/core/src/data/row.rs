@@ -16,7 +16,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use self::consumers::{
-    Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, SessionRow,
+    Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, Reservation, SessionRow,
 };
 pub(crate) use self::messages::share;
 pub use self::messages::{Expendable, ParkedRow, Run, RunSeries, StoredSpan};

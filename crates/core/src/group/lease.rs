@@ -7,7 +7,7 @@ use crate::context::ApplyContext;
 use crate::context::timer::Timer;
 use crate::data::id::{Fence, LeaseTime, Offset, SessionId, saturating_u32};
 use crate::data::limits::RENEWAL_PART;
-use crate::data::row::{LeaseRow, Renewal};
+use crate::data::row::{LeaseRow, Renewal, Reservation};
 use crate::group::ConsumerGroup;
 use crate::group::settled::fence_minus_offset;
 
@@ -81,6 +81,7 @@ impl ConsumerGroup {
             && before.deadline == next.deadline
             && before.delivery_count == next.delivery_count
             && before.was_released == next.was_released
+            && before.reservation == next.reservation
             && before.granted_at == next.granted_at;
         alike.then_some((*start, before.count.checked_add(next.count)?))
     }
@@ -173,6 +174,22 @@ impl ConsumerGroup {
             Some(lease) => self.put_lease(from, LeaseRow { deadline, ..lease }, context),
             None => context.halt("a lease is not where it was seen"),
         }
+    }
+
+    /// Sets the reservation and the deadline of the lease at `at`.
+    pub(crate) fn change_lease(
+        &mut self,
+        at: Offset,
+        reservation: Reservation,
+        deadline: LeaseTime,
+        context: &mut ApplyContext,
+    ) {
+        let start = self.lease_of(at).map_or(at, |(start, _)| *start);
+        let Some(mut lease) = self.cut_lease(start, at, 1, context) else {
+            return context.halt("a lease is not where it was seen");
+        };
+        (lease.reservation, lease.deadline) = (reservation, deadline);
+        self.put_lease(at, lease, context);
     }
 
     /// Renews a consumer's leases newer than `fence`, which it has just settled or extended: it has presumably not started those messages yet.

@@ -248,6 +248,7 @@ impl Queue {
             deadline,
             delivery_count: delivered.unwrap_or(0).saturating_add(1),
             was_released: delivered == Some(0),
+            reservation: Default::default(),
             granted_at: match context.has(DEAD_LETTERS) {
                 true => context.lease_now,
                 false => LeaseTime(0),
@@ -300,6 +301,7 @@ impl Queue {
             delivery_count: delivered.unwrap_or(0).saturating_add(1),
             was_released: delivered == Some(0),
             granted_at: now,
+            reservation: Default::default(),
         };
         Some(self.grant(store, first, &lease, &run_part))
     }

@@ -26,6 +26,7 @@ pub(crate) mod places;
 mod positions;
 pub(crate) mod purge;
 pub(crate) mod rate;
+mod reservations;
 pub(crate) mod retry;
 mod rows;
 mod seek;

@@ -211,6 +211,7 @@ impl Queue {
             deadline: context.lease_now.plus_ms(LEASE_MS_MAX),
             delivery_count,
             was_released: delivery_count == 1,
+            reservation: Default::default(),
             granted_at,
         };
         self.group.lease(at, lease, context);

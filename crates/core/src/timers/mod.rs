@@ -12,6 +12,7 @@ use crate::data::event::SessionEnd;
 use crate::data::failure::FailureKind;
 use crate::data::id::{LeaseTime, Offset, ProducerId, QueueId};
 use crate::data::limits;
+use crate::data::row::Reservation;
 use crate::data::version::{
     CAREFUL_DELIVERY, LASTING_NAMES, REQUESTS_OUTLAST_OUTAGES, SHORT_ENTRIES,
 };
@@ -95,7 +96,7 @@ impl State {
     fn fire(&mut self, due: LeaseTime, timer: Timer, max: usize) -> usize {
         match timer {
             Timer::Lease(queue, first) => {
-                if !self.renew_lease(queue, first) {
+                if !self.renew_lease(queue, first) && !self.wait_for_reserved(queue, first) {
                     return self.expire_one(queue, first);
                 }
             }
@@ -177,6 +178,16 @@ impl State {
             group.extend_leases(first, first, count, until, context);
         }
         true
+    }
+
+    /// Makes a lease overdue at its deadline, if its end would recall a reserved one. Returns whether it did.
+    fn wait_for_reserved(&mut self, id: QueueId, at: Offset) -> bool {
+        let queue = self.queues.get(&id);
+        let must_wait = queue.is_some_and(|queue| queue.must_wait(at, &self.context));
+        if must_wait && let Some((queue, context)) = self.change(id) {
+            queue.set_reservation(at, Reservation::Overdue, None, context);
+        }
+        must_wait
     }
 
     /// Ends the first lease of a range because it has expired. Returns how many leases ended, including recalled ones.

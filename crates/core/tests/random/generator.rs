@@ -534,12 +534,16 @@ impl Generator {
         let ranges = ranges.collect();
         let session = self.random.one_in(2).then(|| self.session());
         let reasons = (0..self.random.below(3)).map(|_| self.reason()).collect();
-        Command::Settle(Settle {
+        let settle = Settle {
             session,
             owner: None,
             ranges,
             reasons,
-        })
+        };
+        match self.random.one_in(6) {
+            true => Command::Reserve(settle),
+            false => Command::Settle(settle),
+        }
     }
 
     /// One of a few reasons, of which some are empty and some too long.

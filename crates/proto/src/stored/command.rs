@@ -89,7 +89,7 @@ impl StoredCommand {
         FIXED_BYTES
             + match (&self.command, &self.act) {
                 (Command::Publish(c), None) => publish::bytes_max(c) + messages.sum::<usize>(),
-                (Command::Settle(c), None) => settle::bytes_max(c),
+                (Command::Settle(c) | Command::Reserve(c), None) => settle::bytes_max(c),
                 (Command::Transact(c), None) => {
                     let parts = settle::bytes_max(&c.settle) + publish::bytes_max(&c.publish);
                     FIXED_BYTES + c.namespace.len() + parts + messages.sum::<usize>()
@@ -264,6 +264,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::ChangeJob(c) => Kind::ChangeJob(letters::change_job(c)),
         Command::CancelDelayed(c) => Kind::CancelDelayed(letters::cancel_delayed(c)),
         Command::EndLeases(c) => Kind::EndLeases(letters::end_leases(c)),
+        Command::RetimeMessages(c) => Kind::RetimeMessages(messages::retime(c)),
         Command::RemoveMessages(c) => Kind::RemoveMessages(messages::remove(c)),
         Command::CreateGroup(c) => Kind::CreateGroup(groups::create(c)),
         Command::SeekGroup(c) => Kind::SeekGroup(groups::seek(c)),
@@ -335,6 +336,7 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             in_order: c.in_order,
         }),
         Command::Settle(c) => Kind::Settle(settle(c)),
+        Command::Reserve(c) => Kind::Reserve(settle(c)),
         Command::Transact(c) => Kind::Transact(transact(c, messages)),
         Command::Push(c) => Kind::Push(lists::push(c, messages)),
         Command::Pop(c) => Kind::Pop(lists::pop(c)),
@@ -437,6 +439,7 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         Kind::ChangeJob(c) => Command::ChangeJob(letters::change_job_from(c)?),
         Kind::CancelDelayed(c) => Command::CancelDelayed(letters::cancel_delayed_from(c)),
         Kind::EndLeases(c) => Command::EndLeases(letters::end_leases_from(c)),
+        Kind::RetimeMessages(c) => Command::RetimeMessages(messages::retime_from(c)),
         Kind::RemoveMessages(c) => Command::RemoveMessages(messages::remove_from(c)),
         Kind::CreateGroup(c) => Command::CreateGroup(groups::create_from(c)?),
         Kind::SeekGroup(c) => Command::SeekGroup(groups::seek_from(c)?),
@@ -513,6 +516,7 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             in_order: c.in_order,
         }),
         Kind::Settle(c) => Command::Settle(settle_from(c)?),
+        Kind::Reserve(c) => Command::Reserve(settle_from(c)?),
         Kind::Transact(c) => Command::Transact(transact_from(c)?),
         Kind::Push(c) => Command::Push(lists::push_from(c)?),
         Kind::Pop(c) => Command::Pop(lists::pop_from(c)?),

@@ -1,7 +1,7 @@
 //! Rows of a checkpoint about consumers: sessions, leases and receive attempts.
 
 use ticketrail_core::row::{
-    Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, SessionRow,
+    Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, Reservation, SessionRow,
 };
 use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId, UserId};
 
@@ -83,6 +83,8 @@ pub(super) fn lease(row: &LeaseRow) -> store::LeaseRow {
         delivery_count: row.delivery_count,
         was_released: row.was_released,
         granted_at_ms: row.granted_at.0,
+        is_reserved: row.reservation == Reservation::Reserved,
+        is_overdue: row.reservation == Reservation::Overdue,
     }
 }
 
@@ -95,6 +97,11 @@ pub(super) fn lease_from(row: store::LeaseRow) -> LeaseRow {
         delivery_count: row.delivery_count,
         was_released: row.was_released,
         granted_at: LeaseTime(row.granted_at_ms),
+        reservation: match (row.is_reserved, row.is_overdue) {
+            (true, _) => Reservation::Reserved,
+            (false, true) => Reservation::Overdue,
+            (false, false) => Reservation::None,
+        },
     }
 }
 

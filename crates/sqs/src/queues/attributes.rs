@@ -14,6 +14,9 @@ use crate::context::{Context, NOTICES};
 use crate::error::{Error, Kind, Result, quoted};
 use crate::limits;
 
+/// Amazon's four days, which a queue without a retention shows.
+pub(super) const RETENTION_DEFAULT: &str = "345600";
+
 pub(super) struct Attribute {
     pub(super) name: &'static str,
     values: Values,
@@ -52,7 +55,7 @@ const fn fifo(name: &'static str, values: Values, default: &'static str) -> Attr
 pub(super) static ATTRIBUTES: [Attribute; 15] = [
     any("VisibilityTimeout", Values::Number(limits::VISIBILITY_SECONDS), "30"),
     any("DelaySeconds", Values::Number(limits::DELAY_SECONDS), "0"),
-    any("MessageRetentionPeriod", Values::Number(limits::RETENTION_SECONDS), "345600"),
+    any("MessageRetentionPeriod", Values::Number(limits::RETENTION_SECONDS), RETENTION_DEFAULT),
     any("MaximumMessageSize", Values::Number(limits::MAXIMUM_MESSAGE_SIZE), "1048576"),
     any("ReceiveMessageWaitTimeSeconds", Values::Number(limits::WAIT_SECONDS), "0"),
     any("RedrivePolicy", Values::Text, ""),

@@ -8,6 +8,7 @@ use ticketrail_proto::v1;
 
 use super::attributes::{ATTRIBUTES, Changes, unknown_attribute};
 use super::queue::{LABEL_PREFIX, Queue, is_fifo, seconds};
+use super::retention::Retiming;
 use super::tags;
 use crate::context::Context;
 use crate::error::{Error, Kind, Result};
@@ -181,6 +182,7 @@ pub(crate) async fn set_attributes(context: &Context<'_>, params: Params<'_>) ->
     changes
         .set_labels
         .insert(format!("{LABEL_PREFIX}{MODIFIED}"), now.to_string());
+    let retiming = Retiming::take(&mut changes, &queue);
     let update = (!changes.mask.is_empty())
         .then(|| queue_settings::update(Some(&changes.settings), &changes.mask));
     let (update, labels) = (
@@ -188,10 +190,14 @@ pub(crate) async fn set_attributes(context: &Context<'_>, params: Params<'_>) ->
         Valid::labels(&changes.set_labels, "Attributes")?,
     );
     let (name, remove) = (queue.valid_name(context)?, changes.remove_labels);
-    Ok(context
+    context
         .broker
         .configure_queue(name, update.as_ref(), labels, remove, context.deadline)
-        .await?)
+        .await?;
+    match retiming {
+        Some(retiming) => retiming.run(context, &queue).await,
+        None => Ok(()),
+    }
 }
 
 pub(crate) async fn purge(context: &Context<'_>, params: Params<'_>) -> Result<()> {

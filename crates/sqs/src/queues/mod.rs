@@ -7,6 +7,7 @@ pub(crate) mod moves;
 mod policies;
 mod queue;
 pub(crate) mod receive;
+mod retention;
 pub(crate) mod send;
 pub(crate) mod settle;
 pub(crate) mod tags;

@@ -29,7 +29,7 @@ pub(crate) async fn one(
         Kind::INVALID_RECEIPT => Error::new(error.kind(), "The input receipt handle is invalid."),
         _ => error,
     })?;
-    let results = settle(context, &queue, vec![item], context.deadline).await?;
+    let results = perform(context, &queue, vec![item], settling).await?;
     for result in results {
         finish(context, &queue, params, settling, result.outcome()).await?;
     }
@@ -61,7 +61,7 @@ pub(crate) async fn batch(
             item(context, &queue, entry, settling).map(|item| items.push(item)),
         ));
     }
-    let settled = settle(context, &queue, items, context.deadline).await?;
+    let settled = perform(context, &queue, items, settling).await?;
     let mut settled = settled.into_iter();
     for ((_, result), (_, entry)) in results.iter_mut().zip(&batch) {
         if result.is_ok()
@@ -124,12 +124,34 @@ pub(super) async fn settle(
     if items.is_empty() {
         return Ok(Vec::new());
     }
-    let request = v1::SettleRequest {
+    let request = request(context, queue, items);
+    Ok(context.broker.settle(&request, deadline).await?.results)
+}
+
+/// Settles for a client. The visibility that it has set must last, even if an earlier message of the group returns.
+async fn perform(
+    context: &Context<'_>,
+    queue: &Queue,
+    items: Vec<v1::SettleItem>,
+    settling: Settling,
+) -> Result<Vec<v1::SettleResult>> {
+    if settling == Settling::Delete || !queue.is_fifo() || items.is_empty() {
+        return settle(context, queue, items, context.deadline).await;
+    }
+    let request = request(context, queue, items);
+    Ok(context
+        .broker
+        .reserve(&request, context.deadline)
+        .await?
+        .results)
+}
+
+fn request(context: &Context<'_>, queue: &Queue, items: Vec<v1::SettleItem>) -> v1::SettleRequest {
+    v1::SettleRequest {
         namespace: context.namespace.to_owned(),
         queue: queue.name.clone(),
         items,
-    };
-    Ok(context.broker.settle(&request, deadline).await?.results)
+    }
 }
 
 fn item(

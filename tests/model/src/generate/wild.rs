@@ -4,8 +4,8 @@ use ticketrail_core::command::{
     AdmitNode, AttachConsumer, Bootstrap, Command, CreateNamespace, CreateQueue, DeleteNamespace,
     DeleteProducer, DeleteQueue, DetachConsumer, Entry, NodeBooted, OpenProducer, ProducerPast,
     ProducerSequence, Publish, PublishRequest, PublishRun, PurgeQueue, PurgeRest, Receive,
-    RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy, SetVersion, Settle, SettleKind,
-    SettleRange, Stamps, UpdateQueue,
+    RetimeMessages, RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy, SetVersion, Settle,
+    SettleKind, SettleRange, Stamps, UpdateQueue,
 };
 use ticketrail_core::{
     BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
@@ -47,6 +47,18 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
     }
     if version >= ticketrail_core::version::PARTITIONS {
         commands.extend(dice.maybe(2, wild_kafka::command));
+    }
+    if version >= ticketrail_core::version::RELEASE_0_5_0 {
+        commands.extend(dice.maybe(8, |dice| Command::Reserve(settle(dice))));
+        commands.extend(dice.maybe(8, |dice| {
+            Command::RetimeMessages(RetimeMessages {
+                namespace: name(dice),
+                queue: name(dice),
+                first: Offset(number(dice)),
+                count: small(dice),
+                raised_from_ms: dice.maybe(2, number),
+            })
+        }));
     }
     if version >= ticketrail_core::version::LABELS {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));

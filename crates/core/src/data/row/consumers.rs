@@ -104,6 +104,25 @@ pub struct LeaseRow {
     pub was_released: bool,
     /// When it began; 0 where that was not recorded.
     pub granted_at: LeaseTime,
+    /// How it stands to the other leases of its key.
+    pub reservation: Reservation,
+}
+
+/// What [`crate::Command::Reserve`] has made of a lease. It concerns only messages with a key that a `Receive` has got from a work queue.
+///
+/// A lease that ends would recall those behind it in its line. So it becomes overdue in place of expiring, while one of those is reserved
+/// and has time left. After each change of a lease's reservation, and each extension that keeps it, all overdue leases of its line get a
+/// new deadline: the latest of the reserved leases behind them, or now. A settlement that gives a lease no reservation first clears it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Reservation {
+    /// An ordinary lease.
+    #[default]
+    None,
+    /// A `Reserve` has extended it.
+    Reserved,
+    /// It waits to expire. A `Reserve` also makes a lease overdue in place of a nack with the delay 0, if it would have to wait, or if a
+    /// lease before it is overdue. It is then recalled with that one, and not counted.
+    Overdue,
 }
 
 /// The remembered answer to a receive attempt.

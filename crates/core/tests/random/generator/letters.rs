@@ -218,6 +218,15 @@ impl Generator {
                 ..publish
             });
         }
+        if self.random.one_in(4) {
+            return Command::RetimeMessages(RetimeMessages {
+                namespace: self.namespace(),
+                queue: name,
+                first: places[0].offset,
+                count: self.from32(1, 60),
+                raised_from_ms: self.random.one_in(2).then(|| self.from(1, 4_000)),
+            });
+        }
         let named = |at: &MessageAt| MessageRef {
             offset: at.offset,
             message: at.message,

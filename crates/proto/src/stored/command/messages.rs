@@ -1,6 +1,6 @@
-//! The stored form of `RemoveMessages`.
+//! The stored forms of `RemoveMessages` and `RetimeMessages`.
 
-use ticketrail_core::command::{MessageRef, RemoveMessages};
+use ticketrail_core::command::{MessageRef, RemoveMessages, RetimeMessages};
 use ticketrail_core::{MessageId, Offset};
 
 use crate::store;
@@ -28,5 +28,25 @@ pub(super) fn remove_from(stored: store::RemoveMessages) -> RemoveMessages {
         queue: stored.queue,
         messages: stored.messages.into_iter().map(message).collect(),
         to_queue: stored.to_queue,
+    }
+}
+
+pub(super) fn retime(command: &RetimeMessages) -> store::RetimeMessages {
+    store::RetimeMessages {
+        namespace: command.namespace.clone(),
+        queue: command.queue.clone(),
+        first_offset: command.first.0,
+        count: command.count,
+        raised_from_ms: command.raised_from_ms,
+    }
+}
+
+pub(super) fn retime_from(stored: store::RetimeMessages) -> RetimeMessages {
+    RetimeMessages {
+        namespace: stored.namespace,
+        queue: stored.queue,
+        first: Offset(stored.first_offset),
+        count: stored.count,
+        raised_from_ms: stored.raised_from_ms,
     }
 }

@@ -112,6 +112,18 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
                 })
             }
         ),
+        (names(), any::<(u64, u32, Option<u64>)>()).prop_map(
+            |((namespace, queue), (first, count, raised_from_ms))| {
+                Command::RetimeMessages(RetimeMessages {
+                    namespace,
+                    queue,
+                    first: Offset(first),
+                    count,
+                    raised_from_ms,
+                })
+            }
+        ),
+        super::settle().prop_map(Command::Reserve),
         (names(), of(holder())).prop_map(|((namespace, queue), holder)| {
             Command::EndLeases(EndLeases {
                 namespace,

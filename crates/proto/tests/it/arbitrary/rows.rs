@@ -437,6 +437,11 @@ fn message_row() -> impl Strategy<Value = Row> {
                 deadline: LeaseTime(deadline),
                 delivery_count,
                 was_released: fence.is_multiple_of(2),
+                reservation: match fence % 3 {
+                    0 => Reservation::None,
+                    1 => Reservation::Reserved,
+                    _ => Reservation::Overdue,
+                },
                 granted_at: LeaseTime(granted_at),
             })
         }),

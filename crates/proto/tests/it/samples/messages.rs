@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use ticketrail_core::command::*;
-use ticketrail_core::row::StoredSpan;
+use ticketrail_core::row::{LeaseRow, Reservation, StoredSpan};
 use ticketrail_core::*;
 
 use super::{ID, owner};
@@ -97,7 +97,19 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         declaration: None,
         queue_owner: None,
     });
+    let retime = Command::RetimeMessages(RetimeMessages {
+        namespace: "shop".to_owned(),
+        queue: "orders".to_owned(),
+        first: Offset(1 << 33),
+        count: 10_000,
+        raised_from_ms: Some(60_000),
+    });
+    let Command::Settle(reserved) = settle() else {
+        unreachable!("it is one");
+    };
     vec![
+        ("retime_messages", retime, vec![]),
+        ("reserve", Command::Reserve(reserved), vec![]),
         ("remove_messages", remove(None), vec![]),
         ("remove_messages_to_a_queue", remove(Some("late")), vec![]),
         (
@@ -118,7 +130,17 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
         count: 10,
         value: 0x0300_0071,
     };
+    let lease = |name, reservation| {
+        let row = LeaseRow {
+            session: None,
+            reservation,
+            ..super::rows::lease()
+        };
+        (name, RowKey::Lease(QueueId(9), Offset(7)), Row::Lease(row))
+    };
     vec![
+        lease("lease_reserved", Reservation::Reserved),
+        lease("lease_overdue", Reservation::Overdue),
         (
             "failure_spans",
             RowKey::FailureSpans(QueueId(9), Offset(256)),

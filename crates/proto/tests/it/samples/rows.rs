@@ -386,6 +386,7 @@ pub(super) fn lease() -> LeaseRow {
         delivery_count: 2,
         granted_at: LeaseTime(0),
         was_released: false,
+        reservation: Reservation::None,
     }
 }
 
