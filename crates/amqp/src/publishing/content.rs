@@ -103,12 +103,16 @@ impl Checker {
             Login::Password { user, .. } if caller.is_anonymous() => user,
             _ => caller.name(),
         };
-        if user_id.bytes() == user {
+        // A relay such as a shovel needs the permission `impersonate`. Where nobody logs in, the name alone decides, as for RabbitMQ's `guest`.
+        let may_relay = || {
+            !caller.is_anonymous() && user_id.text().is_ok_and(|name| caller.may_publish_as(name))
+        };
+        if user_id.bytes() == user || may_relay() {
             return Ok(());
         }
         let claimed = String::from_utf8_lossy(user_id.bytes());
         let text = format!(
-            "user_id property set to '{claimed}' but authenticated user was '{user}'; use that name, or none"
+            "user_id property set to '{claimed}' but authenticated user was '{user}'; use that name or none, or get the permission `impersonate`"
         );
         Err(Exception::new(Code::PreconditionFailed, text))
     }
