@@ -273,7 +273,8 @@ def test_deleted_records_are_gone_for_all_readers(new_cluster, connect):
 
 
 def test_no_header_of_a_copied_record_acts_as_a_command(raw, client, name):
-    client.publish(raw.create(name), b"job", deduplication_id="once", headers={"x-deduplication-id": "once", "x-delay": 9999})
+    headers = {"x-deduplication-id": "once", "x-delay": 9999}
+    client.publish(raw.create(name), b"job", deduplication_id="once", headers=headers)
     (copy,) = raw.records(name)
     for _ in range(2):
         ok(raw.produce(name, batch([copy])))

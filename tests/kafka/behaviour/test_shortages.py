@@ -36,11 +36,14 @@ def test_each_record_is_read_or_its_producer_got_an_error(new_cluster, connect, 
     producer = rdkafka.producer(cluster, quick | {"enable.idempotence": idempotent, "message.timeout.ms": 8_000})
     outcomes, read = {}, set()
 
-    def send(phase, count=100, size=1000):
+    def report(error, message):
+        outcomes[message.key()] = error
+
+    def send(phase, count=100):
         """Returns the keys."""
         keys = [f"{phase}-{n}".encode() for n in range(count)]
         for key in keys:
-            producer.produce(topic, bytes(size), key, on_delivery=lambda error, one: outcomes.update({one.key(): error}))
+            producer.produce(topic, bytes(1000), key, on_delivery=report)
         return keys
 
     def settle(keys):

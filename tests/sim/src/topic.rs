@@ -1,6 +1,6 @@
 //! Tells the invariants of the topic, which is a stream with partitions, what the committed log does.
 
-use ticketrail_core::{PartitionRun, QueueId, State, join_group};
+use ticketrail_core::{Command, PartitionRun, QueueId, State, join_group};
 use ticketrail_proto::batch::key_of;
 use ticketrail_proto::stored::{decode_bodies, decode_message};
 use ticketrail_raft::AppliedEntry;
@@ -55,6 +55,15 @@ impl TopicRecord {
                 .map_err(|what| at(number, what))?;
         }
         self.keys.cut(stream.first_offset);
+        for command in &applied.entry.commands {
+            if let Command::DeleteFromStream(delete) = command
+                && delete.stream == TOPIC
+            {
+                for at in &delete.messages {
+                    self.keys.deleted(at.offset);
+                }
+            }
+        }
 
         let group = readers();
         self.generations.newest = state.membership(&group).map_or(0, |row| row.generation);

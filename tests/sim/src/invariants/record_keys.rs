@@ -7,7 +7,7 @@ use ticketrail_core::Offset;
 
 use super::Violation;
 
-/// The keys of the records that are neither acknowledged nor cut. An empty key is none.
+/// The keys of the records that are not acknowledged, cut or deleted. An empty key is none.
 #[derive(Default)]
 pub struct RecordKeys(BTreeMap<Offset, Vec<u8>>);
 
@@ -20,6 +20,11 @@ impl RecordKeys {
     /// The stream has cut all before this offset.
     pub fn cut(&mut self, first_kept: Offset) {
         self.0 = self.0.split_off(&first_kept);
+    }
+
+    /// A trim has deleted a record that the stream still keeps.
+    pub fn deleted(&mut self, offset: Offset) {
+        self.0.remove(&offset);
     }
 
     /// A record came to a worker that takes one of each key at a time.
