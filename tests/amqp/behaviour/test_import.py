@@ -177,7 +177,10 @@ def test_rabbitmq_applies_the_same_policies_and_its_export_is_read(rabbitmq, cli
     definitions = {
         part: EXPORT[part] for part in ("vhosts", "queues", "exchanges", "bindings", "policies", "parameters")
     }
-    assert rabbitmq.api("/api/definitions", method="POST", body=definitions)[0] == 204
+    # RabbitMQ 4 has no mirrors. This key, too, is only for classic queues.
+    definitions = json.loads(json.dumps(definitions).replace('"ha-mode": "all"', '"queue-mode": "lazy"'))
+    status, answer = rabbitmq.api("/api/definitions", method="POST", body=definitions)
+    assert status == 204, answer
     assert (
         rabbitmq.api(
             "/api/permissions/shop/guest", method="PUT", body=dict.fromkeys(["configure", "write", "read"], ".*")

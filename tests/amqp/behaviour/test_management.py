@@ -222,7 +222,7 @@ def test_the_fields_are_those_of_rabbitmq(node, rabbitmq, vhost, connect):
     paths = [
         f"queues/{vhost}",
         f"queues/{vhost}?page=1",
-        f"vhosts?page=1&name={vhost}",
+        f"vhosts/{vhost}",
         "overview",
         "feature-flags",
         "whoami",
@@ -231,7 +231,9 @@ def test_the_fields_are_those_of_rabbitmq(node, rabbitmq, vhost, connect):
     for path in [*paths, "aliveness-test/%2F", *(f"health/checks/{check}" for check in [*CHECKS, "port-listener/1"])]:
         (status, ours), (expected, theirs) = node.api(f"/api/{path}"), rabbitmq.api(f"/api/{path}")
         ours, theirs = ({(name, type(value)) for name, value in fields(one).items()} for one in (ours, theirs))
-        assert (status, ours - theirs) == (expected, set()), path
+        # Only RabbitMQ 3 has a queue's missing policies in lists, and repeats the protocol of a check.
+        extra = {(name, kind) for name, kind in ours - theirs if not name.endswith(("policy", ".protocol"))}
+        assert (status, extra) == (expected, set()), path
 
 
 @pytest.mark.differs
