@@ -3,6 +3,7 @@
 //!
 //! Start at `peek`. It scans a queue with `reader` and selects messages with `filter`; the dead-letter code uses both modules too.
 
+mod death_headers;
 pub(crate) mod delayed;
 pub(crate) mod events;
 pub(crate) mod filter;

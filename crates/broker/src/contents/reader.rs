@@ -13,6 +13,7 @@ use ticketrail_raft::Replica;
 use tokio::task::yield_now;
 use tokio::time::Instant;
 
+use super::death_headers;
 use super::filter::MessageFilter;
 use crate::bodies::{Bodies, Browser, NotRead, Unreadable};
 use crate::input::limits::HEADER_VALUE_BYTES_MAX;
@@ -213,12 +214,20 @@ impl<'a> Reader<'a> {
             self.replica.with_state(add);
         }
         if asked.headers {
+            let exchange = stored.published_to().0;
             letter.headers = browser.headers(found.body);
             // Letters go into the log at each try. No binding has such a long value, so only the header's presence matters.
             for (_, value) in &mut letter.headers {
                 if value.len() > 2 * HEADER_VALUE_BYTES_MAX {
                     *value = Vec::new();
                 }
+            }
+            let tells_deaths = |state: &State| {
+                let queue = state.queue_by_id(letter.at.queue);
+                queue.is_some_and(|queue| queue.settings.rabbitmq_rules)
+            };
+            if self.replica.with_state(tells_deaths) {
+                death_headers::add(&mut letter.headers, &found.deaths, &exchange);
             }
         }
         Ok(Some(letter))
