@@ -57,6 +57,9 @@ func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSe
 	if err == nil && settings.needsRelease040() {
 		err = c.checkUpgraded(ctx)
 	}
+	if err == nil && settings.PriorityThreshold != 0 {
+		err = c.checkPriorityThreshold(ctx)
+	}
 	if err == nil {
 		_, err = c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: wanted})
 	}
@@ -100,6 +103,15 @@ func (c *Cluster) checkUpgraded(ctx context.Context) error {
 	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
 	if answer.GetStateMachineVersion() == stateVersionOfRelease030 {
 		return notYet("AutoDelete, DeliveryDelay, KeepResults, MaxPriority, NoIsolation, Partitions and RabbitMQRules")
+	}
+	return err
+}
+
+// checkPriorityThreshold fails on a cluster of release 0.3.0 or 0.4.0, whose nodes would ignore that setting.
+func (c *Cluster) checkPriorityThreshold(ctx context.Context) error {
+	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
+	if version := answer.GetStateMachineVersion(); version == 3 || version == 4 {
+		return notYetBefore("0.5.0", "PriorityThreshold")
 	}
 	return err
 }

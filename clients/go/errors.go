@@ -195,7 +195,11 @@ func invalid(format string, values ...any) error {
 
 // notYet is the error for a feature of release 0.4.0 on an older cluster.
 func notYet(feature string) *Error {
-	text := feature + " must wait until the cluster is upgraded to release 0.4.0: `ticketrail cluster status` says what it waits for"
+	return notYetBefore("0.4.0", feature)
+}
+
+func notYetBefore(release, feature string) *Error {
+	text := feature + " must wait until the cluster is upgraded to release " + release + ": `ticketrail cluster status` says what it waits for"
 	return &Error{Code: codes.Unimplemented, Reason: "NOT_YET", Message: text}
 }
 

@@ -54,6 +54,8 @@ type QueueSettings struct {
 	AutoDelete bool
 	// MaxPriority is the highest priority, 4 to 31. A higher one counts as this one, and one below 4 counts as 4.
 	MaxPriority uint8
+	// PriorityThreshold, 5 to 31, leaves only two priorities: messages with at least this one come first. MaxPriority overrides it.
+	PriorityThreshold uint8
 	// RabbitMQRules makes the queue behave like one that an AMQP client declares.
 	RabbitMQRules bool
 	// KeepResults is how long the queue remembers how each message ended, and its result: 1 s to 1 year. See [Cluster.Status].
@@ -116,6 +118,7 @@ func (s QueueSettings) proto() (*pb.QueueSettings, error) {
 		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
 		DeduplicationWindow: duration(s.DeduplicationWindow), AutoDelete: s.AutoDelete, MaxPriority: optional(uint64(s.MaxPriority)),
 		RabbitmqRules: s.RabbitMQRules, KeepResults: duration(s.KeepResults), DeliveryDelay: duration(s.DeliveryDelay), NoIsolation: s.NoIsolation,
+		PriorityThreshold: optional(uint64(s.PriorityThreshold)),
 	}
 	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
 		return nil, err

@@ -163,4 +163,5 @@ conversions! {
     delivery_delay = seconds(5) => DeliveryDelay(delivery_delay_ms);
     no_isolation = true => NoIsolation(no_isolation);
     partitions = Some(12) => Partitions(partitions);
+    priority_threshold = Some(9) => PriorityThreshold(priority_threshold);
 }

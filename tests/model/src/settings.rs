@@ -54,6 +54,10 @@ pub(super) fn backoff(settings: &QueueSettings) -> RetryBackoff {
 
 /// The priority that a message gets as it arrives.
 pub(super) fn priority_in(settings: &QueueSettings, published: u8) -> u8 {
+    if let (None, Some(high)) = (settings.max_priority, settings.priority_threshold) {
+        let high = u8::try_from(high).expect("at most 31");
+        return if published < high { 4 } else { high };
+    }
     match settings
         .max_priority
         .or(settings.rabbitmq_rules.then_some(4))
@@ -116,6 +120,7 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.delivery_delay_ms, new.delivery_delay_ms);
     put(&mut old.no_isolation, new.no_isolation);
     put(&mut old.partitions, new.partitions);
+    put(&mut old.priority_threshold, new.priority_threshold);
     put(&mut old.deduplication, new.deduplication);
     put(
         &mut old.deduplication_window_ms,
@@ -152,7 +157,8 @@ pub(super) fn check_queue_settings(
     check_rabbitmq_settings(settings, is_work && version >= 4)?;
     check_keep_results(settings, is_work && version >= 4)?;
     check_sqs_settings(settings, [is_work && version >= 4; 2])?;
-    check_partitions(settings, settings.kind == QueueKind::Stream && version >= 4)
+    check_partitions(settings, settings.kind == QueueKind::Stream && version >= 4)?;
+    check_priority_threshold(settings, is_work && version >= 5)
 }
 
 pub(super) fn check_group_settings(
@@ -177,7 +183,16 @@ pub(super) fn check_group_settings(
     check_rabbitmq_settings(settings, false)?;
     check_keep_results(settings, false)?;
     check_sqs_settings(settings, [false, version >= 4])?;
-    check_partitions(settings, false)
+    check_partitions(settings, false)?;
+    check_priority_threshold(settings, false)
+}
+
+fn check_priority_threshold(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {
+    match settings.priority_threshold {
+        None => Ok(()),
+        Some(5..=31) if is_allowed => Ok(()),
+        Some(_) => Err(invalid("settings.priority_threshold")),
+    }
 }
 
 fn check_partitions(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {
@@ -367,7 +382,8 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         "retry_backoff" => !same_backoff,
         "deduplication_window_ms" => !same_window,
         "partitions" => !same_partitions,
-        "auto_delete" | "max_priority" | "rabbitmq_rules" | "no_isolation"
+        "auto_delete" | "max_priority" | "priority_threshold" | "rabbitmq_rules"
+        | "no_isolation"
             if wanted.1 == *unset =>
         {
             false

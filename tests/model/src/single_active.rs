@@ -24,6 +24,15 @@ impl Model {
             session.grace = Some(now);
             self.reached("active consumer lost its connection");
         }
+        let priority = self.sessions[&active].priority;
+        let outranks = first.is_some_and(|first| {
+            let first = &self.sessions[&first];
+            first.mode.plain_turns && first.lapsed.is_none() && first.priority > priority
+        });
+        if outranks && self.version >= 5 {
+            self.queue_mut(id).active = first;
+            self.keep_none_free(id);
+        }
     }
 
     /// A lease of a consumer lapsed: if it is the active one, the next in line takes its place.

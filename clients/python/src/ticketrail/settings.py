@@ -37,7 +37,8 @@ SETTINGS_OF_0_4_0 = (
     "partitions",
     "rabbitmq_rules",
 )
-STATE_VERSION_OF_0_3_0 = 3
+# For each setting that some nodes would ignore: the release that knows it, and the state versions before that.
+RELEASES = dict.fromkeys(SETTINGS_OF_0_4_0, ("0.4.0", range(3, 4))) | {"priority_threshold": ("0.5.0", range(3, 5))}
 
 
 class GroupOptions(TypedDict, total=False):
@@ -72,6 +73,7 @@ class QueueOptions(GroupOptions, total=False):
     keep_results: Seconds | None
     auto_delete: bool | None
     max_priority: int | None
+    priority_threshold: int | None
     rabbitmq_rules: bool | None
 
 
@@ -132,6 +134,8 @@ def create_queue(
             what their handlers return. By default the queue forgets a message when it leaves.
         auto_delete: The queue is deleted, with its messages, when its last consumer leaves.
         max_priority: From 4 to 31. A higher priority counts as this one, and one below 4 counts as 4.
+        priority_threshold: From 5 to 31. The queue has only two priorities: messages with at least this one come
+            before all others. `max_priority` overrides it.
         rabbitmq_rules: The queue behaves like one that an AMQP client declares.
         no_isolation: No message is delivered alone, even if it may have crashed its workers.
         labels: Texts to keep with the queue. They are not settings, and are set even if it exists.
@@ -223,12 +227,14 @@ def update_stream(
 
 
 def check_known(self: Client, settings: protos.QueueSettings | protos.ExchangeSettings, end: float) -> Plan[None]:
-    """Refuses a setting that a node of release 0.3.0 would ignore."""
-    if newer := [field.name for field, _ in settings.ListFields() if field.name in SETTINGS_OF_0_4_0]:
+    """Refuses a setting that an older node would ignore."""
+    if newer := [field.name for field, _ in settings.ListFields() if field.name in RELEASES]:
         cluster = yield from self._line.call(GetClusterRequest(), GetClusterResponse, end)
-        if cluster.state_machine_version == STATE_VERSION_OF_0_3_0:
-            text = f"`{newer[0]}` must wait until the cluster is upgraded to release 0.4.0"
-            raise Error(text, grpc.StatusCode.UNIMPLEMENTED, [("ticketrail-reason", "NOT_YET")])
+        for name in newer:
+            release, before = RELEASES[name]
+            if cluster.state_machine_version in before:
+                text = f"`{name}` must wait until the cluster is upgraded to release {release}"
+                raise Error(text, grpc.StatusCode.UNIMPLEMENTED, [("ticketrail-reason", "NOT_YET")])
 
 
 def has_limit(settings: protos.QueueSettings) -> bool:
@@ -276,6 +282,7 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "keep_results": ("keep_results", arguments.duration),
     "auto_delete": ("auto_delete", arguments.flag),
     "max_priority": ("max_priority", partial(arguments.whole, least=4, most=31)),
+    "priority_threshold": ("priority_threshold", partial(arguments.whole, least=5, most=31)),
     "rabbitmq_rules": ("rabbitmq_rules", arguments.flag),
     "delivery_delay": ("delivery_delay", arguments.duration),
     "no_isolation": ("no_isolation", arguments.flag),

@@ -68,12 +68,15 @@ impl Consuming<'_> {
             let reader = StreamReader::open(shared, &admitted.broker, &queue, arguments.start);
             Source::Stream(Box::new(reader.await?))
         } else {
+            // In a classic queue, RabbitMQ chooses the single active consumer without regard to priorities.
+            let has_priorities = !info.has_single_active_consumer
+                || info.rules.queue_type != Some(QueueType::Classic);
             let open = v1::ConsumeOpen {
                 queue: queue.clone(),
                 prefetch: Some(credit),
                 auto_ack: no_ack,
                 exclusive: is_for_replies,
-                consumer_priority: Some(arguments.priority),
+                consumer_priority: has_priorities.then_some(arguments.priority),
                 consumer_name: tag.text().unwrap_or_default().to_owned(),
                 ..Default::default()
             };

@@ -1,6 +1,7 @@
 //! Declares, finds, purges and deletes queues.
 
 use ticketrail_broker::{AuthorizedBroker, FoundQueue, Name, ServerName, Valid};
+use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{Right, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::{QueueKind, QueueSettings, QueueStats};
@@ -22,6 +23,7 @@ const QUEUE: &str = "queue";
 #[derive(Default)]
 pub(crate) struct QueueInfo {
     pub(crate) is_stream: bool,
+    pub(crate) has_single_active_consumer: bool,
     pub(crate) rules: ConsumerRules,
     /// The session of this connection that owns the queue, if it is exclusive.
     pub(crate) owner: Option<SessionId>,
@@ -51,6 +53,7 @@ impl Topology {
         let found = self.existing_queue(broker, name, Right::Consume).await?;
         Ok(QueueInfo {
             is_stream: found.settings.kind() == QueueKind::Stream,
+            has_single_active_consumer: found.settings.single_active_consumer,
             rules: ConsumerRules::of(&found.labels),
             owner: found.owner,
         })
@@ -220,7 +223,10 @@ impl Topology {
             auto_delete: request.auto_delete,
             arguments: arguments(&request.arguments),
         };
-        let translation = wanted.translate()?;
+        let mut translation = wanted.translate()?;
+        if !broker.is_upgraded_to(RELEASE_0_5_0) {
+            translation.settings.priority_threshold = None;
+        }
         note_ignored("queue.declare", &translation.ignored);
         wanted
             .missing_priorities()

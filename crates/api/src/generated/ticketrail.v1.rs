@@ -6433,6 +6433,11 @@ pub struct QueueSettings {
     /// one stream. A declaration without it fits a stream that has it, and ApplyTopology never lowers it. Since release 0.4.0.
     #[prost(uint64, optional, tag = "25")]
     pub partitions: ::core::option::Option<u64>,
+    /// The queue has only two priorities: messages with at least this one, 5..31, come before all others. By default there is no
+    /// threshold, and `max_priority` overrides it. Only for work queues. A declaration without it fits a queue that has it. Since
+    /// release 0.5.0.
+    #[prost(uint64, optional, tag = "26")]
+    pub priority_threshold: ::core::option::Option<u64>,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.

@@ -17,6 +17,7 @@ use crate::error::{Error, Result};
 pub(crate) const USER_CALL: &str = "a call about users";
 
 const STATE_VERSION_OF_RELEASE_0_3_0: u32 = 3;
+const STATE_VERSION_OF_RELEASE_0_4_0: u32 = 4;
 
 impl Client {
     /// Checks that the cluster is upgraded, and otherwise fails with a `NOT_YET` error about `labels`.
@@ -103,6 +104,13 @@ impl Client {
         }
         if settings.on_key_failure() == KeyFailurePolicy::Hold {
             self.check_field("settings.on_key_failure").await?;
+        }
+        if settings.priority_threshold.is_some() {
+            let field = "settings.priority_threshold";
+            self.check_field_of_0_4_0(field).await?;
+            if self.cluster().await?.state_machine_version == STATE_VERSION_OF_RELEASE_0_4_0 {
+                return Err(not_yet("`priority_threshold`").with_field(field));
+            }
         }
         let newer = [
             ("auto_delete", settings.auto_delete),

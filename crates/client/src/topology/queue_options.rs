@@ -219,6 +219,12 @@ impl QueueOptions {
         self
     }
 
+    /// Gives the queue only two priorities: messages with at least this one, 5 to 31, come before all others. `max_priority` overrides it.
+    pub fn priority_threshold(mut self, priority: u8) -> Self {
+        self.settings.priority_threshold = Some(priority.into());
+        self
+    }
+
     /// Whether the queue follows [RabbitMQ's rules](v1::QueueSettings::rabbitmq_rules); default `false`.
     pub fn rabbitmq_rules(mut self, follows: bool) -> Self {
         self.settings.rabbitmq_rules = follows;

@@ -67,7 +67,8 @@
 //!   active until its session ends, the setting is switched off, or one of its leases lapses while others are in line: then the first of
 //!   these takes over. While it has no connection and another consumer is in line, it gets no grace period: its session ends in this entry,
 //!   or over several entries as above if it holds too many messages. While any other consumer holds a message, nothing is granted and no
-//!   consumer is kept free. A `Receive` gets nothing while there is an active consumer or anything is in flight.
+//!   consumer is kept free. A `Receive` gets nothing while there is an active consumer or anything is in flight. A consumer with
+//!   [`crate::SessionMode::plain_turns`] can take over by its priority.
 //! * From version 3 on, a queue hands its consumers up to [`crate::data::limits::HANDED_OUT_PER_ENTRY_MAX`] messages in an entry: the turn ends
 //!   there, and no other begins. The next entry is due at once, and the queue hands out when that begins.
 //! * From version 3 on, up to [`crate::limits::EXPIRED_BESIDES_MAX`] more messages expire in an entry, in queues that have had fewer than

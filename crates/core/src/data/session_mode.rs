@@ -14,6 +14,8 @@ pub struct SessionMode {
     /// * A message that is granted alone takes one turn, after which the consumer rejoins the line as after any other turn.
     /// * Where its turn would be part of a round, and at most [`crate::limits::ROUND_ROBIN_QUANTUM`] messages are grantable, it gets one
     ///   message, and the turn is not part of the round.
+    /// * From version 5 on, it does not stand by for a single active consumer of a lower priority. It becomes the active one when it is the
+    ///   first in line, unless it has let leases lapse. Nobody is kept free then.
     pub plain_turns: bool,
     /// The session is its queue's only consumer, until it ends or turns passive. Passive sessions and `Receive` are not affected.
     pub sole: bool,

@@ -176,8 +176,8 @@ pub const DELAY_QUEUES: u32 = RUN_OPTIONS;
 /// A queue with a limit keeps a bounded number of dead letters that have no route.
 pub const BOUNDED_UNROUTED_LETTERS: u32 = RELEASE_0_5_0;
 
-/// A delivery limit counts the deliveries that RabbitMQ counts, and a change of it reaches running consumers.
-pub const COUNTED_RETURNS: u32 = RELEASE_0_5_0;
+/// A consumer with plain turns and a higher priority replaces the single active consumer.
+pub const PRIORITY_TAKEOVER: u32 = RELEASE_0_5_0;
 
 /// A list takes a push at either end.
 pub const PUSHES_AT_BOTH_ENDS: u32 = RELEASE_0_5_0;

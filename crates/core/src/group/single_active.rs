@@ -9,16 +9,23 @@ use alloc::boxed::Box;
 use crate::context::ApplyContext;
 use crate::context::timer::Timer;
 use crate::data::id::SessionId;
+use crate::data::version::PRIORITY_TAKEOVER;
 use crate::group::ConsumerGroup;
 
 impl ConsumerGroup {
     /// Makes sure that a consumer is active, if any can take messages.
     pub(crate) fn ensure_active(&mut self, context: &mut ApplyContext) {
         let first = self.in_line().next();
-        match (&self.active, first) {
+        match (self.active.as_deref().copied(), first) {
             (None, Some(first)) => self.active = Some(Box::new(first)),
             // A consumer is waiting, so end the active one's grace period. If the waiting one is the active one, it is connected and unaffected.
-            (Some(active), Some(_)) => end_grace(**active, context),
+            (Some(active), Some(first)) => {
+                end_grace(active, context);
+                if takes_over(first, active, context) {
+                    self.active = Some(Box::new(first));
+                    self.stop_keeping_free(context);
+                }
+            }
             (_, None) => {}
         }
     }
@@ -39,6 +46,15 @@ impl ConsumerGroup {
             *active = other;
         }
     }
+}
+
+/// Whether the first consumer in line replaces the active one: see [`crate::SessionMode::plain_turns`].
+fn takes_over(first: SessionId, active: SessionId, context: &ApplyContext) -> bool {
+    let row = |id| context.sessions.get(&id).map(|session| &session.row);
+    context.has(PRIORITY_TAKEOVER)
+        && row(first).zip(row(active)).is_some_and(|(first, active)| {
+            first.mode.plain_turns && first.lapse.is_none() && first.priority > active.priority
+        })
 }
 
 /// Ends a consumer's grace period, if it lost its connection: its session ends in this entry, or as soon as its messages

@@ -179,6 +179,23 @@ fn each_queue_clamps_the_published_priority() {
 }
 
 #[test]
+fn a_threshold_leaves_two_priorities() {
+    let mut script = Script::newest_with(QueueSettings {
+        priority_threshold: Some(9),
+        ..QueueSettings::default()
+    });
+    let run = |priority| PublishRun {
+        priority,
+        ..run_to("", "q", 1)
+    };
+    script.run(publish_to([0, 8, 9, 31].map(run).into()));
+    for id in [3, 4, 1, 2] {
+        let grants = script.receive("q", 1, &std::format!("{id}"));
+        assert_eq!(grants[0].first_message_id, MessageId(id));
+    }
+}
+
+#[test]
 fn a_dead_letter_goes_on_by_the_key_that_it_came_with() {
     let mut script = Script::newest_with(dead_to_exchange("dlx", Some("last")));
     script.run(create("wait", dead_to_exchange("", None)));

@@ -122,6 +122,24 @@ fn the_next_single_active_consumer_begins_when_the_cancelled_one_has_settled() {
 }
 
 #[test]
+fn a_higher_priority_with_plain_turns_becomes_active_when_the_other_has_settled() {
+    for (plain_turns, next) in [(false, "s1 gets 1@2 x1"), (true, "s2 gets 1@2 x1")] {
+        let mut script = Script::newest_with(QueueSettings {
+            single_active_consumer: true,
+            ..impatient()
+        });
+        script.run(publish("q", 2));
+        script.run(attach("q", 1, 1));
+        script.run(attach_with(2, |c| {
+            (c.mode.plain_turns, c.priority) = (plain_turns, 1)
+        }));
+        assert_eq!(script.counts("q"), [1, 0, 1, 0]);
+        script.settle(vec![range(0, 1, 1, SettleKind::Ack)]);
+        assert_eq!(script.events, [next]);
+    }
+}
+
+#[test]
 fn a_passive_session_gets_only_what_it_fetches() {
     let mut script = Script::newest_with(impatient());
     let fetched = |granted, ready| Outcome::Fetched { granted, ready };

@@ -29,7 +29,7 @@ pub(super) struct Definitions {
 }
 
 struct Translator {
-    /// Quorum queues have a default delivery limit only since RabbitMQ 4.0.
+    /// Quorum queues have priorities and a default delivery limit only since RabbitMQ 4.0.
     is_before_4: bool,
     policies: Policies,
     queues: BTreeMap<String, v1::DeclaredQueue>,
@@ -143,8 +143,11 @@ impl Translator {
         else {
             return Ok(());
         };
-        if self.is_before_4 && !with_policies.arguments.contains_key(DELIVERY_LIMIT) {
-            settings.max_deliveries = None;
+        if self.is_before_4 {
+            settings.priority_threshold = None;
+            if !with_policies.arguments.contains_key(DELIVERY_LIMIT) {
+                settings.max_deliveries = None;
+            }
         }
         if let Some(ms) = with_policies.arguments.get(CONSUMER_TIMEOUT)
             && Some(ms) != declared.arguments.get(CONSUMER_TIMEOUT)

@@ -56,6 +56,8 @@ const PRIORITY_BASE: u64 = 4;
 const PRIORITY_MAX: u64 = 31;
 /// The highest of AMQP's priorities that is above all lower ones.
 pub(crate) const PRIORITY_DISTINCT_MAX: u64 = PRIORITY_MAX - PRIORITY_BASE;
+/// A quorum queue has two priorities, and the high one begins at 5.
+const QUORUM_PRIORITY_THRESHOLD: u64 = PRIORITY_BASE + 5;
 const QUORUM_DELIVERY_LIMIT_DEFAULT: i64 = 20;
 const DAY_MS: u64 = 86_400_000;
 const DURATION_MS_MAX: u64 = 100 * 365 * DAY_MS;
@@ -186,6 +188,8 @@ fn work_queue(arguments: &Arguments, kind: QueueType) -> Result<QueueSettings, R
     let single_active = read(arguments, SINGLE_ACTIVE, "a boolean", Value::as_bool)?;
     let mut settings = QueueSettings {
         rabbitmq_rules: true,
+        // Later messages would overtake one that is delivered alone.
+        no_isolation: true,
         // A message that lives for 1 ms reaches only a consumer that is waiting, which is what 0 asks for.
         message_ttl: ttl.map(|ms| duration(ms.max(1))),
         idle_expiry: number(arguments, EXPIRES, 1..=DURATION_MS_MAX)?.map(duration),
@@ -194,6 +198,7 @@ fn work_queue(arguments: &Arguments, kind: QueueType) -> Result<QueueSettings, R
         dead_letter: dead_letter(arguments)?,
         max_deliveries: max_deliveries(arguments, kind)?,
         max_priority: max_priority.map(|max| PRIORITY_MAX.min(PRIORITY_BASE + max)),
+        priority_threshold: (kind == QueueType::Quorum).then_some(QUORUM_PRIORITY_THRESHOLD),
         single_active_consumer: single_active.unwrap_or_default(),
         ..QueueSettings::default()
     };

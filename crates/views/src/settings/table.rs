@@ -201,6 +201,14 @@ pub static SETTINGS: &[Setting] = &[
         form: form(16, "Partitions", "1", "for Kafka's clients; the number can only grow"),
         ..BLANK
     },
+    Setting {
+        name: "priority_threshold", flag: "--priority-threshold", owners: &[Queue], field: Count(access!(priority_threshold)),
+        help: "Have only two priorities: messages with at least this one, from 5 to 31, come first; or none. --max-priority overrides it \
+               [default for a new queue: none]",
+        shown: Some(("high priority", "from {}")),
+        form: form(16, "Priority threshold", "", "from 5 to 31; leaves only two priorities"),
+        ..BLANK
+    },
 ];
 
 #[rustfmt::skip]

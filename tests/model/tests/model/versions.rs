@@ -62,6 +62,7 @@ const OVERLOOKED: &[&str] = &[
     "QueueChanges.overflow",
     "QueueChanges.park_rejected",
     "QueueChanges.partitions",
+    "QueueChanges.priority_threshold",
     "QueueChanges.rabbitmq_rules",
     "QueueChanges.rate",
     "QueueChanges.single_active_consumer",

@@ -481,6 +481,7 @@ class QueueSettings(google.protobuf.message.Message):
     DELIVERY_DELAY_FIELD_NUMBER: builtins.int
     NO_ISOLATION_FIELD_NUMBER: builtins.int
     PARTITIONS_FIELD_NUMBER: builtins.int
+    PRIORITY_THRESHOLD_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -550,6 +551,11 @@ class QueueSettings(google.protobuf.message.Message):
     partitions: builtins.int
     """The number of partitions that Kafka's clients see in a stream: 1..10,000; absent means 1. It can only grow. Other clients see
     one stream. A declaration without it fits a stream that has it, and ApplyTopology never lowers it. Since release 0.4.0.
+    """
+    priority_threshold: builtins.int
+    """The queue has only two priorities: messages with at least this one, 5..31, come before all others. By default there is no
+    threshold, and `max_priority` overrides it. Only for work queues. A declaration without it fits a queue that has it. Since
+    release 0.5.0.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -645,9 +651,10 @@ class QueueSettings(google.protobuf.message.Message):
         delivery_delay: google.protobuf.duration_pb2.Duration | None = ...,
         no_isolation: builtins.bool = ...,
         partitions: builtins.int | None = ...,
+        priority_threshold: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "partitions", b"partitions", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload
@@ -660,6 +667,8 @@ class QueueSettings(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_messages_per_second", b"_messages_per_second"]) -> typing.Literal["messages_per_second"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_partitions", b"_partitions"]) -> typing.Literal["partitions"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_priority_threshold", b"_priority_threshold"]) -> typing.Literal["priority_threshold"] | None: ...
 
 global___QueueSettings = QueueSettings
 

@@ -134,10 +134,11 @@ impl QueueSettings {
 
     /// The priority by which the queue orders a message that arrives with `priority`.
     pub(crate) fn clamp_priority(&self, priority: u8) -> u8 {
-        match self.max_priority {
-            Some(max) => priority.min(max as u8).max(limits::PRIORITY_DEFAULT),
-            None if self.rules().ignores_priorities => limits::PRIORITY_DEFAULT,
-            None => priority,
+        match (self.max_priority, self.priority_threshold) {
+            (Some(max), _) => priority.min(max as u8).max(limits::PRIORITY_DEFAULT),
+            (None, Some(high)) if u64::from(priority) >= high => high as u8,
+            (None, None) if !self.rules().ignores_priorities => priority,
+            (None, _) => limits::PRIORITY_DEFAULT,
         }
     }
 
@@ -168,7 +169,7 @@ impl QueueSettings {
     }
 
     /// The settings in which `wanted` differs from `self`. A setting left unset in `wanted` matches the default of any release.
-    /// An unset `auto_delete`, `max_priority`, `rabbitmq_rules`, `no_isolation` or `partitions` matches any value. So does
+    /// An unset `auto_delete`, `max_priority`, `priority_threshold`, `rabbitmq_rules`, `no_isolation` or `partitions` matches any value. So does
     /// `max_deliveries`, if `self` has `rabbitmq_rules`.
     pub fn differing(&self, wanted: &Self) -> impl Iterator<Item = Setting> {
         let all = Setting::ALL.iter().copied();
@@ -199,6 +200,7 @@ impl QueueSettings {
                 .is_none_or(|count| count == self.partitions.unwrap_or(1)),
             Setting::AutoDelete
             | Setting::MaxPriority
+            | Setting::PriorityThreshold
             | Setting::RabbitmqRules
             | Setting::NoIsolation => !wanted.is_set(setting) || self.has_same(setting, wanted),
             _ => self.has_same(setting, wanted),

@@ -153,4 +153,10 @@ queue_settings! {
     Partitions(partitions: Option<u64> = None),
     public_name: "partitions", roles: [Stream], since: version::PARTITIONS,
     form: Count(within(1, limits::PARTITIONS_MAX as u64, "be 1 to 10,000"));
+
+    /// If set, and `max_priority` is not, the queue has two priorities. A message that arrives with at least this one is ordered by this one,
+    /// and any other by [`limits::PRIORITY_DEFAULT`]. A change applies as one of `max_priority` does.
+    PriorityThreshold(priority_threshold: Option<u64> = None),
+    public_name: "priority_threshold", roles: [WorkQueue], since: version::RELEASE_0_5_0,
+    form: Count(within(limits::PRIORITY_DEFAULT as u64 + 1, limits::PRIORITY_MAX as u64, "be 5 to 31"));
 }

@@ -22,6 +22,7 @@ use crate::records::{input_name, open_input};
 use crate::show::{self, change};
 
 const CALLS_AT_ONCE: usize = 32;
+const STATE_VERSION_OF_RELEASE_0_4_0: u32 = 4;
 
 /// The refusals that concern one object. Any other error ends the import.
 const LEAVES_OUT: [Reason; 5] = [
@@ -127,6 +128,7 @@ impl Outcome {
         topology
             .bindings
             .retain(|binding| bound.insert(identity(binding)));
+        self.remove_newer_settings(client, &mut topology).await?;
         let steps: [Vec<Object>; 3] = [
             topology
                 .exchanges
@@ -157,6 +159,30 @@ impl Outcome {
                     Err(error) => return Err(error),
                 }
             }
+        }
+        Ok(())
+    }
+
+    /// Takes out what a cluster refuses until it is upgraded to release 0.5.0.
+    async fn remove_newer_settings(
+        &mut self,
+        client: &Client,
+        topology: &mut Topology,
+    ) -> Result<(), Error> {
+        let all = topology
+            .queues
+            .iter_mut()
+            .filter_map(|queue| queue.settings.as_mut());
+        let newer: Vec<_> = all.filter(|one| one.priority_threshold.is_some()).collect();
+        if !newer.is_empty()
+            && client.cluster().await?.state_machine_version == STATE_VERSION_OF_RELEASE_0_4_0
+        {
+            for settings in newer {
+                settings.priority_threshold = None;
+            }
+            let why = "the cluster is being upgraded; afterwards, run `ticketrail queue update --priority-threshold 9` for each";
+            self.left_out
+                .push(LeftOut::new("the priorities of quorum queues", why));
         }
         Ok(())
     }
