@@ -114,7 +114,7 @@ fn calls_are_one_command_once_all_nodes_can_read_that() {
         matches!(call.command, Command::SettleWithOutput(_))
             || publish.is_some_and(|publish| publish.publisher != UserId::ANONYMOUS)
     };
-    let (of_statuses, others): (_, Vec<_>) = samples::frequent_calls()
+    let (of_statuses, others): (_, Vec<_>) = samples::released_frequent_calls()
         .into_iter()
         .partition(is_of_statuses);
     let (of_redis, others): (_, Vec<_>) = others.into_iter().partition(is_of_redis);

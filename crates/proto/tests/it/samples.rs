@@ -219,8 +219,18 @@ fn call((_, command, messages): (&str, Command, Vec<Bytes>)) -> StoredCommand {
 
 /// Each kind of command that has words of its own in a merged command, from two calls.
 pub(crate) fn frequent_calls() -> Vec<StoredCommand> {
+    frequent_calls_without(&[])
+}
+
+/// Those of release 0.4.0. Its fixtures have each call's place in this list, so no newer sample may join it.
+pub(crate) fn released_frequent_calls() -> Vec<StoredCommand> {
+    frequent_calls_without(&["publish_with_options", "settle_with_dropped_result"])
+}
+
+fn frequent_calls_without(names: &[&str]) -> Vec<StoredCommand> {
     let mut calls = Vec::new();
-    for mut call in commands().into_iter().chain(newer_commands()).map(call) {
+    let all = commands().into_iter().chain(newer_commands());
+    for mut call in all.filter(|(name, ..)| !names.contains(name)).map(call) {
         if call.command.publish().is_some()
             || matches!(
                 call.command,
