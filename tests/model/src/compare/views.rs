@@ -52,7 +52,9 @@ impl Pair {
             false => 0,
         };
         let may_be_early = self.model.has_times() || renewed && !is_at_once;
-        match is_early && may_be_early && self.restless < 2 {
+        // At the end of wall time nothing ages any more, so the core stops asking for entries that the model still wants.
+        let is_out_of_time = self.model.wall_now.0 == u64::MAX;
+        match is_early && may_be_early && self.restless < 2 || is_out_of_time {
             true => Ok(()),
             false => equal("deadline", &model, &core),
         }
