@@ -222,8 +222,8 @@ def test_a_negative_offset_resets_a_group(cluster, raw, topic, group, offset):
     assert cluster.cli("group", "show", topic, group).stdout.count("no commit") == 3
 
 
-def test_a_position_keeps_its_leader_epoch(raw, topic, group):
-    for epoch in (0, -1):
+def test_a_position_keeps_its_leader_epoch_unless_that_is_of_another_cluster(raw, topic, group):
+    for epoch, kept in [(0, 0), (7, -1), (0, 0), (-1, -1)]:
         part = {"partition_index": 0, "committed_offset": 1, "committed_leader_epoch": epoch}
         raw.call("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": [part]}])
-        assert raw.positions(group, topic, [0])[0].committed_leader_epoch == epoch
+        assert raw.positions(group, topic, [0])[0].committed_leader_epoch == kept

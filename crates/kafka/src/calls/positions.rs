@@ -37,11 +37,11 @@ async fn commit_topic(
     member: Option<MemberRef>,
     Topic { name, partitions }: Topic<CommitPartition>,
 ) -> Topic<PartitionResult> {
-    let is_member = member.is_some();
+    let (is_member, epoch) = (member.is_some(), call.broker.leader_epoch());
     let committed = async {
         // Some consumers that have lost their membership commit once more without it. After a restore, that offset would skip records.
         let has_lost = || call.session.lost_group().as_deref() == Some(group);
-        if member.is_none() && has_lost() && call.broker.leader_epoch() > 0 {
+        if member.is_none() && has_lost() && epoch > 0 {
             return Err(Code::UnknownMemberId);
         }
         let commit = CommitPositions {
@@ -52,7 +52,10 @@ async fn commit_topic(
             },
             member,
             stream: name.clone(),
-            positions: partitions.iter().flat_map(position_of).collect(),
+            positions: partitions
+                .iter()
+                .flat_map(|it| position_of(it, epoch))
+                .collect(),
             idle_expiry_ms: call
                 .settings()
                 .position_retention
@@ -68,7 +71,7 @@ async fn commit_topic(
         note_if_lost(call, group, committed.err());
     }
     let result = |it: &CommitPartition| {
-        let exists = committed? > position_of(it)?.partition;
+        let exists = committed? > position_of(it, epoch)?.partition;
         exists.then_some(()).ok_or(Code::UnknownTopicOrPartition)
     };
     let partitions = partitions.iter().map(|it| PartitionResult {
@@ -81,7 +84,7 @@ async fn commit_topic(
     }
 }
 
-fn position_of(it: &CommitPartition) -> Result<NewPosition, Code> {
+fn position_of(it: &CommitPartition, epoch: i32) -> Result<NewPosition, Code> {
     let metadata = it.metadata.clone().unwrap_or_default();
     if metadata.len() > POSITION_METADATA_BYTES_MAX {
         return Err(Code::OffsetMetadataTooLarge);
@@ -90,7 +93,10 @@ fn position_of(it: &CommitPartition) -> Result<NewPosition, Code> {
         partition: it.index as u32,
         // Clients reset a group by a negative offset. It is kept as one beyond any end, so it has no lag.
         offset: it.offset.cast_unsigned(),
-        epoch: it.leader_epoch.try_into().ok(),
+        // A later epoch was copied from another cluster. A Java consumer that got it back would take all our metadata for stale.
+        epoch: u32::try_from(it.leader_epoch)
+            .ok()
+            .filter(|_| it.leader_epoch <= epoch),
         metadata,
     })
 }
