@@ -10,6 +10,7 @@ mod parts;
 mod programs;
 mod rabbitmq;
 mod redis;
+mod reservations;
 pub(super) mod stage;
 mod statuses;
 mod streams;
@@ -36,6 +37,10 @@ pub type Scene = fn() -> Played;
 /// All scenes, by name.
 pub const SCENES: &[(&str, Scene)] = &[
     ("recalled in a transaction", recalled_in_a_transaction),
+    (
+        "leases that wait for a reserved one",
+        reservations::two_wait_for_one,
+    ),
     ("cuts and trims within batches", partitions::within_batches),
     ("more pieces than one row holds", partitions::many_pieces),
     ("an idle producer of batches", partitions::idle_producer),
