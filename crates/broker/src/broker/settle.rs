@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::outcome::SettleException;
-use ticketrail_core::version::RELEASE_0_5_0;
+use ticketrail_core::version::RESERVED_LEASES;
 use ticketrail_core::{Command, Offset, Outcome, SettleFate, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::Receipt;
@@ -50,7 +50,7 @@ impl AuthorizedBroker {
         request: &v1::SettleRequest,
         deadline: Instant,
     ) -> Result<v1::SettleResponse, Problem> {
-        if self.log().state_version() < RELEASE_0_5_0 {
+        if self.log().state_version() < RESERVED_LEASES {
             return self.settle(request, deadline).await;
         }
         let batch = self.checked_batch(request, deadline).await?;

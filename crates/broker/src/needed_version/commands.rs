@@ -8,9 +8,9 @@ use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, DROPPED_RESULTS,
     EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES,
     LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
-    RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RELEASE_0_5_0, RESTORE_EPOCHS, RUN_OPTIONS,
+    RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS,
     SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
-    USERS,
+    USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -120,7 +120,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         }
 
         Command::RetimeMessages(RetimeMessages { namespace: _, queue: _, first: _, count: _, raised_from_ms: _ }) => since(QUEUE_RETENTION, "a new time to live for stored messages"),
-        Command::Reserve(Settle { session: _, owner: _, ranges, reasons: _ }) => since(RELEASE_0_5_0, "a reserved lease").and(each(ranges, of_range)),
+        Command::Reserve(Settle { session: _, owner: _, ranges, reasons: _ }) => since(RESERVED_LEASES, "a reserved lease").and(each(ranges, of_range)),
         Command::RemoveMessages(RemoveMessages { namespace: _, queue, messages, to_queue }) => of_removal(messages, to_queue.is_some()).and(since(GROUP_REPAIRS, "`group`").when(split_group(queue).1.is_some())),
         Command::ForwardDeadLetters(ForwardDeadLetters { letters })
         | Command::AdvanceJob(AdvanceJob { job: _, from: _, to: _, letters }) => A_JOB.and(each(letters, of_letter)),
@@ -157,7 +157,7 @@ fn of_schedule(settings: &ScheduleSettings) -> Needs {
     } = settings;
     // The state machine does not read the expression, but an older leader could not.
     let wraps = has_wrapping_range(recurrence);
-    A_SCHEDULE.and(since(RELEASE_0_5_0, "a range that wraps around in `cron`").when(wraps))
+    A_SCHEDULE.and(since(WRAPPING_RANGES, "a range that wraps around in `cron`").when(wraps))
 }
 
 fn of_publish(publish: &Publish) -> Needs {

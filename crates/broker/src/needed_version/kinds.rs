@@ -5,8 +5,8 @@ use ticketrail_core::command::{
     Among, Claim, ConsumerAction, Deliveries, Holder, JobChange, Keep, ProducerPast, SettleKind,
 };
 use ticketrail_core::version::{
-    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, KEYS, LASTING_NAMES, LISTS_AND_NAMES,
-    NARROW_RIGHTS, RELEASE_0_5_0, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
+    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, IMPERSONATION, KEYS, LASTING_NAMES,
+    LISTS_AND_NAMES, NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, End, ExchangeType, JobTask, OnKeyFailure, OnReject,
@@ -201,6 +201,6 @@ pub(super) fn right(right: Right) -> Needs {
         Right::Pause => since(NARROW_RIGHTS, "the permission `pause`"),
         Right::Backup => since(NARROW_RIGHTS, "the permission `backup`"),
         Right::Audit => since(NARROW_RIGHTS, "the permission `audit`"),
-        Right::Impersonate => since(RELEASE_0_5_0, "the permission `impersonate`"),
+        Right::Impersonate => since(IMPERSONATION, "the permission `impersonate`"),
     }
 }

@@ -1,7 +1,7 @@
 //! Finds offsets in partitions, also by the producers' times, and trims partitions.
 
 use ticketrail_core::command::{DeleteFromStream, TrimPartitions};
-use ticketrail_core::version::RELEASE_0_5_0;
+use ticketrail_core::version::HIDDEN_TRIMS;
 use ticketrail_core::{BodyRef, Command, PartitionRun, QueueId, Rejection, Right, State};
 use ticketrail_proto::batch::{Records, UNPACKED_BYTES_MAX};
 use ticketrail_proto::error::Problem;
@@ -155,7 +155,7 @@ impl Offsets<'_> {
                 .await?;
         }
         // An older node could not pass on a batch whose first records are deleted.
-        if self.broker.log().state_version() >= RELEASE_0_5_0 {
+        if self.broker.log().state_version() >= HIDDEN_TRIMS {
             for (&(partition, _), start) in starts.iter().zip(&resolved) {
                 let at = PartitionRef {
                     namespace,

@@ -254,5 +254,5 @@ fn value<'a>(message: &'a v1::Message, key: &str) -> Option<&'a Value> {
 }
 
 fn wrong(header: &str, must: impl Into<String>) -> Problem {
-    Problem::invalid_field(&format!("headers.{header}"), must.into())
+    Problem::invalid_field(format!("headers.{header}"), must.into())
 }

@@ -13,7 +13,7 @@ use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Expendable, ParkedRow};
 use crate::data::settings::DeadLetter;
 use crate::data::trace::{Happened, MovedTo};
-use crate::data::version::RELEASE_0_5_0;
+use crate::data::version::REDRIVEN_MESSAGES;
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
 use crate::exchanges::LazyHeaders;
@@ -109,7 +109,7 @@ impl State {
         let queue = queue.filter(|queue| queue.id == step.queue && at.offset < step.end);
         let store = &self.context.messages;
         let takes_any =
-            matches!(step.task, JobTask::Redrive { to: Some(_) }) && self.has(RELEASE_0_5_0);
+            matches!(step.task, JobTask::Redrive { to: Some(_) }) && self.has(REDRIVEN_MESSAGES);
         let Some((queue, state)) = queue.and_then(|queue| {
             let other = || (takes_any && queue.is_fresh(store, &at)).then_some(LetterState::Moved);
             Some((queue, queue.letter(store, &at).or_else(other)?))

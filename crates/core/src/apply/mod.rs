@@ -72,7 +72,7 @@ use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::reserved::is_reserved;
 use crate::data::settings::DeadLetter;
-use crate::data::version::RELEASE_0_5_0;
+use crate::data::version::UNRESERVED_NAMES;
 use crate::state::State;
 
 pub(crate) type Answer = Result<Outcome, Rejection>;
@@ -176,7 +176,7 @@ impl State {
 
     /// Checks the name of a queue, a stream or a group.
     fn check_queue_name(&self, field: &'static str, name: &str) -> Result<(), Rejection> {
-        let is_free = self.has(RELEASE_0_5_0) && !is_reserved(name);
+        let is_free = self.has(UNRESERVED_NAMES) && !is_reserved(name);
         check_name(field, name).or_else(|refusal| match is_free {
             true => check_client_name(field, name).map_err(|_| refusal),
             false => Err(refusal),

@@ -13,7 +13,7 @@ use crate::data::schedule::{
     OccurrenceOutcome, Occurrences, ScheduleName, ScheduleRow, SkipReason,
 };
 use crate::data::trace::MovedTo;
-use crate::data::version::RELEASE_0_5_0;
+use crate::data::version::FAILING_OVERLAPS;
 use crate::state::State;
 
 impl State {
@@ -49,7 +49,7 @@ impl State {
             }
             ScheduleStep::Skip { .. } => OccurrenceOutcome::Skipped(SkipReason::Missed),
             ScheduleStep::Publish(_) if overlaps => {
-                let fails = self.has(RELEASE_0_5_0) && self.failing_previous(row).is_some();
+                let fails = self.has(FAILING_OVERLAPS) && self.failing_previous(row).is_some();
                 OccurrenceOutcome::Skipped(match fails {
                     true => SkipReason::PreviousFailing,
                     false => SkipReason::Overlap,

@@ -10,7 +10,7 @@ use crate::data::membership::MemberRefusal;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Counters, CursorRow};
 use crate::data::settings::QueueSettings;
-use crate::data::version::RELEASE_0_5_0;
+use crate::data::version::ORDERED_COMMITS;
 use crate::state::State;
 
 impl State {
@@ -52,7 +52,7 @@ impl State {
                 self.add_group(&group.namespace, &name, settings, cursor, source)?
             }
         };
-        let index = if self.has(RELEASE_0_5_0) { index } else { 0 };
+        let index = if self.has(ORDERED_COMMITS) { index } else { 0 };
         self.set_positions(id, positions, index, |counters| &mut counters.acknowledged);
         if let Some(member) = &command.member {
             self.context

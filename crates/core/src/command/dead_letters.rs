@@ -43,7 +43,7 @@ pub struct Letter {
     /// that it was published with, and its target has no key. A letter that leaves a delay queue is not delayed again. One that needs a
     /// missing delay queue stays parked.
     pub routing: Option<Box<ExtraRouting>>,
-    /// The message's own time to live, which begins when it leaves a delay queue.
+    /// The message's own time to live, which begins when it leaves a delay queue for a work queue.
     pub ttl_ms: Option<u64>,
 }
 

@@ -204,6 +204,10 @@ pub struct Declare {
 
 /// A command that makes something which may have labels.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(
+    clippy::large_enum_variant,
+    reason = "it is a part of a command, which has room for a queue's settings anyway"
+)]
 pub enum Creation {
     /// Makes a namespace.
     Namespace(CreateNamespace),

@@ -191,7 +191,7 @@ pub const QUEUE_RETENTION: u32 = RELEASE_0_5_0;
 /// The newest receipt of a message deletes it, even if it has become a dead letter.
 pub const LATE_DELETES: u32 = RELEASE_0_5_0;
 
-/// The state counts how often it was restored from a backup.
+/// Partitions tell their readers a leader epoch, which a restore raises, and a position keeps the one of its commit.
 pub const RESTORE_EPOCHS: u32 = RELEASE_0_5_0;
 
 /// A partition takes any sequence from a producer that it may have forgotten.
@@ -202,3 +202,30 @@ pub const OWN_DUPLICATES: u32 = RELEASE_0_5_0;
 
 /// A status tells that a result was dropped, and why.
 pub const DROPPED_RESULTS: u32 = RELEASE_0_5_0;
+
+/// All nodes enforce a policy of a queue or topic that requires TLS.
+pub const TLS_POLICIES: u32 = RELEASE_0_5_0;
+
+/// The records that a partition has trimmed are deleted from its stream.
+pub const HIDDEN_TRIMS: u32 = RELEASE_0_5_0;
+
+/// A lease can be reserved, so that the earlier messages of its key wait for it.
+pub const RESERVED_LEASES: u32 = RELEASE_0_5_0;
+
+/// The permission `impersonate` exists.
+pub const IMPERSONATION: u32 = RELEASE_0_5_0;
+
+/// A position knows the entry of its commit, which an older request without a member cannot undo.
+pub const ORDERED_COMMITS: u32 = RELEASE_0_5_0;
+
+/// A queue, a stream or a group may have a name with the broker's prefix, unless the broker uses it.
+pub const UNRESERVED_NAMES: u32 = RELEASE_0_5_0;
+
+/// A redrive with a target can move messages that are no dead letters.
+pub const REDRIVEN_MESSAGES: u32 = RELEASE_0_5_0;
+
+/// A schedule that skips an occurrence for a failing message is failing.
+pub const FAILING_OVERLAPS: u32 = RELEASE_0_5_0;
+
+/// A range in a cron expression may wrap around. Only the leader reads it.
+pub const WRAPPING_RANGES: u32 = RELEASE_0_5_0;

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use serde_json::{Map, Value, json};
 use ticketrail_core::Right;
 use ticketrail_core::limits::MAX_DELIVERIES_DEFAULT;
-use ticketrail_core::version::RELEASE_0_5_0;
+use ticketrail_core::version::TLS_POLICIES;
 use ticketrail_proto::error::Problem;
 
 use super::queue::{Queue, is_fifo};
@@ -34,7 +34,7 @@ pub(crate) fn check_policy(context: &Context<'_>, text: &str) -> Result<()> {
             }
             Some("Deny") if actions_that_need_tls(statement).is_some() => {
                 // An older node would not enforce it.
-                if !context.broker.is_upgraded_to(RELEASE_0_5_0) {
+                if !context.broker.is_upgraded_to(TLS_POLICIES) {
                     return Err(Problem::being_upgraded("a Policy that requires TLS").into());
                 }
             }
