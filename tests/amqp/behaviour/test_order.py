@@ -17,7 +17,7 @@ def channel(channel):
 
 def test_a_quorum_queue_has_two_priorities(channel):
     channel.queue_declare("jobs", durable=True, arguments=QUORUM)
-    for body, priority in zip("abcdef", [0, 4, 5, None, 2, 200]):
+    for body, priority in zip("abcdef", [0, 4, 5, None, 2, 200], strict=True):
         channel.basic_publish("", "jobs", body, BasicProperties(priority=priority))
     assert b"".join(get(channel, "jobs")[2] for _ in range(6)) == b"cfabde"
 

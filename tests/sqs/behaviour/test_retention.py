@@ -1,4 +1,4 @@
-"""A change of `MessageRetentionPeriod` reaches stored messages. Amazon's shortest is 60 s, so most tests read when they will expire."""
+"""A change of `MessageRetentionPeriod` reaches stored messages. The shortest is 60 s, so most tests read the expiry."""
 
 import pytest
 from queues import bodies

@@ -31,5 +31,8 @@ def test_messages_keep_their_ids_through_two_restores(new_cluster):
         shutil.rmtree(node.data)
         cluster.cli("restore", f"--from={backup}", *node.flags)
         node.start()
-        queue, topic = Queue(aws.client("sqs", node.sqs_url), queue.url), Topic(aws.client("sns", node.sqs_url), topic.arn)
+        queue, topic = (
+            Queue(aws.client("sqs", node.sqs_url), queue.url),
+            Topic(aws.client("sns", node.sqs_url), topic.arn),
+        )
         assert ids(queue) == before
