@@ -20,6 +20,7 @@ use std::task::{Context, Poll};
 use ticketrail_broker::{CallKind, Published, Publisher, PublisherEvent, Share, Trace};
 use ticketrail_core::Rejection;
 use ticketrail_core::command::RunOptions;
+use ticketrail_core::version::RUN_OPTIONS;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
@@ -372,7 +373,7 @@ impl Open<'_> {
     ) -> Result<(), Exception> {
         let (namespace, broker) = (shared.topology.namespace(), &self.checker.broker);
         self.may_come_back = rules.stops_at_quota && broker.byte_quota(namespace).is_some();
-        let has_options = broker.has_message_options();
+        let has_options = broker.is_upgraded_to(RUN_OPTIONS);
         let (mut items, mut options) = (Vec::with_capacity(count), Vec::with_capacity(count));
         for mut message in self.waiting.drain(..count) {
             let Item { item, routing } = match message.item.take() {

@@ -5,6 +5,7 @@ use std::mem;
 use ticketrail_broker::{AuthorizedBroker, MessageLimits, Share, Trace, Transacted};
 use ticketrail_core::command::RunOptions;
 use ticketrail_core::limits::{PUBLISH_MESSAGES_MAX, TRANSACTION_SETTLEMENTS_MAX};
+use ticketrail_core::version::RUN_OPTIONS;
 use ticketrail_core::{Rejection, SettleStatus};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
@@ -98,7 +99,7 @@ impl<'a> Transaction<'a> {
             )));
         }
         let (mut unroutable, mut rules) = (Vec::new(), RunOptions::NONE);
-        let has_options = broker.has_message_options();
+        let has_options = broker.is_upgraded_to(RUN_OPTIONS);
         if has_options {
             let holds_deliveries = !self.settlements.is_empty() || consuming.ledger.count() > 0;
             rules.allowance = allowance(shared, holds_deliveries, true);

@@ -32,12 +32,6 @@ const DELAYED_LABEL: (&str, &str) = ("tr.amqp.delayed", "true");
 const DELAY_QUEUE_IDLE_MS: u64 = 24 * 60 * 60 * 1_000;
 
 impl AuthorizedBroker {
-    /// Whether all nodes know [options](crate::NewMessage::with_options) for messages.
-    #[must_use]
-    pub fn has_message_options(&self) -> bool {
-        self.log().state_version() >= RUN_OPTIONS
-    }
-
     /// The quota of a namespace and its use, as this node knows them; `None` if it has no limit of bytes.
     #[must_use]
     pub fn byte_quota(&self, namespace: &str) -> Option<(Quota, QuotaUse)> {
@@ -81,7 +75,7 @@ impl AuthorizedBroker {
             delay_ms = take_delay(message)?;
             let properties = message.properties.get_or_insert_default();
             // The queues that know a deduplication id are found only at a publish. So such a message is routed now, and waits in them.
-            if !properties.deduplication_id.is_empty() || !self.has_message_options() {
+            if !properties.deduplication_id.is_empty() || !self.is_upgraded_to(RUN_OPTIONS) {
                 properties.delay = Some(duration(delay_ms));
                 (delayed_by, delay_ms) = (Vec::new(), 0);
             } else if !blind.is_empty() {
