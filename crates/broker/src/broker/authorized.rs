@@ -47,6 +47,12 @@ impl AuthorizedBroker {
         self.broker.admission()
     }
 
+    /// Whether all nodes know what came with this version of the state machine.
+    #[must_use]
+    pub fn is_upgraded_to(&self, version: u32) -> bool {
+        self.log().state_version() >= version
+    }
+
     pub(crate) fn broker(&self) -> &Broker {
         &self.broker
     }

@@ -29,12 +29,6 @@ pub struct QueueOutline {
 }
 
 impl AuthorizedBroker {
-    /// Whether all nodes know what came with this version of the state machine.
-    #[must_use]
-    pub fn is_upgraded_to(&self, version: u32) -> bool {
-        self.log().state_version() >= version
-    }
-
     /// The cluster that gave out a message id: this one, or one whose backup it was restored from.
     #[must_use]
     pub fn cluster_of_message(&self, id: u64) -> u128 {
