@@ -254,6 +254,7 @@ const STREAM_PLACES: &[&str] = &[
     "replayed by a seek",
     "sent back to its group",
     "skipped by a seek",
+    "kept by a seek",
     "unused group deleted",
 ];
 

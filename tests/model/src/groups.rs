@@ -76,12 +76,13 @@ impl Model {
             return self.seek_positions(queue.id, offset);
         }
         let (id, previous) = (queue.id, queue.oldest_pending_offset());
+        let kept_below = self.kept_by_seek(queue, c)?;
         let mut from_there = self.stream(group.stream).kept.clone();
         from_there.retain(|m| m.offset >= offset);
         let done = from_there.iter();
         let replayed = done.filter(|m| queue.message(m.offset).is_none()).count() as u64;
         self.events.push(Event::PositionMoved { queue: id });
-        let skipped = self.clear_for_seek(id, offset);
+        let skipped = self.clear_for_seek(id, kept_below.unwrap_or_default(), offset);
         if replayed > 0 {
             self.reached("replayed by a seek");
         }
@@ -93,7 +94,7 @@ impl Model {
         queue.became_ready = true;
         queue.group = Some(Group {
             position: offset,
-            first_fence: Fence(queue.last_fence + 1),
+            first_fence: kept_below.map_or(Fence(queue.last_fence + 1), |_| group.first_fence),
             ..group
         });
         Ok(Outcome::PositionMoved {
@@ -104,8 +105,29 @@ impl Model {
         })
     }
 
-    /// Takes all out of a group but what is parked before its new position; how many that skips.
-    fn clear_for_seek(&mut self, id: QueueId, to: Offset) -> u64 {
+    /// The offset below which a seek leaves the messages of a group; none for an ordinary seek.
+    pub(super) fn kept_by_seek(
+        &self,
+        queue: &Queue,
+        c: &SeekGroup,
+    ) -> Result<Option<Offset>, Rejection> {
+        let Some(group) = queue.group.filter(|_| c.keeps_pending && self.version >= 5) else {
+            return Ok(None);
+        };
+        let to = self.stream(group.stream).offset(c.to).unwrap_or_default();
+        let end = to.min(group.position);
+        let has_busy_key = queue
+            .messages
+            .iter()
+            .any(|m| m.key.is_some_and(|key| queue.is_busy(key)));
+        if has_busy_key && queue.pending().any(|m| m.offset < end) {
+            return Err(invalid("name"));
+        }
+        Ok((!has_busy_key).then_some(end))
+    }
+
+    /// Takes all out of a group but what is kept, or is parked before its new position; how many that skips.
+    fn clear_for_seek(&mut self, id: QueueId, kept_below: Offset, to: Offset) -> u64 {
         let mut skipped = 0;
         for message in self.queues[&id].messages.clone() {
             let (offset, holder) = (message.offset, message.holder());
@@ -115,6 +137,11 @@ impl Model {
                     false => "parked before a seek, and behind it",
                 });
                 self.queue_mut(id).message_mut(offset).place = None;
+                continue;
+            }
+            if offset < kept_below {
+                self.reached("kept by a seek");
+                self.queue_mut(id).message_mut(offset).alone &= !message.is_ready();
                 continue;
             }
             if let Some(session) = holder {

@@ -164,7 +164,11 @@ impl Model {
             }
             Command::AsConsumer(c) => _ = usable(&join_group(&c.stream, &c.group))?,
             Command::AcknowledgePending(c) => _ = usable(&join_group(&c.stream, &c.group))?,
-            Command::SeekGroup(c) => _ = usable(&c.name)?,
+            Command::SeekGroup(c) => {
+                if let Some(queue) = usable(&c.name)? {
+                    self.kept_by_seek(queue, c)?;
+                }
+            }
             Command::TrimList(c) => _ = usable(&c.queue)?,
             _ => {}
         }

@@ -122,12 +122,20 @@ def test_a_deleted_consumer_takes_its_pending_entries_along(r, ids):
     assert (pending(r), r("XINFO CONSUMERS orders billing"), read(r, "bob")) == ([], [], ids[2:])
 
 
-@pytest.mark.differs
-def test_setid_replays_and_empties_the_pending_list(r, ids):
+def test_setid_backwards_replays_and_keeps_the_earlier_pending_entries(r, ids):
     read(r, "ada")
     r(f"XGROUP SETID orders billing {ids[2]}")
-    assert pending(r) == []
     assert read(r, "bob") == ids[3:]
+    assert read(r, "ada", after="0") == ids[:3]
+    assert r(f"XACK orders billing {ids[0]}") == 1
+
+
+def test_setid_to_the_end_skips_the_backlog_and_keeps_the_pending_entries(r, ids):
+    r("XREADGROUP GROUP billing ada COUNT 2 STREAMS orders >")
+    r("XGROUP SETID orders billing $")
+    assert r("XREADGROUP GROUP billing bob STREAMS orders >") is None
+    assert r("XAUTOCLAIM orders billing bob 0 0 JUSTID")[1] == ids[:2]
+    assert r(f"XACK orders billing {ids[0]} {ids[1]}") == 2
 
 
 def test_errors_begin_with_the_words_that_programs_look_for(r, ids):

@@ -10,7 +10,7 @@ import random
 import pytest
 from debian_redis import Redis
 from random_commands import TEMPLATES, Dice
-from resp import Client, Error, Frame, request
+from resp import Client, Error, Frame, as_map, request
 
 SEED = os.environ.get("TICKETRAIL_TEST_SEED") or str(random.randrange(1 << 32))
 STEPS_PER_ROUND = 150
@@ -113,11 +113,13 @@ class Round:
             if name == "XADD" and answer.kind == "$" and answer.value:
                 self.dice.ids[words[0]].append(answer.value)
             if words[:1] == ["SETID"] and answer.kind == "+":
-                self.empty_pending_list(*words[1:3])
+                self.end_replayed_entries(*words[1:3])
 
-    def empty_pending_list(self, stream, group):
-        """Our `SETID` does that, and that of Redis does not. With `--redis`, both sides are Redis."""
-        for entry, *_ in self.redis("XPENDING", stream, group, "-", "+", 999):
+    def end_replayed_entries(self, stream, group):
+        """An entry behind the new position stays pending in Redis until it is read again, and not here. With `--redis`, both sides are Redis."""
+        groups = map(as_map, self.redis("XINFO", "GROUPS", stream))
+        (position,) = (row["last-delivered-id"] for row in groups if row["name"] == group)
+        for entry, *_ in self.redis("XPENDING", stream, group, f"({position}", "+", 999):
             for client in (self.ours, self.redis):
                 client("XACK", stream, group, entry)
 

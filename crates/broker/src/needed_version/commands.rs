@@ -72,7 +72,8 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::UpdateQueue(UpdateQueue { namespace: _, queue, changes, revision: _ }) => of_name(queue).and(of_changes(changes)),
         Command::CreateGroup(CreateGroup { namespace: _, stream: _, group: _, start, settings }) => kinds::stream_position(*start).and(of_settings(settings)),
         Command::NoteDeclaration(CreateQueue { namespace: _, queue: _, settings }) => since(EARLIER_DECLARATIONS, "remembering a declaration").and(of_settings(settings)),
-        Command::SeekGroup(SeekGroup { namespace: _, name: _, to }) => kinds::stream_position(*to),
+        // Older versions ignore `keeps_pending`, and seek as their release did.
+        Command::SeekGroup(SeekGroup { namespace: _, name: _, to, keeps_pending: _ }) => kinds::stream_position(*to),
         Command::CreateExchange(CreateExchange { namespace: _, exchange: _, settings }) => of_exchange(settings),
         Command::UpdateExchange(UpdateExchange { namespace: _, exchange: _, alternate_exchange: _ }) => AN_EXCHANGE,
         Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _, with_sources }) => AN_EXCHANGE.and(since(RABBITMQ_RULES, "deleting the bindings to an exchange").when(*with_sources)),

@@ -268,6 +268,7 @@ fn of_group(
             namespace,
             name: join_group(&stream, &group),
             to: *to,
+            keeps_pending: true,
         }),
         GroupAction::As { consumer, action } => Command::AsConsumer(AsConsumer {
             namespace,

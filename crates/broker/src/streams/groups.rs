@@ -160,20 +160,20 @@ impl AuthorizedBroker {
         let (id, to) = self.with_stream(namespace, stream, |stream| {
             Ok((stream.id, stream.position(to, now)?))
         })?;
+        let seek = SeekGroup {
+            namespace: namespace.to_owned(),
+            name: name.clone(),
+            to,
+            keeps_pending: false,
+        };
         let (position, outcome) = if validate_only {
-            let outcome = self
-                .replica()
-                .with_state(|state| state.preview_seek(namespace, &name, to));
+            let outcome = self.replica().with_state(|state| state.preview_seek(&seek));
             (
                 None,
                 outcome.map_err(|rejection| self.problem_in(namespace, &rejection))?,
             )
         } else {
-            let command = Command::SeekGroup(SeekGroup {
-                namespace: namespace.to_owned(),
-                name: name.clone(),
-                to,
-            });
+            let command = Command::SeekGroup(seek);
             let act = self.act_of(&command);
             let submitted = self.submit_checked(namespace, act, &command, &[], deadline);
             let (position, outcome) = line.outcome(submitted).await?;

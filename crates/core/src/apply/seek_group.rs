@@ -7,7 +7,7 @@ use crate::state::State;
 
 impl State {
     pub(super) fn seek_group(&mut self, command: &SeekGroup) -> Answer {
-        let outcome = self.preview_seek(&command.namespace, &command.name, command.to)?;
+        let (outcome, kept_below) = self.plan_seek(command)?;
         let id = self.find_queue(&command.namespace, &command.name)?;
         let Outcome::PositionMoved { offset, .. } = outcome else {
             return Ok(outcome);
@@ -19,7 +19,7 @@ impl State {
         {
             self.seek_positions(id, offset)?;
         } else if let Some((queue, context)) = self.change(id) {
-            queue.begin_seek(offset);
+            queue.begin_seek(offset, kept_below);
             queue.note_use(context);
         }
         self.list_group(id);

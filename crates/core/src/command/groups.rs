@@ -114,4 +114,10 @@ pub struct SeekGroup {
     pub name: String,
     /// The group's new position.
     pub to: StreamPosition,
+    /// Whether the messages before both the old and the new position stay as they are, with their leases. Ignored before version 5.
+    ///
+    /// They do not count as `skipped`, but none stays marked to be granted alone. No lease is void: one that the seek has not yet ended is
+    /// settled as usual. During another seek, only what that one keeps can stay. If a key is busy in the group, this is an ordinary seek;
+    /// it is `InvalidField` for `name` if one of those messages is ready, leased or delayed.
+    pub keeps_pending: bool,
 }

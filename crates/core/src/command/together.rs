@@ -12,7 +12,7 @@ use alloc::string::String;
 /// 2. Queues whose time has come are deleted, for each member as [`super::Expire`] says. That may fail.
 /// 3. Each member in turn is rejected as it would be for: an exclusive queue or a group with positions that it names, unless it deletes or
 ///    purges that; the fields of a `Push`; the time of an `Expire`, or a work queue that cannot expire; a list without elements in the way of a
-///    push to a stream; and a missing queue or group that it would create or write to, if the namespace is missing, the name is wrong, or
+///    push to a stream; busy keys in the way of a seek with `keeps_pending`; and a missing queue or group that it would create or write to, if the namespace is missing, the name is wrong, or
 ///    neither it nor an earlier member may create it.
 /// 4. `TooMany` or `QuotaExceeded`, unless there is room for all missing queues, groups, labels and named consumers that members may create.
 /// 5. `InvalidField` if the trims of lists remove more than [`crate::limits::TRIMMED_TOGETHER_MAX`] elements.

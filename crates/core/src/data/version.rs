@@ -229,3 +229,6 @@ pub const FAILING_OVERLAPS: u32 = RELEASE_0_5_0;
 
 /// A range in a cron expression may wrap around. Only the leader reads it.
 pub const WRAPPING_RANGES: u32 = RELEASE_0_5_0;
+
+/// A seek can keep the group's unfinished messages before its new position.
+pub const SEEKS_KEEP_PENDING: u32 = RELEASE_0_5_0;

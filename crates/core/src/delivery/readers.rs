@@ -88,13 +88,15 @@ impl State {
         }
     }
 
-    /// Ends the first lease range of a group that is seeking, as far as the entry's budget allows. `None` if the group has no leases.
+    /// Ends the first lease range that a group's seek does not keep, as far as the entry's budget allows. `None` if there is none.
     fn end_void_leases(&mut self, id: QueueId) -> Option<()> {
         let (queue, context) = self.change(id)?;
-        let (first, lease) = queue.group.leases.first()?;
-        let (first, count) = (*first, lease.count.min(saturating_u32(context.sweep_left)));
+        let kept_below = queue.group.kept_below();
+        let (start, count) = queue.group.leased_at_or_after(kept_below)?;
+        let first = start.max(kept_below);
+        let count = saturating_u32((count - (first.0 - start.0)).min(context.sweep_left));
         context.sweep_left -= u64::from(count);
-        let lease = queue.end_leases(first, first, count, context)?;
+        let lease = queue.end_leases(start, first, count, context)?;
         queue.put_back_for_seek(first, count.into(), context);
         self.tell_holder_lost(id, first, &lease);
         Some(())

@@ -65,6 +65,12 @@ impl ConsumerGroup {
         self.cursor.as_ref()?.row.seeking
     }
 
+    /// The offset from which an unfinished seek clears the group's messages.
+    pub(crate) fn kept_below(&self) -> Offset {
+        let cursor = self.cursor.as_ref();
+        cursor.map_or(Offset(0), |cursor| cursor.row.kept_below)
+    }
+
     /// The lowest valid fence. Leases with lower fences were granted before the last seek, and are void.
     pub(crate) fn first_fence(&self) -> Fence {
         let cursor = self.cursor.as_ref();

@@ -1,6 +1,6 @@
 //! The consumer groups of streams: their lists, and what a seek would do.
 
-use crate::command::StreamPosition;
+use crate::command::{SeekGroup, StreamPosition};
 use crate::data::group_name::split_group;
 use crate::data::id::Offset;
 use crate::data::outcome::{Outcome, Rejection};
@@ -36,31 +36,41 @@ impl State {
         self.group_count
     }
 
-    /// Returns what [`crate::command::SeekGroup`] would answer now, without seeking. `name` comes from `join_group`. It scans only the
-    /// messages below the new position that the group has passed but not finished.
+    /// Returns what a seek would answer now, without seeking. It scans only the messages below the new position that the group has passed
+    /// but not finished.
     ///
     /// # Errors
     /// The rejections that the command would get.
-    pub fn preview_seek(
+    pub fn preview_seek(&self, seek: &SeekGroup) -> Result<Outcome, Rejection> {
+        self.plan_seek(seek).map(|(outcome, _)| outcome)
+    }
+
+    /// The answer to a seek, and the offset below which it keeps the group's messages.
+    pub(crate) fn plan_seek(
         &self,
-        namespace: &str,
-        name: &str,
-        to: StreamPosition,
-    ) -> Result<Outcome, Rejection> {
+        seek: &SeekGroup,
+    ) -> Result<(Outcome, Option<Offset>), Rejection> {
         let not_a_group = Rejection::InvalidField {
             field: "name",
             must: "be that of a group",
         };
-        let queue = self.queues.get(&self.find_queue(namespace, name)?);
+        let queue = self
+            .queues
+            .get(&self.find_queue(&seek.namespace, &seek.name)?);
         let Some(queue) = queue.filter(|queue| queue.is_group()) else {
             return Err(not_a_group);
         };
-        let to = self.offset_of(queue.source, to)?;
+        let (to, context) = (self.offset_of(queue.source, seek.to)?, &self.context);
         if queue.has_positions() {
-            queue.check_unused(&self.context)?;
-            return Ok(queue.preview_seek_of_positions(to, &self.context));
+            queue.check_unused(context)?;
+            return Ok((queue.preview_seek_of_positions(to, context), None));
         }
-        queue.preview_seek(to, &self.context).ok_or(not_a_group)
+        let kept_below = match seek.keeps_pending {
+            true => queue.kept_by_seek(to, context)?,
+            false => None,
+        };
+        let outcome = queue.preview_seek(to, kept_below, context);
+        Ok((outcome.ok_or(not_a_group)?, kept_below))
     }
 
     /// Resolves a stream position to an offset. Fails if it is outside the retained range.

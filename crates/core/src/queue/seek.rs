@@ -6,12 +6,44 @@
 use crate::context::ApplyContext;
 use crate::data::id::Offset;
 use crate::data::limits::{PRIORITY_DEFAULT, SPAN_CHUNK};
-use crate::data::outcome::Outcome;
+use crate::data::outcome::{Outcome, Rejection};
+use crate::data::version::SEEKS_KEEP_PENDING;
 use crate::queue::Queue;
 
 impl Queue {
+    /// The offset below which a seek to `to` with `keeps_pending` leaves the group's messages; `None` if it is an ordinary seek.
+    pub(crate) fn kept_by_seek(
+        &self,
+        to: Offset,
+        context: &ApplyContext,
+    ) -> Result<Option<Offset>, Rejection> {
+        let cursor = self.group.cursor_row();
+        let Some(cursor) = cursor.filter(|_| context.has(SEEKS_KEEP_PENDING)) else {
+            return Ok(None);
+        };
+        let end = to.min(
+            cursor
+                .seeking
+                .map_or(cursor.position, |_| cursor.kept_below),
+        );
+        // A seek rebuilds the order of all keys, which no message can outlast.
+        match self.group.keys.is_empty() {
+            true => Ok(Some(end)),
+            false if self.group.pending_below(end) == 0 => Ok(None),
+            false => Err(Rejection::InvalidField {
+                field: "name",
+                must: "have no earlier pending entries while its stream has ordering keys; acknowledge them first",
+            }),
+        }
+    }
+
     /// Predicts the outcome of a seek to `to`, which must be a retained offset or the stream's end.
-    pub(crate) fn preview_seek(&self, to: Offset, context: &ApplyContext) -> Option<Outcome> {
+    pub(crate) fn preview_seek(
+        &self,
+        to: Offset,
+        kept_below: Option<Offset>,
+        context: &ApplyContext,
+    ) -> Option<Outcome> {
         let (cursor, view) = (self.group.cursor_row()?, self.group_view(context)?);
         let (group, stream) = (&self.group, &context.messages[self.source]);
         // Count the pending messages below `end`, including those published since the group last caught up with its stream.
@@ -24,15 +56,18 @@ impl Queue {
             offset: to,
             previous: view.oldest_pending_offset,
             replayed: stream.next_offset.0 - to.0 - not_done,
-            skipped: before - below(stream.first_offset),
+            skipped: before - below(stream.first_offset.max(kept_below.unwrap_or_default())),
         })
     }
 
     /// Begins a seek, or changes the target of the seek in progress.
-    pub(crate) fn begin_seek(&mut self, to: Offset) {
+    pub(crate) fn begin_seek(&mut self, to: Offset, kept_below: Option<Offset>) {
         if let Some(cursor) = &mut self.group.cursor {
             cursor.row.seeking = Some(to);
-            cursor.row.first_fence = self.group.next_fence;
+            cursor.row.kept_below = kept_below.unwrap_or_default();
+            if kept_below.is_none() {
+                cursor.row.first_fence = self.group.next_fence;
+            }
         }
         if let Some(keys) = self.group.keys.existing_mut() {
             keys.free_all();
@@ -53,7 +88,7 @@ impl Queue {
         }
     }
 
-    /// Continues the seek of a group that has no leases left, within the entry's sweep budget.
+    /// Continues the seek of a group that has no leases left to end, within the entry's sweep budget.
     pub(crate) fn go_on_seeking(&mut self, context: &mut ApplyContext) {
         while context.sweep_left > 0
             && context.broken.is_none()
@@ -68,14 +103,14 @@ impl Queue {
                 || self.forget_some_places(context);
             if !has_worked && let Some(cursor) = &mut self.group.cursor {
                 cursor.row.position = to;
-                cursor.row.seeking = None;
+                (cursor.row.seeking, cursor.row.kept_below) = (None, Offset(0));
                 self.group.became_ready = true;
             }
         }
     }
 
     fn end_a_delay(&mut self, context: &mut ApplyContext) -> bool {
-        let Some((first, span)) = self.group.delayed.first() else {
+        let Some((first, span)) = self.group.delayed.at_or_after(self.group.kept_below()) else {
             return false;
         };
         let end = first.plus(span.count);
@@ -87,7 +122,7 @@ impl Queue {
 
     /// Skips the first range of ready messages before the seek target `to`. Returns false if there is none.
     fn skip_some(&mut self, to: Offset, context: &mut ApplyContext) -> bool {
-        let ready = self.group.ready.at_or_after(Offset(0));
+        let ready = self.group.ready.at_or_after(self.group.kept_below());
         let Some((first, count)) = ready.filter(|(first, _)| *first < to) else {
             return false;
         };

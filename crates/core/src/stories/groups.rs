@@ -222,8 +222,7 @@ fn a_seek_keeps_what_is_parked_before_it_and_forgets_all_failures_after_it() {
             .collect(),
     );
     assert_eq!(script.counts(&of_s("g")), [1, 2, 0, 2]);
-    let to = StreamPosition::Offset(Offset(2));
-    let preview = script.state.preview_seek("default", &of_s("g"), to);
+    let preview = script.state.preview_seek(&seek_of("g", 2, false));
     assert_eq!(preview, Ok(sought(2, 1, 0, 1)));
     assert_eq!(Ok(script.run(seek("g", 2))), preview);
     assert_eq!(script.counts(&of_s("g")), [3, 0, 0, 1]);
@@ -246,6 +245,27 @@ fn a_seek_of_many_leases_counts_at_once_and_grants_nothing_until_it_is_done() {
     catch_up(&mut script);
     assert_eq!(script.events, ["q2 sought", "s1 gets 10-899@901 x1"]);
     assert_eq!(script.queue(&of_s("g")).counters.skipped, 10);
+}
+
+#[test]
+fn a_seek_that_keeps_pending_messages_ends_only_the_leases_behind_its_target() {
+    let mut script = Script::with_stream(for_ever(), &["g"]);
+    let many = 3 * limits::SWEPT_PER_ENTRY_MAX;
+    script.run(publish("s", many as u32 + 10));
+    script.run(attach(&of_s("g"), 1, many as u32));
+    let keeping = |to| Command::SeekGroup(seek_of("g", to, true));
+    assert_eq!(script.run(keeping(many + 4)), sought(many + 4, 0, 0, 4));
+    assert_eq!(script.events, ["q2 sought", "q2 ready"]);
+    assert_eq!(script.counts(&of_s("g")), [6, 0, many, 0]);
+
+    assert_eq!(script.run(keeping(10)), sought(10, 0, 4, 0));
+    assert_eq!(script.events, ["q2 sought", "s1 loses 10-309"]);
+    // A second seek does not bring back what the first has begun to clear.
+    assert_eq!(script.run(keeping(20)), sought(20, 0, 4, 10));
+    catch_up(&mut script);
+    assert_eq!(script.counts(&of_s("g")), [0, 0, many, 0]);
+    assert_eq!(script.settle(vec![of_first(0, 10, 1, ACK)]), [""; 0]);
+    assert_eq!(script.queue(&of_s("g")).counters.acknowledged, 10);
 }
 
 #[test]

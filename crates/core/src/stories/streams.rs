@@ -70,11 +70,16 @@ pub(super) fn purge(queue: &str, include_delayed: bool) -> Command {
 }
 
 pub(super) fn seek(group: &str, to: u64) -> Command {
-    Command::SeekGroup(SeekGroup {
+    Command::SeekGroup(seek_of(group, to, false))
+}
+
+pub(super) fn seek_of(group: &str, to: u64, keeps_pending: bool) -> SeekGroup {
+    SeekGroup {
         namespace: "default".into(),
         name: of_s(group),
         to: StreamPosition::Offset(Offset(to)),
-    })
+        keeps_pending,
+    }
 }
 
 impl Script {

@@ -44,11 +44,16 @@ pub(crate) fn attach_to(group: u64, session: u64, prefetch: u64) -> Command {
 }
 
 pub(crate) fn seek(to: StreamPosition) -> Command {
-    Command::SeekGroup(SeekGroup {
+    Command::SeekGroup(seek_of(to))
+}
+
+fn seek_of(to: StreamPosition) -> SeekGroup {
+    SeekGroup {
         namespace: NAMESPACE.into(),
         name: name(0),
         to,
-    })
+        keeps_pending: false,
+    }
 }
 
 #[test]
@@ -202,7 +207,7 @@ fn many_leases() {
         skipped: quarter,
     };
     let to = StreamPosition::Offset(Offset(half));
-    let preview = |state: &mut State| state.preview_seek(NAMESPACE, &name(0), to);
+    let preview = |state: &mut State| state.preview_seek(&seek_of(to));
     assert_eq!(bench.hold("count for a seek", preview), Ok(sought.clone()));
     assert_eq!(bench.apply("seek", [seek(to)]), [sought]);
     bench.pass("seek", 0);

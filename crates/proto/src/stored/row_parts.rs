@@ -177,6 +177,7 @@ pub(crate) fn cursor(row: CursorRow) -> store::CursorRow {
         cut_below: row.cut_below.0,
         first_fence: row.first_fence.0,
         seeking: row.seeking.map(|offset| offset.0),
+        kept_below: row.kept_below.0,
     }
 }
 
@@ -190,5 +191,6 @@ pub(crate) fn cursor_from(row: store::CursorRow) -> CursorRow {
         cut_below: Offset(row.cut_below),
         first_fence: Fence(row.first_fence),
         seeking: row.seeking.map(Offset),
+        kept_below: Offset(row.kept_below),
     }
 }

@@ -47,7 +47,7 @@ impl Pair {
         for command in &entry.commands {
             if let Command::SeekGroup(c) = command {
                 let model = self.model.clone().seek_group(c);
-                let core = self.core.preview_seek(&c.namespace, &c.name, c.to);
+                let core = self.core.preview_seek(c);
                 let [model, core] = [model, core]
                     .map(|answer| normal::outcome(&answer.unwrap_or_else(Outcome::Rejected)));
                 equal_in(|| format!("preview of {c:?}"), &model, &core)?;

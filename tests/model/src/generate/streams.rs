@@ -217,6 +217,7 @@ impl Generator {
         let (namespace, name) = self.one_of(model, |queue| queue.group.is_some());
         Command::SeekGroup(SeekGroup {
             to: self.position(model, &namespace, split_group(&name).0),
+            keeps_pending: self.dice.one_in(2),
             namespace,
             name,
         })

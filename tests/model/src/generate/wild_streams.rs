@@ -33,6 +33,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             namespace,
             name: likely(dice, &join_group("a", "b")),
             to: position(dice),
+            keeps_pending: dice.one_in(2),
         }),
     }
 }

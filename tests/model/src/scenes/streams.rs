@@ -239,6 +239,7 @@ pub(super) fn seek(name: &str, offset: u64) -> Command {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         name: name.to_owned(),
         to: StreamPosition::Offset(Offset(offset)),
+        keeps_pending: false,
     })
 }
 

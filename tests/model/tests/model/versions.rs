@@ -40,6 +40,8 @@ const OVERLOOKED: &[&str] = &[
     "Settle.owner",
     // Only status records have this, and versions before 4 have none.
     "Publish.publisher",
+    // Versions before 5 do not look at this.
+    "SeekGroup.keeps_pending",
     // The defaults of version 1 are written beside these.
     "QueueChanges.max_deliveries_open",
     "QueueSettings.max_deliveries_open",

@@ -157,7 +157,14 @@ impl State {
                 }
             }
             Command::AcknowledgePending(ack) => _ = usable(&join_group(&ack.stream, &ack.group))?,
-            Command::SeekGroup(seek) => _ = usable(&seek.name)?,
+            Command::SeekGroup(seek) => {
+                if let Some(group) = usable(&seek.name)?.filter(|queue| queue.is_group())
+                    && let (true, Ok(to)) =
+                        (seek.keeps_pending, self.offset_of(group.source, seek.to))
+                {
+                    group.kept_by_seek(to, &self.context)?;
+                }
+            }
             Command::TrimList(trim) => _ = usable(&trim.queue)?,
             _ => {}
         }

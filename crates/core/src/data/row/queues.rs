@@ -127,6 +127,8 @@ pub struct CursorRow {
     pub first_fence: Fence,
     /// The target offset of a seek in progress, which can take several entries.
     pub seeking: Option<Offset>,
+    /// The seek in progress leaves the messages below this offset as they are. Otherwise it is 0.
+    pub kept_below: Offset,
     /// Whether the group's consumers wait for keys.
     pub key_wait: KeyWait,
     /// Whether the group has positions in partitions instead of messages. Its offsets here then stay 0.

@@ -75,6 +75,7 @@ impl Generator {
                 namespace,
                 name: join_group(&stream, &group),
                 to: StreamPosition::From(kept[0]),
+                keeps_pending: true,
             }),
             14 | 15 => Command::AcknowledgePending(AcknowledgePending {
                 namespace,

@@ -61,6 +61,7 @@ impl Generator {
                 namespace: self.namespace(),
                 name: join_group(stream, self.random.pick(&GROUPS)),
                 to: self.position(kept),
+                keeps_pending: self.random.one_in(2),
             }),
             (_, 8..=12) => self.letters(state),
             _ => self.publish_to(stream),

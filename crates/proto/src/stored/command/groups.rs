@@ -31,6 +31,7 @@ pub(super) fn seek(c: &SeekGroup) -> store::SeekGroup {
         namespace: c.namespace.clone(),
         name: c.name.clone(),
         to: Some(position(c.to)),
+        keeps_pending: c.keeps_pending,
     }
 }
 
@@ -39,6 +40,7 @@ pub(super) fn seek_from(c: store::SeekGroup) -> Result<SeekGroup, DecodeError> {
         namespace: c.namespace,
         name: c.name,
         to: position_from(c.to, "SeekGroup.to")?,
+        keeps_pending: c.keeps_pending,
     })
 }
 

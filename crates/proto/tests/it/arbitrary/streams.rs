@@ -29,13 +29,16 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
                 settings,
             })
         }),
-        (name(), name(), position()).prop_map(|(namespace, name, to)| {
-            Command::SeekGroup(SeekGroup {
-                namespace,
-                name,
-                to,
-            })
-        }),
+        (name(), name(), position(), any::<bool>()).prop_map(
+            |(namespace, name, to, keeps_pending)| {
+                Command::SeekGroup(SeekGroup {
+                    namespace,
+                    name,
+                    to,
+                    keeps_pending,
+                })
+            }
+        ),
     ]
 }
 
@@ -49,13 +52,14 @@ pub(super) fn stream() -> impl Strategy<Value = StreamRow> {
 }
 
 pub(super) fn cursor() -> impl Strategy<Value = CursorRow> {
-    any::<([u64; 6], Option<u64>, bool)>().prop_map(|(n, seeking, has_positions)| CursorRow {
+    any::<([u64; 7], Option<u64>, bool)>().prop_map(|(n, seeking, has_positions)| CursorRow {
         stream: QueueId(n[0]),
         position: Offset(n[1]),
         seen_end: Offset(n[2]),
         cut_below: Offset(n[3]),
         first_fence: Fence(n[4]),
         seeking: seeking.map(Offset),
+        kept_below: Offset(n[6]),
         key_wait: [KeyWait::No, KeyWait::Waiting, KeyWait::Loaded][(n[5] % 3) as usize],
         has_positions,
     })

@@ -85,7 +85,7 @@ fn push(end: Option<End>, count: u32) -> Push {
     }
 }
 
-fn by_place() -> [(&'static str, Command); 7] {
+fn by_place() -> [(&'static str, Command); 8] {
     let pop = Pop {
         namespace: "shop".into(),
         queues: vec!["urgent".into(), "orders".into()],
@@ -130,6 +130,11 @@ fn by_place() -> [(&'static str, Command); 7] {
         namespace: "shop".into(),
         name: join_group("events", "billing"),
         to: StreamPosition::From(PLACE),
+        keeps_pending: false,
+    };
+    let keeping = SeekGroup {
+        keeps_pending: true,
+        ..seek.clone()
     };
     [
         ("pop", Command::Pop(pop)),
@@ -139,6 +144,7 @@ fn by_place() -> [(&'static str, Command); 7] {
         ("delete_from_stream", Command::DeleteFromStream(delete)),
         ("expire", Command::Expire(expire)),
         ("seek_group_to_a_place", Command::SeekGroup(seek)),
+        ("seek_group_keeping_pending", Command::SeekGroup(keeping)),
     ]
 }
 

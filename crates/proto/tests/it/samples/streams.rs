@@ -48,6 +48,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             namespace: namespace(),
             name: join_group("events", "billing"),
             to,
+            keeps_pending: false,
         })
     };
     let declaration = Command::NoteDeclaration(CreateQueue {
