@@ -152,14 +152,17 @@ impl Queue {
     }
 
     /// What is given up next, if it holds too much: what is least urgent and waits longest. The last one that is ready stays,
-    /// except under `rabbitmq_rules`.
-    fn next_to_shed(&self) -> Option<Offset> {
+    /// except under `rabbitmq_rules`, where from version 5 on the most urgent one goes first.
+    fn next_to_shed(&self, version: u32) -> Option<Offset> {
         if self.settings.overflow == Overflow::RejectPublish || !self.is_too_much(self.held()) {
             return None;
         }
         let ready = self.messages.iter().filter(|m| m.is_ready());
         let mut ready: Vec<&Message> = ready.collect();
-        ready.sort_by_key(|m| Reverse((m.priority, m.offset)));
+        match self.settings.rabbitmq_rules && version >= 5 {
+            true => ready.sort_by_key(|m| (m.priority, Reverse(m.offset))),
+            false => ready.sort_by_key(|m| Reverse((m.priority, m.offset))),
+        }
         let first = ready.pop()?;
         (self.settings.rabbitmq_rules || !ready.is_empty()).then_some(first.offset)
     }
@@ -205,10 +208,10 @@ impl Model {
         let before = self.shed;
         let queues = self.queues.values();
         // Where one gets too much by this, it hands out first.
-        let overfull = queues.filter(|queue| queue.next_to_shed().is_some());
+        let overfull = queues.filter(|queue| queue.next_to_shed(self.version).is_some());
         let overfull: Vec<QueueId> = overfull.map(|queue| queue.id).collect();
         for id in overfull {
-            while let Some(offset) = self.queues[&id].next_to_shed() {
+            while let Some(offset) = self.queues[&id].next_to_shed(self.version) {
                 if self.shed == self.shed_max() {
                     self.reached("more was over the limits than one entry may give up");
                     break;
@@ -227,6 +230,6 @@ impl Model {
     /// Whether queues hold more than they should, and something can be done about it.
     pub(super) fn has_to_shed(&self) -> bool {
         let mut queues = self.queues.values();
-        self.has_limits() && queues.any(|queue| queue.next_to_shed().is_some())
+        self.has_limits() && queues.any(|queue| queue.next_to_shed(self.version).is_some())
     }
 }

@@ -232,3 +232,6 @@ pub const WRAPPING_RANGES: u32 = RELEASE_0_5_0;
 
 /// A seek can keep the group's unfinished messages before its new position.
 pub const SEEKS_KEEP_PENDING: u32 = RELEASE_0_5_0;
+
+/// A queue with RabbitMQ's rules evicts the message that it would deliver next.
+pub const EVICTED_HEADS: u32 = RELEASE_0_5_0;

@@ -16,7 +16,7 @@ impl State {
     /// Adds the queue to `overfull` if it must evict messages to meet its limits.
     pub(crate) fn note_overfull(&mut self, id: QueueId) {
         let queue = self.queues.get(&id);
-        if queue.is_some_and(|queue| queue.surplus(&self.context.messages).is_some()) {
+        if queue.is_some_and(|queue| queue.surplus(&self.context).is_some()) {
             self.overfull.insert(id);
         }
     }
@@ -48,7 +48,7 @@ impl State {
             while let Some(offset) = self
                 .queues
                 .get(&id)
-                .and_then(|queue| queue.surplus(&self.context.messages))
+                .and_then(|queue| queue.surplus(&self.context))
             {
                 if self.context.shed_left == 0 || self.context.broken.is_some() {
                     self.overfull.insert(id);

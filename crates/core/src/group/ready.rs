@@ -95,6 +95,13 @@ impl Ready {
         Some(first)
     }
 
+    /// Like `lowest`, for the highest priority.
+    pub(crate) fn head(&self) -> Option<Offset> {
+        let levels = self.levels().filter(|(_, level)| level.len() > 0);
+        let (_, highest) = levels.max_by_key(|(priority, _)| *priority)?;
+        Some(highest.at_or_after(Offset(0))?.0)
+    }
+
     /// Marks `count` messages, starting at `first`, as ready. They must not be ready already.
     pub(crate) fn put(&mut self, first: Offset, count: u64, priority: u8, alone: bool) {
         let level = self.level_mut(priority);

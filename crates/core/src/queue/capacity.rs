@@ -6,7 +6,7 @@ use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{PARKED_BYTES_WHILE_EVICTING_MAX, PARKED_WHILE_EVICTING_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::settings::{Overflow, QueueKind, QueueSettings};
-use crate::data::version::RUN_OPTIONS;
+use crate::data::version::{EVICTED_HEADS, RUN_OPTIONS};
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -226,13 +226,17 @@ impl Queue {
     }
 
     /// The message that the queue gives up next because it holds too much.
-    pub(crate) fn surplus(&self, store: &MessageStore) -> Option<Offset> {
-        let settings = &self.settings;
+    pub(crate) fn surplus(&self, context: &ApplyContext) -> Option<Offset> {
+        let (settings, store) = (&self.settings, &context.messages);
         let holds_too_much = settings.has_limit()
             && settings.overflow != Overflow::RejectPublish
             && (settings.rules().limits_count_only_ready || self.group.ready.len() > 1)
             && !settings.allows(self.held(store).unparked());
-        holds_too_much.then(|| self.group.ready.lowest()).flatten()
+        let ready = holds_too_much.then_some(&self.group.ready)?;
+        match settings.rules().evicts_highest_priority && context.has(EVICTED_HEADS) {
+            true => ready.head(),
+            false => ready.lowest(),
+        }
     }
 
     /// Returns a `LimitTooLow` rejection if `wanted` lowers a limit below what the queue currently holds.
