@@ -6,6 +6,7 @@ Dead letters and delivery limits are in `test_dead_letters.py`, priorities in `t
 import time
 
 import pytest
+from pika import BasicProperties
 from pika.exceptions import NackError, UnroutableError
 from support import get, ready, refused, wait_for
 
@@ -128,6 +129,37 @@ def test_a_declare_postpones_the_expiry(channel, declare, passive):
 def test_a_limit_drops_the_oldest_messages(channel, declare, limit, kept):
     declare(limit, *(letter * 1_000 for letter in "abcd"))
     assert bytes(get(channel, "q")[2][0] for _ in range(ready(channel, "q"))) == kept
+
+
+@pytest.mark.parametrize("kind", [{}, QUORUM], ids=["classic", "quorum"])
+def test_a_limit_of_bytes_counts_only_bodies_also_of_dead_letters(channel, declare, kind):
+    channel.queue_declare("dead", durable=True, arguments={"x-max-length-bytes": 20})
+    declare(kind | {"x-max-length-bytes": 30, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"})
+    for letter in "abcdef":
+        channel.basic_publish("", "q", letter * 10, BasicProperties(headers={"trace": "x" * 500}, app_id="shop"))
+    assert bytes(get(channel, "q")[2][0] for _ in range(ready(channel, "q"))) == b"def"
+    # A rejected letter follows those that overflowed, and an empty one takes no room.
+    channel.basic_publish("", "q", b"")
+    channel.basic_reject(get(channel, "q", auto_ack=False)[0].delivery_tag, requeue=False)
+    wait_for(lambda: ready(channel, "dead") == 3)
+    assert [get(channel, "dead")[2] for _ in range(3)] == [b"b" * 10, b"c" * 10, b""]
+
+
+def test_a_limit_of_bytes_counts_each_message_of_a_batch_by_its_own_size(connection, channel, declare):
+    declare({"x-max-length-bytes": 500})
+    batch = connection.channel()
+    batch.tx_select()
+    for body in [b"a" * 480, b"b" * 10, b"c" * 10, b"d" * 400]:
+        batch.basic_publish("", "q", body)
+    batch.tx_commit()
+    assert bytes(get(channel, "q")[2][0] for _ in range(ready(channel, "q"))) == b"bcd"
+
+
+def test_a_full_queue_with_priorities_drops_the_message_that_it_would_deliver_next(channel, declare):
+    declare({"x-max-length": 2, "x-max-priority": 5})
+    for body, priority in [(b"low", 0), (b"high", 5), (b"middle", 2)]:
+        channel.basic_publish("", "q", body, BasicProperties(priority=priority))
+    assert [get(channel, "q")[2] for _ in range(ready(channel, "q"))] == [b"middle", b"low"]
 
 
 def test_reject_publish_counts_only_ready_messages(channel, declare):

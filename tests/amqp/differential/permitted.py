@@ -1,4 +1,4 @@
-"""Where we differ from RabbitMQ on purpose, and why, and one fault that is known. Everything else must be the same."""
+"""Where we differ from RabbitMQ on purpose, and why. Everything else must be the same."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
@@ -19,9 +19,6 @@ def queues_differ(steps: Sequence[Step]) -> bool:
     queues = {step.arguments["queue"]: step.arguments["arguments"] for step in steps if step.verb == "declare"}
     dead_letter_keys = {arguments.get(KEY) for arguments in queues.values()}
     for name, arguments in queues.items():
-        # The known fault: we count more than the bodies, and so give up messages that RabbitMQ keeps.
-        if "x-max-length-bytes" in arguments:
-            return True
         overflow = arguments.get("x-overflow")
         # We refuse this mode at the declare.
         if overflow == "reject-publish-dlx":
@@ -34,9 +31,6 @@ def queues_differ(steps: Sequence[Step]) -> bool:
             return True
         # A letter of a delivery limit may go round a cycle of queues here, as a rejected one may. RabbitMQ drops it.
         if arguments.get("x-delivery-limit", -1) >= 0 and name.removesuffix(".dead") in dead_letter_keys:
-            return True
-        # A full queue gives up its least urgent message here, and its most urgent one there.
-        if drops_head(arguments) and "x-max-priority" in arguments:
             return True
     return False
 

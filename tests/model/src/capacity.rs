@@ -45,10 +45,23 @@ impl Load {
     }
 }
 
+impl Message {
+    /// The size that the limits of its queue count.
+    pub(super) fn counted_bytes(&self) -> u64 {
+        self.body_bytes.map_or(self.bytes, u64::from)
+    }
+}
+
 impl Queue {
+    /// The size that its limits count for a message that arrives.
+    pub(super) fn counted_bytes(&self, bytes: u64, body_bytes: Option<u32>) -> u64 {
+        let body_bytes = body_bytes.filter(|_| self.settings.rabbitmq_rules);
+        body_bytes.map_or(bytes, u64::from)
+    }
+
     fn load(&self, wanted: impl Fn(&&Message) -> bool) -> Load {
         let messages = self.messages.iter().filter(wanted);
-        let loads = messages.map(|m| Load::one(m.bytes, m.is_ready()));
+        let loads = messages.map(|m| Load::one(m.counted_bytes(), m.is_ready()));
         loads.fold(Load::default(), Load::and)
     }
 
@@ -109,18 +122,20 @@ impl Queue {
 
     /// Whether a parked message can be ready again without being the first one to be given up for it.
     pub(super) fn takes_back(&self, parked: &Message) -> bool {
-        self.counts(parked) || self.keeps_limits_with(parked)
+        self.counts(parked)
+            || !self.is_too_much(self.held().and(Load::one(parked.counted_bytes(), true)))
     }
 
     /// Whether it takes a message that an operator moves, without giving anything up.
     pub(super) fn keeps_limits_with(&self, message: &Message) -> bool {
-        !self.is_too_much(self.held().and(Load::one(message.bytes, true)))
+        let size = self.counted_bytes(message.bytes, message.body_bytes);
+        !self.is_too_much(self.held().and(Load::one(size, true)))
     }
 
     /// Whether what comes for a message that was taken out keeps each limit, or needs no more of it than that one did.
     pub(super) fn is_no_fuller(&self, old: &Message, coming: Load) -> bool {
         let old = match self.counts(old) {
-            true => Load::one(old.bytes, true),
+            true => Load::one(old.counted_bytes(), true),
             false => Load::default(),
         };
         let then = self.held().and(coming);

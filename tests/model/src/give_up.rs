@@ -257,7 +257,14 @@ impl Model {
     pub(super) fn append(&mut self, id: QueueId, message: Message) {
         let queue = self.queue_mut(id);
         if queue.stream.is_some() && message.is_ready() {
-            return self.add_to_stream(id, message);
+            let body_bytes = None;
+            return self.add_to_stream(
+                id,
+                Message {
+                    body_bytes,
+                    ..message
+                },
+            );
         }
         let offset = Offset(queue.next_offset);
         queue.next_offset += 1;
@@ -266,6 +273,7 @@ impl Model {
         queue.messages.push(Message {
             offset,
             priority,
+            body_bytes: message.body_bytes.filter(|_| queue.settings.rabbitmq_rules),
             deliveries: 0,
             has_uncounted_delivery: false,
             fence: None,

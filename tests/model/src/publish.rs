@@ -433,7 +433,7 @@ impl Model {
         (atomic, is_known): (bool, bool),
         trial: &Trial,
     ) -> Result<(), Rejection> {
-        let message = Load::one(stored.bytes, self.ready_in(id, stored).is_none());
+        let message = self.load_in(id, stored);
         let others = trial.coming.get(&id).copied().unwrap_or_default();
         let replaced = trial.replaced.as_ref().filter(|(queue, _)| *queue == id);
         if !self.has_limits()
@@ -474,7 +474,6 @@ impl Model {
             self.check_queue(*id, stored, (atomic, is_known), trial)?;
         }
         let coming = &mut trial.coming;
-        let load_in = |id| Load::one(stored.bytes, self.ready_in(id, stored).is_none());
         let mut targets = queues.iter().map(|id| &self.queues[id]);
         let are_temporary = targets.all(|q| q.settings.auto_delete || q.exclusive.is_some());
         let halves = match stored.options.allowance {
@@ -489,9 +488,15 @@ impl Model {
         }
         for id in queues {
             let others = coming.entry(*id).or_default();
-            *others = others.and(load_in(*id));
+            *others = others.and(self.load_in(*id, stored));
         }
         Ok(())
+    }
+
+    /// A message as the limits of one of its queues see it.
+    fn load_in(&self, id: QueueId, stored: &Stored) -> Load {
+        let size = self.queues[&id].counted_bytes(stored.bytes, stored.options.body_bytes);
+        Load::one(size, self.ready_in(id, stored).is_none())
     }
 
     /// When a message is ready in one of its queues; none if it is at once.
@@ -554,6 +559,7 @@ impl Model {
             id,
             body,
             bytes,
+            body_bytes: None,
             corrected: None,
             nacks: 0,
             has_uncounted_delivery: false,
@@ -593,6 +599,7 @@ impl Model {
                         priority: stored.priority,
                         published_priority: stored.priority,
                         key: stored.key,
+                        body_bytes: stored.options.body_bytes,
                         ..self.new_message(id, BodyRef { position, item }, stored.bytes)
                     };
                     for queue in &queues {

@@ -216,6 +216,8 @@ pub struct Message {
     pub body: BodyRef,
     /// How many these are, if its publish shared its bytes evenly.
     pub bytes: u64,
+    /// The size of its body, while it has only been in queues that count that.
+    pub body_bytes: Option<u32>,
     /// If it was corrected for its group: the body in the stream, and the bytes of the correction, which credit does not count.
     pub corrected: Option<(BodyRef, u64)>,
     /// Who has a higher one is granted first.

@@ -352,7 +352,11 @@ impl Draft<'_> {
             return true;
         };
         let new_bytes: u128 = new.iter().copied().map(u128::from).sum();
-        let gone_bytes: u128 = self.gone.iter().map(|m| u128::from(m.bytes)).sum();
+        let gone_bytes: u128 = self
+            .gone
+            .iter()
+            .map(|m| u128::from(m.counted_bytes()))
+            .sum();
         let mut rest = queue.clone();
         (rest.messages).retain(|m| self.gone.iter().all(|gone| gone.offset != m.offset));
         let others = others.iter().map(|bytes| Load::one(*bytes, true));

@@ -42,6 +42,13 @@ pub(super) struct Item {
     pub(super) routing: Option<Box<ExtraRouting>>,
 }
 
+impl Item {
+    /// The size of the body, which is all that `x-max-length-bytes` counts.
+    pub(super) fn body_bytes(&self) -> Option<u32> {
+        self.item.message.as_ref()?.body.len().try_into().ok()
+    }
+}
+
 impl Checker {
     pub(super) fn new(broker: AuthorizedBroker) -> Self {
         Self {

@@ -183,10 +183,10 @@ impl<'a> Publishing<'a> {
         open.checker.last_exchange = None;
         while let count @ 1.. = open.next_batch(shared) {
             let rules = RunOptions {
-                routing: None,
                 skips_full_queues: true,
                 stops_at_quota: !has_confirms,
                 allowance: quota::allowance(shared, holds_deliveries, has_confirms),
+                ..RunOptions::NONE
             };
             if let Err(exception) = open.send(shared, count, rules).await {
                 self.give_up();
@@ -374,15 +374,22 @@ impl Open<'_> {
         let (namespace, broker) = (shared.topology.namespace(), &self.checker.broker);
         self.may_come_back = rules.stops_at_quota && broker.byte_quota(namespace).is_some();
         let has_options = broker.is_upgraded_to(RUN_OPTIONS);
+        let limits_bodies = broker.limits_bodies(namespace);
         let (mut items, mut options) = (Vec::with_capacity(count), Vec::with_capacity(count));
         for mut message in self.waiting.drain(..count) {
-            let Item { item, routing } = match message.item.take() {
+            let checked = match message.item.take() {
                 Some(item) => item,
                 None => Box::pin(self.checker.item(shared, &message.content)).await?,
             };
+            let body_bytes = checked.body_bytes().filter(|_| limits_bodies);
+            let Item { item, routing } = checked;
             items.push(item);
             options.push(match has_options {
-                true => RunOptions { routing, ..rules },
+                true => RunOptions {
+                    routing,
+                    body_bytes,
+                    ..rules
+                },
                 false => RunOptions {
                     routing,
                     ..RunOptions::NONE

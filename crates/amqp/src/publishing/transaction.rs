@@ -186,12 +186,16 @@ async fn transact(
     {
         client.sends(namespace, &items);
     }
+    let limits_bodies = broker.is_upgraded_to(RUN_OPTIONS) && broker.limits_bodies(namespace);
     let items = limits
         .messages(items, &trace)
         .zip(messages)
         .map(|(new, message)| {
-            let routing = message.item.routing.clone();
-            Ok(new?.with_options(RunOptions { routing, ..*rules }))
+            Ok(new?.with_options(RunOptions {
+                routing: message.item.routing.clone(),
+                body_bytes: message.item.body_bytes().filter(|_| limits_bodies),
+                ..*rules
+            }))
         });
     let transaction =
         ticketrail_broker::Transaction::new(broker, namespace, "", settlements, items, &limits)

@@ -7,7 +7,7 @@ use bytes::Buf as _;
 use ticketrail_core::command::{CreateQueue, ExtraRouting, delay_queue_of};
 use ticketrail_core::limits::{DELAY_MS_MAX, EXTRA_ROUTES_MAX};
 use ticketrail_core::version::RUN_OPTIONS;
-use ticketrail_core::{Command, DeadLetter, Labels, QueueSettings, Quota, QuotaUse, State};
+use ticketrail_core::{Command, DeadLetter, Labels, QueueSettings, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::settings::duration;
 use ticketrail_proto::stored::header_value_bytes;
@@ -32,16 +32,6 @@ const DELAYED_LABEL: (&str, &str) = ("tr.amqp.delayed", "true");
 const DELAY_QUEUE_IDLE_MS: u64 = 24 * 60 * 60 * 1_000;
 
 impl AuthorizedBroker {
-    /// The quota of a namespace and its use, as this node knows them; `None` if it has no limit of bytes.
-    #[must_use]
-    pub fn byte_quota(&self, namespace: &str) -> Option<(Quota, QuotaUse)> {
-        let quota = self
-            .log()
-            .replica
-            .with_state(|state| state.quota(namespace));
-        quota.filter(|(quota, _)| quota.max_bytes > 0)
-    }
-
     /// How [`ROUTING_HEADERS`] route a message. Removes `BCC`. If `x-delay` delays the message, it is negated, so that it does so only once.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 //!
 //! Start at `publish`, which also makes the command for the stream.
 
+mod byte_limits;
 pub(crate) mod extra_routing;
 pub(crate) mod pipeline;
 pub(crate) mod producers;

@@ -89,14 +89,14 @@ impl State {
         let mut queue = Box::new(Queue::open(id, row, &mut self.context.messages));
         queue.weigh_unready(&self.context.messages);
         queue.note_use(&mut self.context);
-        self.insert_queue(queue);
-        self.meter_queue(id);
-        self.context.touch(id);
         if let Some(namespace) = self.namespaces.get_unmarked(namespace) {
-            namespace.queues.insert(name.into(), id);
+            namespace.index(&queue);
             let waiting = namespace.waiting.remove(name);
             self.unparking.extend(waiting.into_iter().flatten());
         }
+        self.insert_queue(queue);
+        self.meter_queue(id);
+        self.context.touch(id);
         id
     }
 }

@@ -88,7 +88,9 @@ impl State {
         let (store, offset) = (&self.context.messages, message.at.offset);
         let next_offset = store[target.source].next_offset;
         let needs_room = id != from && !self.context.is_admitted;
-        if needs_room && !target.keeps_limits_with(store, source.load_of(store, offset)) {
+        if needs_room
+            && !target.keeps_limits_with(store, target.load_from(&store[source.source], offset))
+        {
             return Err(Rejection::QueueFull {
                 queue: to.queue.clone(),
                 never_fits: false,

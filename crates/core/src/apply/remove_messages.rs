@@ -67,9 +67,8 @@ impl State {
             self.withdraw_message(at);
             return Removal::Done;
         };
-        let load = queue.load_of(store, at.offset);
-        let to = self.queues.get(&target);
-        if !to.is_some_and(|to| to.keeps_limits_with(store, load)) {
+        let (from, to) = (&store[queue.source], self.queues.get(&target));
+        if !to.is_some_and(|to| to.keeps_limits_with(store, to.load_from(from, at.offset))) {
             return Removal::TargetFull;
         }
         let death = queue.group.parked.get(at.offset);

@@ -67,7 +67,7 @@ impl State {
         if range.kind == SettleKind::Ack {
             let is_kept = queue.retention_ms(self.context.statuses.get(queue.id, at)) > 0;
             check(is_kept, "result", "be for a queue with keep_results")?;
-            freed = queue.load_of(store, at).bytes;
+            freed = store[queue.source].bytes_of(at, 1);
         }
         let namespace = self.find_namespace(&queue.namespace)?;
         let limit = namespace.row.quota.max_bytes;

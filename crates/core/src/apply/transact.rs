@@ -93,7 +93,7 @@ impl State {
         let queue = self.queues.get(&ack.queue);
         let queue = queue.filter(|queue| queue.is_work_queue());
         let store = &self.context.messages;
-        queue.map_or(0, |queue| queue.load_of(store, ack.first_offset).bytes)
+        queue.map_or(0, |queue| store[queue.source].bytes_of(ack.first_offset, 1))
     }
 
     fn settle_as_foreseen(&mut self, place: u32, settle: &Settle) {

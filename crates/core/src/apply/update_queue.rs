@@ -65,6 +65,10 @@ impl State {
         )?;
         let other_target = settings.dead_letter != queue.settings.dead_letter;
         let revision = current.saturating_add(1);
+        if let Some(namespace) = self.namespaces.get_unmarked(&*command.namespace) {
+            namespace.byte_limits += u64::from(settings.limits_ready_bytes());
+            namespace.byte_limits -= u64::from(queue.settings.limits_ready_bytes());
+        }
         if other_target {
             self.stop_waiting(id);
         }

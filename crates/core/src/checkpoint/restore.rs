@@ -99,6 +99,7 @@ enum Part {
     Ready(Offset, Vec<StoredSpan>, bool),
     Level(u64, Offset, Vec<StoredSpan>),
     Priorities(Offset, Vec<StoredSpan>),
+    BodySizes(Offset, Vec<StoredSpan>),
     Left(Offset, Vec<StoredSpan>),
     Lease(Offset, LeaseRow),
     Returned(Offset, Vec<StoredSpan>),
@@ -204,6 +205,7 @@ impl Restoring {
                 (id, Part::Level(number, at, row))
             }
             (RowKey::PrioritySpans(id, at), Row::Spans(row)) => (id, Part::Priorities(at, row)),
+            (RowKey::BodySizeSpans(id, at), Row::Spans(row)) => (id, Part::BodySizes(at, row)),
             (RowKey::LeftSpans(id, at), Row::Spans(row)) => (id, Part::Left(at, row)),
             (RowKey::Lease(id, at), Row::Lease(row)) => (id, Part::Lease(at, row)),
             (RowKey::ReturnedSpans(id, at), Row::Spans(row)) => (id, Part::Returned(at, row)),
@@ -541,6 +543,7 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
         Part::Ready(at, row, alone) => group.ready.load(at, &row, alone),
         Part::Level(number, at, row) => group.ready.load_level(number, at, &row),
         Part::Priorities(at, row) => messages.priorities.load(at, &row),
+        Part::BodySizes(at, row) => messages.body_sizes.spans.load(at, &row),
         Part::Left(at, row) => group.left.load(at, &row),
         Part::Lease(at, row) => {
             context.timers.insert((row.deadline, Timer::Lease(id, at)));

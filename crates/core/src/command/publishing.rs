@@ -252,6 +252,9 @@ pub struct RunOptions {
     pub stops_at_quota: bool,
     /// How far the messages may exceed the quota.
     pub allowance: Allowance,
+    /// The size of each message's body. In a work queue with `rabbitmq_rules`, the queue's limits count this instead of the stored size.
+    /// That stays so while the message moves between such queues. Quotas and counters have the stored size.
+    pub body_bytes: Option<u32>,
 }
 
 /// The part of a quota's [allowance](super::SetQuota#bytes) that a message may use.
@@ -298,6 +301,7 @@ impl RunOptions {
         skips_full_queues: false,
         stops_at_quota: false,
         allowance: Allowance::None,
+        body_bytes: None,
     };
 }
 

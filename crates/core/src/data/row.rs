@@ -162,6 +162,8 @@ pub enum RowKey {
     Membership(alloc::boxed::Box<GroupName>),
     /// A member, by its group and its id: [`Row::Member`].
     Member(alloc::boxed::Box<(GroupName, String)>),
+    /// The [sizes of bodies](crate::command::RunOptions::body_bytes) that the queue's limits count, for messages in any state.
+    BodySizeSpans(QueueId, Offset),
 }
 
 /// An object that has labels, named as in the key of its own row.

@@ -167,7 +167,8 @@ pub const PURGED_LEASES: u32 = RELEASE_0_4_0;
 /// A stream has partitions, which Kafka's clients see.
 pub const PARTITIONS: u32 = RELEASE_0_4_0;
 
-/// A publish can have several routing keys, skip full queues, and use the allowance of a quota. Dead letters can skip full queues.
+/// A publish can have several routing keys, skip full queues, use the allowance of a quota, and tell the size of its bodies. Dead letters
+/// can skip full queues.
 pub const RUN_OPTIONS: u32 = RELEASE_0_5_0;
 
 /// An exchange can route a message later. Meanwhile the message waits in a delay queue.

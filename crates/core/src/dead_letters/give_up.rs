@@ -13,7 +13,7 @@ use crate::context::ApplyContext;
 use crate::data::event::GivenUp;
 use crate::data::fate::FateKind;
 use crate::data::history::{DeathReason, History, Route};
-use crate::data::id::{JobId, KeyHash, Offset, QueueId, WallTime};
+use crate::data::id::{JobId, Offset, QueueId, WallTime};
 use crate::data::limits;
 use crate::data::row::{Expendable, ParkedRow, Run};
 use crate::data::settings::OnReject;
@@ -269,10 +269,14 @@ impl State {
         let Some(message) = queue.message(&context.messages, offset) else {
             return context.halt("a dead letter has no run");
         };
-        let (priority, key) = (
-            messages.priority(offset).published,
-            messages.keys.get(offset),
-        );
+        let key = messages.keys.get(offset);
+        let arrival = Arrival {
+            keys: &[key],
+            priority: messages.priority(offset).published,
+            body_bytes: messages.body_sizes.spans.get(offset),
+            ready_at: None,
+            expires_at: None,
+        };
         let mut history = queue.take_history(&mut context.messages, offset);
         if let Some(death) = death {
             queue.note_death(&mut history, offset, death, in_order);
@@ -313,7 +317,7 @@ impl State {
             let Some((queue, context)) = self.change(*target) else {
                 return self.context.halt("a dead-letter target is gone");
             };
-            let to = queue.take_in(run, (priority, timing), key, &history, failures, context);
+            let to = queue.take_in(run, &arrival, timing, &history, failures, context);
             if queue.is_work_queue() {
                 queue.take_over_status(to.offset, status.take(), context);
             }
@@ -495,13 +499,14 @@ impl Queue {
     fn take_in(
         &mut self,
         run: Run,
-        (priority, timing): (u8, Timing),
-        key: Option<KeyHash>,
+        arrival: &Arrival<'_>,
+        timing: Timing,
         history: &History,
         failures: Option<Record>,
         context: &mut ApplyContext,
     ) -> MovedTo {
         if let Some(kept) = self.kept {
+            let key = arrival.keys.first().copied().flatten();
             return self.keep_moved(kept, run, key, history, context);
         }
         let last = history.deaths.last().filter(|_| self.is_group());
@@ -518,10 +523,9 @@ impl Queue {
         let ready_at = delayed_until(timing.delay_ms, context.wall_now);
         let ready_at = ready_at.filter(|_| self.is_delay_queue());
         let arrival = Arrival {
-            keys: &[key],
-            priority,
             ready_at,
             expires_at: self.expires_at(timing.ttl_ms, ready_at.unwrap_or(context.wall_now)),
+            ..*arrival
         };
         match old_place {
             Some(at) => self.make_ready_as(at, run, context),

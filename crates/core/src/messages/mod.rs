@@ -3,9 +3,10 @@
 //!
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
 //! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `places` finds them by time and offset. `meters` adds up the bytes of each namespace.
-//! `partitions` and `batch_keys` have what a stream needs for Kafka's records.
+//! `partitions` and `batch_keys` have what a stream needs for Kafka's records, and `body_sizes` what RabbitMQ's limits count.
 
 mod batch_keys;
+mod body_sizes;
 pub(crate) mod freeing;
 pub(crate) mod keys;
 mod live_counts;
@@ -27,6 +28,7 @@ use crate::collections::tracked::Tracked;
 use crate::data::history::History;
 use crate::data::id::{BodyRef, KeyHash, MessageId, Offset, QueueId, WallTime, saturating_u32};
 use crate::data::row::{Run, RunSeries};
+use crate::messages::body_sizes::BodySizes;
 use crate::messages::live_counts::LiveCounts;
 use crate::messages::meters::Meter;
 use crate::messages::priority::Priority;
@@ -78,6 +80,7 @@ pub(crate) struct Messages {
     pub(crate) priorities: Spans<Priority>,
     /// The keys of the messages that have one.
     pub(crate) keys: OnDemand<Spans<KeyHash>>,
+    pub(crate) body_sizes: OnDemand<BodySizes>,
     /// The expiry times of the messages that have one, in any state.
     pub(crate) expiries: Deadlines,
     /// The total bytes of all messages. A `u128`, so that the sum cannot overflow whatever sizes publishes declare.
@@ -196,6 +199,7 @@ impl Messages {
         live: &mut LiveCounts,
         times: &mut QueueTimes,
     ) -> Result<(), &'static str> {
+        self.forget_body_sizes(first, end);
         let mut bytes: u128 = 0;
         self.runs.forget(first, end, |part| {
             bytes = bytes.saturating_add(u128::from(part.bytes));

@@ -49,6 +49,9 @@ impl Messages {
         for (at, row) in self.keys.chunks.rows() {
             rows.push((self.key_spans_key()(queue, at), Row::Spans(row)));
         }
+        for (at, row) in self.body_sizes.spans.chunks.rows() {
+            rows.push((RowKey::BodySizeSpans(queue, at), Row::Spans(row)));
+        }
         for (at, row) in self.expiries.rows() {
             rows.push((RowKey::ExpirySpans(queue, at), Row::Spans(row)));
         }
@@ -76,6 +79,10 @@ impl Messages {
         add(deaths_key, self.deaths.stored_keys());
         add(RowKey::PrioritySpans, self.priorities.chunks.stored_keys());
         add(self.key_spans_key(), self.keys.chunks.stored_keys());
+        add(
+            RowKey::BodySizeSpans,
+            self.body_sizes.spans.chunks.stored_keys(),
+        );
         add(RowKey::ExpirySpans, self.expiries.stored_keys());
         let kept_expiries = self.stream_expiries().chunks.stored_keys();
         add(RowKey::KeptExpirySpans, kept_expiries);
@@ -105,6 +112,11 @@ impl Messages {
         if let Some(keys) = self.keys.existing_mut() {
             keys.chunks.drain_dirty(rows_left, |at, row| {
                 tell(key_spans_key(queue, at), row.map(Row::Spans))
+            });
+        }
+        if let Some(sizes) = self.body_sizes.existing_mut() {
+            sizes.spans.chunks.drain_dirty(rows_left, |at, row| {
+                tell(RowKey::BodySizeSpans(queue, at), row.map(Row::Spans))
             });
         }
         self.expiries.drain_dirty(rows_left, |at, row| {

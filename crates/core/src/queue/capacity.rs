@@ -7,6 +7,7 @@ use crate::data::limits::{PARKED_BYTES_WHILE_EVICTING_MAX, PARKED_WHILE_EVICTING
 use crate::data::outcome::Rejection;
 use crate::data::settings::{Overflow, QueueKind, QueueSettings};
 use crate::data::version::{EVICTED_HEADS, RUN_OPTIONS};
+use crate::messages::Messages;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 
@@ -94,7 +95,7 @@ impl Queue {
     fn load(&self, store: &MessageStore) -> Load {
         Load {
             messages: self.group.messages(),
-            bytes: store[self.source].bytes,
+            bytes: store[self.source].counted_bytes(),
         }
     }
 
@@ -259,11 +260,33 @@ impl Queue {
             .or_else(|| too_low("settings.max_bytes", |s| s.max_bytes, bytes))
     }
 
+    /// One of the queue's messages, as its limits count it.
     pub(crate) fn load_of(&self, store: &MessageStore, offset: Offset) -> Load {
         Load {
             messages: 1,
-            bytes: store[self.source].bytes_of(offset, 1),
+            bytes: store[self.source].counted_bytes_of(offset, 1),
         }
+    }
+
+    /// A message of another queue, as this queue's limits would count it.
+    pub(crate) fn load_from(&self, messages: &Messages, offset: Offset) -> Load {
+        let stored = Load {
+            messages: 1,
+            bytes: messages.bytes_of(offset, 1),
+        };
+        self.counted_load(stored, messages.body_sizes.spans.get(offset))
+    }
+
+    /// Messages of this stored size, whose bodies may have a known size, as the queue's limits count them.
+    pub(crate) fn counted_load(&self, stored: Load, body_bytes: Option<u32>) -> Load {
+        let bodies = |each| u128::from(each) * u128::from(stored.messages);
+        let bytes = self.counted_body(body_bytes).map_or(stored.bytes, bodies);
+        Load { bytes, ..stored }
+    }
+
+    /// The size of a body, if the queue's limits count that.
+    pub(super) fn counted_body(&self, body_bytes: Option<u32>) -> Option<u32> {
+        body_bytes.filter(|_| self.settings.rules().limits_count_only_bodies)
     }
 }
 

@@ -55,6 +55,8 @@ pub(crate) struct Arrival<'a> {
     /// One key per message, or empty.
     pub(crate) keys: &'a [Option<KeyHash>],
     pub(crate) priority: u8,
+    /// The size of each body, if it is known.
+    pub(crate) body_bytes: Option<u32>,
     /// When the messages become ready; `None` means at once.
     pub(crate) ready_at: Option<WallTime>,
     /// When the messages expire; `None` means never.
@@ -201,6 +203,9 @@ impl Queue {
             .messages
             .append(self.source, run, priority, keeps_sizes);
         context.messages[self.source].set_keys(first, arrival.keys);
+        if let Some(bytes) = self.counted_body(arrival.body_bytes) {
+            context.messages[self.source].set_body_size(first, run.count, bytes);
+        }
         if let Some(at) = arrival.expires_at {
             context.messages.set_expiry(self.source, first, count, at);
         }
@@ -321,7 +326,7 @@ impl Queue {
     pub(crate) fn park(&mut self, offset: Offset, row: ParkedRow, context: &mut ApplyContext) {
         let store = &context.messages;
         let is_held = self.holds(store, offset, row.reason);
-        let bytes = store[self.source].bytes_of(offset, 1);
+        let bytes = store[self.source].counted_bytes_of(offset, 1);
         self.group.parked.insert(offset, row, bytes, is_held);
         if !is_held {
             self.leave_lines(offset, offset.plus(1), context);

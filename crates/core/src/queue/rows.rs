@@ -113,9 +113,12 @@ impl Queue {
         {
             return false;
         }
+        store[self.source].sum_body_sizes();
         self.weigh_unready(store);
         let (messages, group) = (&store[self.source], &mut self.group);
-        group.parked.weigh(|offset| messages.bytes_of(offset, 1));
+        group
+            .parked
+            .weigh(|offset| messages.counted_bytes_of(offset, 1));
         let leases = group.leases.values();
         group.in_flight = leases.map(|lease| u64::from(lease.count)).sum();
         for (number, attempt) in group.attempts.iter() {

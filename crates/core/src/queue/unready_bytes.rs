@@ -26,7 +26,7 @@ impl Queue {
         } else if self.unready_bytes.is_none() {
             let mut bytes = 0;
             self.group.each_unready(|first, count| {
-                bytes += store[self.source].bytes_of(first, saturating_u32(count))
+                bytes += store[self.source].counted_bytes_of(first, saturating_u32(count))
             });
             self.unready_bytes = Some(Box::new(bytes));
         }
@@ -36,7 +36,7 @@ impl Queue {
     #[inline]
     pub(super) fn add_unready(&mut self, store: &MessageStore, first: Offset, count: u64) {
         if let Some(bytes) = self.unready_bytes.as_deref_mut() {
-            *bytes += store[self.source].bytes_of(first, saturating_u32(count));
+            *bytes += store[self.source].counted_bytes_of(first, saturating_u32(count));
         }
     }
 
@@ -46,8 +46,8 @@ impl Queue {
         if let Some(bytes) = self.unready_bytes.as_deref_mut()
             && count > 0
         {
-            *bytes =
-                bytes.saturating_sub(store[self.source].bytes_of(first, saturating_u32(count)));
+            *bytes = bytes
+                .saturating_sub(store[self.source].counted_bytes_of(first, saturating_u32(count)));
         }
     }
 }

@@ -30,6 +30,8 @@ pub(crate) struct Namespace {
     pub(crate) bindings: u64,
     /// How many schedules it has.
     pub(crate) schedules: u64,
+    /// How many of its queues limit the bytes of their ready messages.
+    pub(crate) byte_limits: u64,
     /// Counts the bytes in the namespace's queues; `None` until its first queue is created.
     pub(crate) meter: Option<Meter>,
     pub(crate) producers: BTreeSet<ProducerId>,
@@ -178,6 +180,13 @@ impl State {
     pub fn has_namespace(&self, namespace: &str) -> bool {
         self.namespaces.get(namespace).is_some()
     }
+
+    /// Whether a queue of the namespace has a limit that would count [the sizes of bodies](crate::command::RunOptions::body_bytes).
+    #[must_use]
+    pub fn limits_bodies(&self, namespace: &str) -> bool {
+        let namespace = self.namespaces.get(namespace);
+        namespace.is_some_and(|namespace| namespace.byte_limits > 0)
+    }
 }
 
 impl Namespace {
@@ -189,6 +198,7 @@ impl Namespace {
                 .or_default()
                 .insert(queue.id);
         }
+        self.byte_limits += u64::from(queue.settings.limits_ready_bytes());
         let names = match queue.is_group() {
             true => &mut self.groups,
             false => &mut self.queues,
@@ -197,6 +207,7 @@ impl Namespace {
     }
 
     pub(crate) fn unindex(&mut self, queue: &Queue) {
+        self.byte_limits -= u64::from(queue.settings.limits_ready_bytes());
         self.queues.remove(&*queue.name);
         self.groups.remove(&*queue.name);
         if let (_, Some(group)) = split_group(&queue.name)

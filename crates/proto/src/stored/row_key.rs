@@ -62,6 +62,7 @@ const SEQUENCE: u8 = 55;
 const POSITION: u8 = 56;
 const MEMBERSHIP: u8 = 57;
 const MEMBER: u8 = 58;
+const BODY_SIZE_SPANS: u8 = 59;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -116,6 +117,7 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::Transactions(chunk) => numbers(TRANSACTIONS, &[*chunk]),
         RowKey::WindowIds(queue, chunk) => numbers(WINDOW_IDS, &[queue.0, *chunk]),
         RowKey::UntilDoneIds(queue, offset) => numbers(UNTIL_DONE_IDS, &[queue.0, offset.0]),
+        RowKey::BodySizeSpans(queue, offset) => numbers(BODY_SIZE_SPANS, &[queue.0, offset.0]),
         RowKey::KeySpans(queue, offset) => numbers(KEY_SPANS, &[queue.0, offset.0]),
         RowKey::KeptKeySpans(queue, offset) => numbers(KEPT_KEY_SPANS, &[queue.0, offset.0]),
         RowKey::AsideSpans(queue, priority, offset) => {
@@ -247,6 +249,7 @@ fn by_offset(kind: u8) -> Option<fn(QueueId, Offset) -> RowKey> {
         KEPT_DEATHS => RowKey::KeptDeaths,
         KEPT_EXPIRY_SPANS => RowKey::KeptExpirySpans,
         UNTIL_DONE_IDS => RowKey::UntilDoneIds,
+        BODY_SIZE_SPANS => RowKey::BodySizeSpans,
         KEY_SPANS => RowKey::KeySpans,
         KEPT_KEY_SPANS => RowKey::KeptKeySpans,
         FOLLOWER_SPANS => RowKey::FollowerSpans,

@@ -68,6 +68,7 @@ pub(super) fn add_named(
                 skips_full_queues: dice.one_in(2),
                 stops_at_quota: dice.one_in(2),
                 allowance: *dice.pick(&parts),
+                body_bytes: dice.maybe(2, |dice| dice.below(40) as u32),
             };
         }
     };

@@ -49,13 +49,14 @@ impl IncomingLoad {
         }
     }
 
-    /// Returns how many of `count` neighbouring messages fit into all these queues, and why the rest do not.
+    /// Returns how many of `count` neighbouring messages fit into all these queues, and why the rest do not. `bytes` is their stored size
+    /// together, and `body_bytes` that of each body.
     pub(crate) fn judge(
         &self,
         state: &State,
         queues: &[QueueId],
         count: u32,
-        bytes: u64,
+        (bytes, body_bytes): (u64, Option<u32>),
         readiness: Readiness,
         together: MustFit,
     ) -> (u32, Option<Rejection>) {
@@ -74,9 +75,12 @@ impl IncomingLoad {
             let all = queue.held(store);
             let held = taken.map_or(all, |taken| queue.take_from(all, store, taken.at().offset));
             let held = self.settled.get(&queue.id).copied().unwrap_or(held);
-            let load = |messages: u32| Load {
-                messages: u64::from(messages),
-                bytes: u128::from(share(bytes, messages, count)),
+            let load = |messages: u32| {
+                let stored = Load {
+                    messages: u64::from(messages),
+                    bytes: u128::from(share(bytes, messages, count)),
+                };
+                queue.counted_load(stored, body_bytes)
             };
             let replaces = matches!(taken, Some(Taken::Message(_)));
             let fits = |n: u32, credit: u64| {
@@ -112,10 +116,17 @@ impl IncomingLoad {
     }
 
     /// Adds the load of accepted messages to each of these queues.
-    pub(crate) fn add(&mut self, state: &State, queues: &[QueueId], load: Load) {
-        for id in queues.iter().filter(|id| state.has_limit(**id)) {
-            let incoming = self.loads.entry(*id).or_default();
-            *incoming = incoming.plus(load);
+    pub(crate) fn add(
+        &mut self,
+        state: &State,
+        queues: &[QueueId],
+        stored: Load,
+        body_bytes: Option<u32>,
+    ) {
+        let queues = queues.iter().filter_map(|id| state.queues.get(id));
+        for queue in queues.filter(|queue| queue.settings.has_limit()) {
+            let incoming = self.loads.entry(queue.id).or_default();
+            *incoming = incoming.plus(queue.counted_load(stored, body_bytes));
         }
     }
 }

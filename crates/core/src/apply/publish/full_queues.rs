@@ -68,8 +68,9 @@ impl Judge<'_> {
     ) -> (Queues, Option<Rejection>) {
         let (readiness, together) = (self.readiness(run), self.must_fit(run));
         let (mut open, mut first_full) = (Vec::new(), None);
+        let size = (bytes, run.options.body_bytes);
         for id in queues.ids() {
-            match (self.incoming).judge(self.state, &[*id], 1, bytes, readiness, together) {
+            match (self.incoming).judge(self.state, &[*id], 1, size, readiness, together) {
                 (_, None) => open.push(*id),
                 (_, refusal) => first_full = first_full.or(refusal),
             }

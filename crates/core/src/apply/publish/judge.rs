@@ -235,9 +235,16 @@ impl<'a> Judge<'a> {
             return (0, self.quota_refusal.clone());
         }
         let (readiness, together) = (self.readiness(run), self.must_fit(run));
-        let (incoming, state) = (&mut self.incoming, self.state);
-        let (mut fitting, mut refusal) =
-            incoming.judge(state, queues.ids(), count, bytes, readiness, together);
+        let (incoming, state, body_bytes) =
+            (&mut self.incoming, self.state, run.options.body_bytes);
+        let (mut fitting, mut refusal) = incoming.judge(
+            state,
+            queues.ids(),
+            count,
+            (bytes, body_bytes),
+            readiness,
+            together,
+        );
         if let Some(room) = &mut self.room {
             let copies = queues.len();
             let is_temporary = |id| {
@@ -270,7 +277,7 @@ impl<'a> Judge<'a> {
                 messages: u64::from(fitting),
                 bytes: u128::from(share(bytes, fitting, count)),
             };
-            incoming.add(state, queues.ids(), load);
+            incoming.add(state, queues.ids(), load, body_bytes);
         }
         (fitting, refusal)
     }

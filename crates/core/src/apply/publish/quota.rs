@@ -36,8 +36,8 @@ impl<'a> QuotaBudget<'a> {
         }
         let replaced = command.takes.map(Taken::at).and_then(|at| {
             let queue = state.queues.get(&at.queue)?;
-            let load = queue.load_of(&state.context.messages, at.offset);
-            queue.is_work_queue().then_some(load.bytes)
+            let bytes = state.context.messages[queue.source].bytes_of(at.offset, 1);
+            queue.is_work_queue().then_some(bytes)
         });
         Some(Self {
             namespace: &command.namespace,

@@ -244,6 +244,7 @@ impl State {
         counters.published_bytes = counters.published_bytes.saturating_add(row.bytes);
         let mut arrival = Arrival {
             priority: run.priority,
+            body_bytes: run.options.body_bytes,
             ready_at: None,
             expires_at: None,
             keys,

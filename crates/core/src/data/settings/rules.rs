@@ -7,6 +7,8 @@ use super::QueueSettings;
 pub(crate) struct QueueRules {
     /// Limits count neither leased, delayed nor parked messages, and the last ready one may be evicted.
     pub(crate) limits_count_only_ready: bool,
+    /// `max_bytes` counts only the body of a message, if its publish told that size.
+    pub(crate) limits_count_only_bodies: bool,
     /// A full queue evicts its highest priority first.
     pub(crate) evicts_highest_priority: bool,
     /// A limit may be 0, and a time may be from 1 ms to 100 years.
@@ -27,6 +29,7 @@ impl QueueRules {
     const fn all(apply: bool) -> Self {
         Self {
             limits_count_only_ready: apply,
+            limits_count_only_bodies: apply,
             evicts_highest_priority: apply,
             has_wide_bounds: apply,
             retries_without_end: apply,

@@ -119,7 +119,8 @@ queue_settings! {
     ///   has had accepted so far all count as ready; those that its transaction requeues do not. `LimitTooLow` still counts all messages.
     /// * From version 5 on, if nothing is ready and the queue is not paused, a publish that is not atomic may bring as many more messages as
     ///   the consumers whose turn it may be have credit. Their share of the bytes is not counted either. One message always is.
-    /// * From version 5 on, the oldest message of the highest priority is evicted first.
+    /// * From version 5 on, the oldest message of the highest priority is evicted first, and limits count
+    ///   [the size of a body](crate::command::RunOptions::body_bytes) where it is known.
     /// * With [`Overflow::DeadLetterHead`], fewer than [`limits::PARKED_WHILE_EVICTING_MAX`] parked messages never make the queue full
     ///   while their size is below [`limits::PARKED_BYTES_WHILE_EVICTING_MAX`].
     /// * If `dead_letter` has no routing key, a letter goes by the key of its [`crate::Route`]. Such a target may be the default exchange,

@@ -55,7 +55,7 @@ pub(super) fn bytes_max(publish: &Publish) -> usize {
         let extra = run.options.routing.iter();
         let names = extra.flat_map(|extra| extra.more_keys.iter().chain(&extra.delayed_by));
         let names: usize = names.map(|name| 8 + name.len()).sum();
-        96 + run.exchange.len() + run.routing_key.len() + names
+        104 + run.exchange.len() + run.routing_key.len() + names
     };
     let producer = publish.producer.as_ref();
     let digests = producer.map_or(0, |it| it.digests.len() + it.former_digests.len());
@@ -98,6 +98,7 @@ fn publish_run(run: &PublishRun) -> store::PublishRun {
         routing: run.options.routing.as_deref().map(extra_routing),
         skips_full_queues: run.options.skips_full_queues,
         stops_at_quota: run.options.stops_at_quota,
+        body_bytes: run.options.body_bytes,
         allowance: match run.options.allowance {
             Allowance::None => store::QuotaAllowance::Unspecified,
             Allowance::HalfIfTemporary => store::QuotaAllowance::HalfIfTemporary,
@@ -181,6 +182,7 @@ fn publish_run_from(run: store::PublishRun) -> Result<PublishRun, DecodeError> {
             skips_full_queues: run.skips_full_queues,
             stops_at_quota: run.stops_at_quota,
             allowance: allowance_from(run.allowance)?,
+            body_bytes: run.body_bytes,
         },
     })
 }

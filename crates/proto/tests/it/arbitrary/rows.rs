@@ -51,6 +51,7 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         (number(), number()).prop_map(|(queue, n)| RowKey::WindowIds(QueueId(queue), n)),
         at().prop_map(|(queue, offset)| RowKey::UntilDoneIds(queue, offset)),
         at().prop_map(|(queue, offset)| RowKey::KeySpans(queue, offset)),
+        at().prop_map(|(queue, offset)| RowKey::BodySizeSpans(queue, offset)),
         at().prop_map(|(queue, offset)| RowKey::KeptKeySpans(queue, offset)),
         (at(), number()).prop_map(|((queue, at), level)| RowKey::AsideSpans(queue, level, at)),
         at().prop_map(|(queue, offset)| RowKey::FollowerSpans(queue, offset)),

@@ -105,6 +105,7 @@ fn extra_routes() -> [(&'static str, Command, Vec<Bytes>); 2] {
             skips_full_queues: true,
             stops_at_quota: true,
             allowance,
+            body_bytes: Some(1),
         },
     };
     let allowances = [

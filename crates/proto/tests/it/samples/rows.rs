@@ -221,6 +221,11 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             Row::Spans(vec![span(0, 3, 9), span(200, 1, 0)]),
         ),
         (
+            "body_size_spans",
+            RowKey::BodySizeSpans(queue, Offset(256)),
+            Row::Spans(vec![span(0, 3, 1_000), span(200, 1, 0)]),
+        ),
+        (
             "level_spans",
             RowKey::LevelSpans(queue, 18, Offset(256)),
             Row::Spans(vec![span(0, 3, 0)]),
