@@ -64,6 +64,17 @@ def test_a_headers_binding_follows_x_match(channel, arguments, taken):
     assert not arrives(channel, "amq.match", headers=messages[2])
 
 
+@pytest.mark.parametrize("exchange", ["amq.direct", "amq.fanout", "amq.topic"])
+def test_an_unbind_removes_only_the_binding_with_its_arguments(channel, exchange):
+    all_arguments = [None, {"owner": "billing", "n": 1}, {"owner": "audit", "note": "x" * 5_000}]
+    for arguments in all_arguments:
+        channel.queue_bind("q", exchange, "key", arguments)
+    for arguments in [{"owner": "nobody"}, *all_arguments]:
+        assert arrives(channel, exchange, "key")
+        channel.queue_unbind("q", exchange, "key", arguments and dict(reversed(arguments.items())))
+    assert not arrives(channel, exchange, "key")
+
+
 def test_the_built_in_exchanges_are_there_for_every_method(channel):
     channel.exchange_declare("amq.headers", passive=True)
     channel.exchange_declare("amq.topic", "topic", durable=True)
@@ -152,7 +163,7 @@ def test_auto_delete_exchanges_end_with_their_last_bindings(channel, end):
 
 
 def test_an_operators_exchange_takes_rabbitmqs_bindings_and_exports_them(channel, cli):
-    for kind, arguments in [("topic", None), ("headers", {"x-match": "any"})]:
+    for kind, arguments in [("topic", {"owner": "billing"}), ("headers", {"x-match": "any"})]:
         cli("exchange", "create", kind, "--type", kind)
         channel.exchange_declare(kind, kind, durable=True)
         channel.queue_bind("q", kind, "a*", arguments)

@@ -15,11 +15,16 @@ impl Model {
         let exchange = self.need_exchange(&c.namespace, &binding.exchange)?;
         self.need_destination(&c.namespace, &binding.to)?;
         let kind = exchange.settings.kind;
-        check_rule(
-            kind,
-            &binding.rule,
-            is_declared || exchange.settings.rabbitmq_rules,
-        )?;
+        let is_lenient = is_declared || exchange.settings.rabbitmq_rules;
+        let mut rule = binding.rule.clone();
+        if is_lenient
+            && self.version >= 5
+            && kind != ExchangeType::Headers
+            && rule.headers.len() == 1
+        {
+            rule.headers.retain(|h| h.name != BindingRule::ARGUMENTS);
+        }
+        check_rule(kind, &rule, is_lenient)?;
         if exchange.bindings.contains(&binding) {
             return Ok(Outcome::Declared { created: false });
         }

@@ -2,9 +2,10 @@
 
 use ticketrail_broker::{AuthorizedBroker, Namespace, Valid};
 use ticketrail_core::Right;
+use ticketrail_core::version::BINDING_ARGUMENTS;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1::{self, binding::Destination};
-use ticketrail_rabbitmq::headers_rule;
+use ticketrail_rabbitmq::{arguments_as_headers, headers_rule};
 
 use super::arguments::{arguments, note_ignored};
 use super::exchanges::exchange_name;
@@ -109,8 +110,12 @@ impl Topology {
             if source.settings.unwrap_or_default().r#type() == v1::ExchangeType::Headers {
                 headers_rule(table.iter().map(header_match).collect::<Result<_, _>>()?)?
             } else {
-                note_ignored("a binding", arguments(table).keys());
-                Default::default()
+                let mut arguments = arguments(table);
+                note_ignored("a binding", arguments.keys());
+                if !broker.is_upgraded_to(BINDING_ARGUMENTS) {
+                    arguments.clear();
+                }
+                (arguments_as_headers(&arguments), Default::default())
             };
         Ok(Valid::binding(Some(v1::Binding {
             exchange: source.name,

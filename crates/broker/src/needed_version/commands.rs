@@ -5,12 +5,12 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
-    ACCESS_KEYS, AUTO_DELETE, CREDENTIAL_CHANGES, DEDUPLICATION, DROPPED_RESULTS,
-    EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES,
-    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
-    RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS,
-    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
-    USERS, WRAPPING_RANGES,
+    ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, CREDENTIAL_CHANGES, DEDUPLICATION,
+    DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS,
+    LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES,
+    QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES,
+    RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS,
+    TIMES_AND_LIMITS, TRANSACTIONS, USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -342,7 +342,10 @@ fn of_binding(binding: &Binding) -> Needs {
     let values = headers
         .iter()
         .filter_map(|HeaderMatch { name: _, value }| header_value_of(value.as_ref()?));
-    kinds::destination(to).and(each(values, of_value))
+    let has_arguments = matches!(&headers[..], [only] if only.name == BindingRule::ARGUMENTS);
+    kinds::destination(to)
+        .and(each(values, of_value))
+        .and(since(BINDING_ARGUMENTS, "a binding with arguments").when(has_arguments))
 }
 
 fn of_labelled(subject: &Labelled) -> Needs {

@@ -9,6 +9,7 @@ use crate::data::id::ExchangeId;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::RouteTarget;
+use crate::data::version::BINDING_ARGUMENTS;
 use crate::exchanges::wrong_pattern;
 use crate::state::State;
 
@@ -31,7 +32,13 @@ impl State {
         let binding = self.binding_row(&command.namespace, &command.binding)?;
         if let Some(exchange) = self.exchanges.get(&id) {
             let is_lenient = strictness == Strictness::Lenient || exchange.row.rabbitmq_rules;
-            check_rule(exchange.row.kind, &binding.rule, is_lenient)?;
+            let may_have_arguments = is_lenient && self.has(BINDING_ARGUMENTS);
+            check_rule(
+                exchange.row.kind,
+                &binding.rule,
+                is_lenient,
+                may_have_arguments,
+            )?;
             if exchange.find(&binding).is_some() {
                 return Ok(Outcome::Declared { created: false });
             }
@@ -71,7 +78,12 @@ impl State {
     }
 }
 
-fn check_rule(kind: ExchangeType, rule: &BindingRule, is_lenient: bool) -> Result<(), Rejection> {
+fn check_rule(
+    kind: ExchangeType,
+    rule: &BindingRule,
+    is_lenient: bool,
+    may_have_arguments: bool,
+) -> Result<(), Rejection> {
     check(
         rule.key.len() <= limits::ROUTING_KEY_BYTES_MAX,
         "binding.routing_key",
@@ -86,8 +98,9 @@ fn check_rule(kind: ExchangeType, rule: &BindingRule, is_lenient: bool) -> Resul
         }
         ExchangeType::Headers => return check_headers(&rule.headers, is_lenient),
     }
+    let has_arguments = matches!(&rule.headers[..], [only] if only.name == BindingRule::ARGUMENTS);
     check(
-        rule.headers.is_empty(),
+        rule.headers.is_empty() || has_arguments && may_have_arguments,
         "binding.headers",
         "be left out: only an exchange of the type headers looks at them",
     )

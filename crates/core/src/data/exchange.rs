@@ -106,10 +106,15 @@ pub struct BindingRule {
     /// types ignore it. A pattern has at least one word and no empty word, and uses `*` and `#` only as whole words.
     pub key: String,
     /// The headers to match, for a headers exchange only: 1..=[`crate::data::limits::BINDING_HEADERS_MAX`] headers with unique, non-empty names.
-    /// Stored sorted by name.
+    /// Stored sorted by name. From version 5 on, a lenient binding of another type may have one header, [`BindingRule::ARGUMENTS`].
     pub headers: Vec<HeaderMatch>,
     /// Whether one matching header is enough.
     pub any: bool,
+}
+
+impl BindingRule {
+    /// The name of a header that only tells bindings apart, as their arguments do in RabbitMQ. No message is compared with it.
+    pub const ARGUMENTS: &str = "tr.arguments";
 }
 
 /// A header that a message must have.

@@ -236,3 +236,6 @@ pub const SEEKS_KEEP_PENDING: u32 = RELEASE_0_5_0;
 
 /// A queue with RabbitMQ's rules evicts the message that it would deliver next.
 pub const EVICTED_HEADS: u32 = RELEASE_0_5_0;
+
+/// Bindings of any exchange can differ by their arguments alone.
+pub const BINDING_ARGUMENTS: u32 = RELEASE_0_5_0;

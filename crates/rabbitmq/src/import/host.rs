@@ -9,7 +9,7 @@ use ticketrail_api::v1::{self, ExchangeType, header_value};
 use super::file::{DestinationType, RawBinding, RawObject, RawPolicy};
 use super::policy::Policies;
 use super::{ImportError, ImportedHost, LeftOut};
-use crate::binding::headers_rule;
+use crate::binding::{arguments_as_headers, headers_rule};
 use crate::declaration::Translation;
 use crate::error::Refusal;
 use crate::exchange::Exchange;
@@ -226,6 +226,8 @@ impl Translator {
             }
             binding.headers = headers;
             binding.set_match(rule);
+        } else {
+            binding.headers = arguments_as_headers(&raw.arguments);
         }
         let to = raw.destination.clone();
         binding.destination = Some(match raw.destination_type {

@@ -121,6 +121,11 @@ impl Generator {
             if !self.wrong() {
                 headers.dedup_by(|one, other| one.name == other.name);
             }
+        } else if self.dice.one_in(12) {
+            headers.push(HeaderMatch {
+                name: BindingRule::ARGUMENTS.to_owned(),
+                value: Some(self.dice.pick(&VALUES).to_vec()),
+            });
         }
         BindingRule {
             key,
