@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import aws
 import pytest
 from aws import refused
+from botocore.exceptions import ClientError
 from queues import Queue, attribute, bodies, texts
 from support import objects
 from topics import Topic, envelope
@@ -133,6 +134,52 @@ def test_subscribing_beside_unsubscribing_leaves_all_bindings_or_none(topic, que
 
 
 @pytest.mark.slow
+def test_a_subscription_outlives_its_queue_and_serves_the_next_one_of_that_name(sqs, sns, topic, queue, cli):
+    def publish(*kinds):
+        for kind in kinds:
+            topic.publish(kind, MessageAttributes={"kind": attribute(kind)})
+
+    subscription = topic.subscribe(queue, RawMessageDelivery=True, FilterPolicy={"kind": ["paid", "sent"]})
+    sqs.delete_queue(QueueUrl=queue.url)
+    publish("paid")
+    listed = sns.list_subscriptions_by_topic(TopicArn=topic.arn)["Subscriptions"]
+    assert [one["SubscriptionArn"] for one in listed] == [subscription.arn]
+    subscription.set(FilterPolicy={"kind": ["sent", "lost"]})
+
+    again = Queue.create(sqs)
+    publish("paid", "sent", "lost")
+    assert bodies(again.receive()) == ["sent", "lost"]
+    assert "amq.deleted" not in cli("exchange", "list").stdout
+
+
+@pytest.mark.parametrize("end", ["unsubscribe", "delete the topic"])
+def test_a_subscription_without_its_queue_can_end_and_leaves_nothing(sqs, sns, create_topic, queue, cli, end):
+    topics = [create_topic(name) for name in ("orders", "refunds")]
+    subscriptions = [topic.subscribe(queue) for topic in topics]
+    sqs.delete_queue(QueueUrl=queue.url)
+    for topic, subscription in zip(topics, subscriptions, strict=True):
+        assert "amq.deleted.jobs" in cli("exchange", "list").stdout
+        subscription.end() if end == "unsubscribe" else sns.delete_topic(TopicArn=topic.arn)
+    assert "amq.deleted" not in cli("exchange", "list").stdout
+    Queue.create(sqs)
+    assert sns.list_subscriptions()["Subscriptions"] == []
+
+
+def test_a_queue_stays_whole_if_the_quota_has_no_room_for_its_subscriptions(new_cluster):
+    cluster = new_cluster()
+    sqs, sns = (aws.client(service, cluster.nodes[0].sqs_url) for service in ("sqs", "sns"))
+    topic, queue, cli = Topic.create(sns, "orders"), Queue.create(sqs), cluster.cli
+    subscription = topic.subscribe(queue, RawMessageDelivery=True, FilterPolicy={"kind": ["paid", "sent"]})
+    cli("namespace", "quota", "default", "--max-routes", 6)
+    with pytest.raises(ClientError, match="unsubscribe it first"):
+        sqs.delete_queue(QueueUrl=queue.url)
+    assert "amq.deleted" not in cli("exchange", "list").stdout
+    topic.publish("sent", MessageAttributes={"kind": attribute("sent")})
+    assert queue.one()["Body"] == "sent"
+    subscription.end()
+    sqs.delete_queue(QueueUrl=queue.url)
+
+
 def test_publishers_and_consumers_need_no_rights_on_each_others_names(new_cluster, tmp_path):
     (tmp_path / "signing.key").write_text(secrets.token_hex(32))
     cluster = new_cluster(config=f"sqs.signing_key_file = '{tmp_path}/signing.key'")
@@ -162,3 +209,11 @@ def test_publishers_and_consumers_need_no_rights_on_each_others_names(new_cluste
     assert publisher.sns.list_subscriptions()["Subscriptions"] == []
     publisher.publish("paid", MessageAttributes={"kinds": attribute('["paid"]', "String.Array")})
     assert envelope(consumer)["Message"] == "paid"
+
+    # Replacing the queue needs no right on the topic.
+    owner = user("deploy", "sqs", jobs="configure")
+    owner.delete_queue(QueueUrl=queue.url)
+    assert subscription.attributes()["Endpoint"] == queue.arn
+    assert Queue.create(owner).url == queue.url
+    publisher.publish("again", MessageAttributes={"kinds": attribute("paid")})
+    assert envelope(consumer)["Message"] == "again"

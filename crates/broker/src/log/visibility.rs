@@ -106,7 +106,9 @@ impl Visibility {
     ) -> impl Iterator<Item = ExchangeView<'a>> {
         let one = move |name| state.exchange(namespace, name);
         let from = move |after| state.exchanges(namespace, after);
-        self.walk(namespace, after, one, from, |view| view.name)
+        let matching = self.walk(namespace, after, one, from, |view| view.name);
+        // A placeholder has the permissions of its queue, whatever matches its own name.
+        matching.filter(move |view| self.sees(namespace, view.name))
     }
 
     /// Those of [`State::schedules`] that the user sees, with their names.

@@ -6,7 +6,7 @@
 //! `reading` has the read-only calls, which use `describe`, `describe_positions` and `pages`.
 //! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves,
 //! and `outlines` those for a protocol that keeps its attributes in a queue's settings and labels.
-//! `stream_outlines` reads streams for a protocol that shows them as topics.
+//! `stream_outlines` reads streams for a protocol that shows them as topics. `placeholders` lets bindings outlive their queue.
 //!
 //! Start at `queues`, or at `apply`.
 
@@ -28,6 +28,7 @@ mod namespaces;
 mod nearest_binding;
 pub(crate) mod outlines;
 mod pages;
+mod placeholders;
 mod plan;
 mod planned_change;
 pub(crate) mod protocols;

@@ -286,7 +286,7 @@ pub(super) fn is_lenient(labels: &Labels) -> bool {
     labels.iter().any(|label| label == LENIENT_LABEL)
 }
 
-fn declare(creation: Creation, labels: Labels) -> Command {
+pub(super) fn declare(creation: Creation, labels: Labels) -> Command {
     Command::Declare(Declare { creation, labels })
 }
 
@@ -299,7 +299,7 @@ fn queue_creation(queue: Name<'_>, settings: QueueSettings) -> Creation {
     })
 }
 
-fn created(outcome: &Outcome) -> Option<bool> {
+pub(super) fn created(outcome: &Outcome) -> Option<bool> {
     match *outcome {
         Outcome::Queue { created, .. } | Outcome::Declared { created } => Some(created),
         _ => None,

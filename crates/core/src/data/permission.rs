@@ -2,6 +2,8 @@
 
 use alloc::string::String;
 
+use crate::data::reserved::PLACEHOLDER_PREFIX;
+
 /// The pattern that matches every name.
 const EVERYTHING: &str = "*";
 
@@ -149,6 +151,7 @@ impl Permission {
     /// Whether it gives the right on a name. An empty `group` means none.
     #[must_use]
     pub fn allows(&self, right: Right, namespace: &str, name: &str, group: &str) -> bool {
+        let name = name.strip_prefix(PLACEHOLDER_PREFIX).unwrap_or(name);
         self.allows_somewhere(right, namespace)
             && pattern_matches(&self.name, name)
             && self.covers_group(right, group)

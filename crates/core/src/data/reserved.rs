@@ -10,3 +10,6 @@ use crate::data::limits::EXCLUSIVE_PREFIX;
 pub fn is_reserved(name: &str) -> bool {
     name.starts_with(EXCLUSIVE_PREFIX) || name.starts_with("tr.delayed.") || name == "tr.other"
 }
+
+/// The exchange that keeps bindings for a deleted queue has this name, followed by the queue's. The permissions on the queue apply to it.
+pub const PLACEHOLDER_PREFIX: &str = "amq.deleted.";

@@ -239,3 +239,6 @@ pub const EVICTED_HEADS: u32 = RELEASE_0_5_0;
 
 /// Bindings of any exchange can differ by their arguments alone.
 pub const BINDING_ARGUMENTS: u32 = RELEASE_0_5_0;
+
+/// A deleted queue's bindings can wait at a placeholder. The state machine does not know that, but all nodes must.
+pub const PLACEHOLDERS: u32 = RELEASE_0_5_0;

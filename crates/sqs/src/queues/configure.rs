@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 use ticketrail_broker::{Name, Valid, queue_settings};
-use ticketrail_core::Right;
+use ticketrail_core::{Binding, Right};
 use ticketrail_proto::v1;
 
 use super::attributes::{ATTRIBUTES, Changes, unknown_attribute};
@@ -80,6 +80,11 @@ pub(crate) async fn create(
             break;
         }
     }
+    let valid = Name::new(context.namespace, name, "QueueName")?;
+    context
+        .broker
+        .restore_bindings(valid, context.deadline)
+        .await?;
     answer.text("QueueUrl", &context.queue_url(name));
     Ok(())
 }
@@ -207,9 +212,18 @@ pub(crate) async fn purge(context: &Context<'_>, params: Params<'_>) -> Result<(
     Ok(())
 }
 
-pub(crate) async fn delete(context: &Context<'_>, params: Params<'_>) -> Result<()> {
+/// As at Amazon, the queue's subscriptions stay, and serve the next queue of its name.
+pub(crate) async fn delete(
+    context: &Context<'_>,
+    params: Params<'_>,
+    is_subscription: fn(&Binding) -> bool,
+) -> Result<()> {
     let queue = Queue::of(context, params, Right::Configure).await?;
     let name = queue.valid_name(context)?;
+    context
+        .broker
+        .keep_bindings(name, is_subscription, context.deadline)
+        .await?;
     context
         .broker
         .delete_queue(name.into(), false, context.deadline)

@@ -87,7 +87,7 @@ impl Queue {
         Ok(fresh)
     }
 
-    pub(super) fn valid_name<'a>(&'a self, context: &Context<'a>) -> Result<Name<'a>> {
+    pub(crate) fn valid_name<'a>(&'a self, context: &Context<'a>) -> Result<Name<'a>> {
         Ok(Name::new(context.namespace, &self.name, "QueueName")?)
     }
 

@@ -25,7 +25,7 @@ const SQS: &[Operation] = &[
     Operation::new("sqs/GetQueueAttributes", Read, |c, p, a| Box::pin(configure::get_attributes(c, p, a))),
     Operation::new("sqs/SetQueueAttributes", Topology, |c, p, a| no_result(a, configure::set_attributes(c, p))),
     Operation::new("sqs/PurgeQueue", Topology, |c, p, a| no_result(a, configure::purge(c, p))),
-    Operation::new("sqs/DeleteQueue", Topology, |c, p, a| no_result(a, configure::delete(c, p))),
+    Operation::new("sqs/DeleteQueue", Topology, |c, p, a| no_result(a, configure::delete(c, p, sns::is_subscription))),
     Operation::new("sqs/AddPermission", Topology, |_, _, _| Box::pin(configure::refuse_permission("AddPermission"))),
     Operation::new("sqs/RemovePermission", Topology, |_, _, _| Box::pin(configure::refuse_permission("RemovePermission"))),
     Operation::new("sqs/ListQueues", Read, |c, p, a| Box::pin(listing::queues(c, p, a))),

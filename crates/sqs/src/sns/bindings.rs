@@ -6,14 +6,16 @@
 //! No command changes several bindings at once. So a change adds a whole new [`Version`] of them, the main one last, and then removes the
 //! older versions. A queue gets a message once however many bindings match, so none is lost or doubled meanwhile. Versions share no binding,
 //! so concurrent changes cannot remove what another one needs, and the next change cleans up after an interrupted one.
+//!
+//! While the queue is deleted, the bindings lead to the broker's placeholder for it.
 
 use std::collections::BTreeMap;
 
 use futures::stream::{self, StreamExt, TryStreamExt};
 use ticketrail_broker::limits::PAGE_MAX;
-use ticketrail_broker::{Namespace, PageSize, Valid};
+use ticketrail_broker::{Name, Namespace, PageSize, Valid};
 use ticketrail_core::view::{BindingCursor, BindingFilter};
-use ticketrail_core::{Binding, Destination, ExchangeId, Labels};
+use ticketrail_core::{Binding, Destination, ExchangeId, Labels, PLACEHOLDER_PREFIX};
 use ticketrail_proto::{public, v1};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -124,7 +126,8 @@ impl Bound {
     /// Removes the main bindings last, so that the subscription is listed for as long as it delivers.
     pub(super) async fn remove(self, context: &Context<'_>) -> Result<()> {
         self.remove_where(context, |_, is_main| !is_main).await?;
-        self.remove_where(context, |_, is_main| is_main).await
+        self.remove_where(context, |_, is_main| is_main).await?;
+        delete_placeholders(context, self.subscription().cloned().as_slice()).await
     }
 
     /// Whether the newest version has all its bindings.
@@ -242,11 +245,32 @@ async fn read_part(
     Ok(Some(part))
 }
 
-fn queue_and_version(binding: &Binding) -> Option<(&str, Version)> {
-    match &binding.to {
-        Destination::Queue(queue) => Some((queue, Version::of(binding)?)),
-        Destination::Exchange(_) => None,
+/// Whether a binding belongs to a subscription.
+pub(crate) fn is_subscription(binding: &Binding) -> bool {
+    queue_and_version(binding).is_some()
+}
+
+/// Cleans up after subscriptions that have ended.
+pub(super) async fn delete_placeholders(
+    context: &Context<'_>,
+    ended: &[Subscription],
+) -> Result<()> {
+    for subscription in ended.iter().filter(|ended| ended.lacks_queue) {
+        let queue = Name::new(context.namespace, &subscription.queue, "Endpoint")?;
+        context
+            .broker
+            .delete_unused_placeholder(queue, context.deadline)
+            .await?;
     }
+    Ok(())
+}
+
+fn queue_and_version(binding: &Binding) -> Option<(&str, Version)> {
+    let queue = match &binding.to {
+        Destination::Queue(queue) => queue,
+        Destination::Exchange(exchange) => exchange.strip_prefix(PLACEHOLDER_PREFIX)?,
+    };
+    Some((queue, Version::of(binding)?))
 }
 
 fn sort_into(by_queue: &mut BTreeMap<String, Bound>, part: Vec<Listed>) {
@@ -261,7 +285,10 @@ fn sort_into(by_queue: &mut BTreeMap<String, Bound>, part: Vec<Listed>) {
             && bound
                 .newest
                 .as_ref()
-                .is_none_or(|(newest, _)| *newest < version)
+                // A queue that is being deleted or created has a version twice.
+                .is_none_or(|(newest, _)| {
+                    *newest < version || *newest == version && !subscription.lacks_queue
+                })
         {
             bound.newest = Some((version, subscription));
         }
@@ -278,10 +305,16 @@ fn bindings_of(
     subscription: &Subscription,
     version: Version,
 ) -> Result<(Valid<Binding>, Vec<Valid<Binding>>)> {
+    let destination = match subscription.lacks_queue {
+        true => {
+            v1::binding::Destination::ToExchange([PLACEHOLDER_PREFIX, &subscription.queue].concat())
+        }
+        false => v1::binding::Destination::Queue(subscription.queue.clone()),
+    };
     let with = |headers| {
         Valid::binding(Some(v1::Binding {
             exchange: subscription.topic.clone(),
-            destination: Some(v1::binding::Destination::Queue(subscription.queue.clone())),
+            destination: Some(destination.clone()),
             routing_key: version.routing_key(),
             headers,
             ..Default::default()

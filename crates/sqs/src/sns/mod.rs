@@ -18,6 +18,7 @@ mod topic_calls;
 
 use ticketrail_broker::CallKind;
 
+pub(crate) use self::bindings::is_subscription;
 pub(crate) use self::envelope::wrap;
 pub(crate) use self::errors::error;
 use crate::context::Operation;

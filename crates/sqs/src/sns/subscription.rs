@@ -1,6 +1,6 @@
 //! A subscription and its attributes. A topic has at most one for each queue, as at Amazon.
 
-use ticketrail_core::Binding;
+use ticketrail_core::{Binding, Destination};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::errors::invalid_attribute;
@@ -21,6 +21,8 @@ pub(super) const FILTER_SCOPE: (&str, &str) = ("FilterPolicyScope", "MessageAttr
 pub(super) struct Subscription {
     pub(super) topic: String,
     pub(super) queue: String,
+    /// Whether that queue has been deleted.
+    pub(super) lacks_queue: bool,
     /// Its endpoint, and the attributes that differ from their defaults.
     pub(super) attributes: Labels,
 }
@@ -42,6 +44,7 @@ impl Subscription {
         attributes.contains_key(ENDPOINT).then(|| Self {
             topic: binding.exchange.clone(),
             queue: queue.to_owned(),
+            lacks_queue: matches!(binding.to, Destination::Exchange(_)),
             attributes,
         })
     }

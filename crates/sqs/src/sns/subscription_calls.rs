@@ -38,6 +38,7 @@ pub(super) async fn subscribe(
     let mut wanted = Subscription {
         topic: topic.name,
         queue: queue.to_owned(),
+        lacks_queue: false,
         attributes: Labels::from([(ENDPOINT.to_owned(), endpoint.to_owned())]),
     };
     let given = params.text_map("Attributes", "Attributes.entry", ("key", "value"))?;
@@ -49,14 +50,16 @@ pub(super) async fn subscribe(
             "Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics",
         ));
     }
-    if Queue::find(context, queue, Right::Configure)
-        .await?
-        .is_none()
-    {
+    let Some(found) = Queue::find(context, queue, Right::Configure).await? else {
         return Err(invalid(format_args!(
             "Endpoint Reason: the queue `{queue}` does not exist. Create it first"
         )));
-    }
+    };
+    // Another protocol may have created the queue again.
+    context
+        .broker
+        .restore_bindings(found.valid_name(context)?, context.deadline)
+        .await?;
 
     let bound = Bound::read(context, &wanted.topic, queue).await?;
     if let Some(there) = bound.subscription() {

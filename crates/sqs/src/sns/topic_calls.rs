@@ -115,10 +115,12 @@ pub(super) async fn delete(
         .is_some()
     {
         let exchange = topic::exchange(context, name)?;
+        let ended = bindings::known_subscriptions(context, name, None, usize::MAX);
         let deleting = context
             .broker
             .delete_exchange_with(exchange, true, true, context.deadline);
         unless_missing(deleting.await)?;
+        bindings::delete_placeholders(context, &ended).await?;
     }
     Ok(())
 }
