@@ -9,7 +9,6 @@ use ticketrail_core::{End, Position, join_group, limits};
 use super::capacity::Load;
 use super::lists::{not_found, places};
 use super::publish::sizes;
-use super::queues::check_name;
 use super::state::{Message, Model, Queue};
 use super::{Answer, normal::invalid};
 
@@ -121,7 +120,7 @@ impl Model {
                 return Err(not_found(namespace, name));
             }
             match new.insert(name.to_owned()) {
-                true => check_name("queue", name),
+                true => self.check_queue_name("queue", name),
                 false => Ok(()),
             }
         };
@@ -158,7 +157,7 @@ impl Model {
             Command::CreateGroup(c) => {
                 let name = join_group(&c.stream, &c.group);
                 if usable(&name)?.is_none() {
-                    check_name("group", &c.group)?;
+                    self.check_queue_name("group", &c.group)?;
                     new.insert(name);
                 }
             }

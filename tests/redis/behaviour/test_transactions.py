@@ -31,6 +31,10 @@ def test_a_command_that_fails_undoes_no_other(r):
     assert r.multi("RPUSH jobs a", "XADD jobs * n 1", "RPUSH jobs b") == [1, Error("WRONGTYPE"), 2]
 
 
+def test_a_key_may_begin_with_the_prefix_of_the_broker(r):
+    assert r.multi("RPUSH tr.jobs a", "XGROUP CREATE tr.orders tr.billing $ MKSTREAM") == [1, "OK"]
+
+
 def test_nothing_blocks_inside(r):
     assert r.multi("BLPOP jobs 0", "BRPOPLPUSH jobs held 0", "XREAD BLOCK 0 STREAMS orders $") == [None] * 3
 

@@ -12,7 +12,7 @@ use alloc::string::String;
 use self::rehearsal::Rehearsal;
 use super::expire::check_time;
 use super::push::{check_publish, not_found};
-use super::{Answer, check, check_cap, check_name};
+use super::{Answer, check, check_cap};
 use crate::command::{Command, ConsumerAction, Together};
 use crate::data::exchange::MessageHeaders;
 use crate::data::group_name::join_group;
@@ -145,7 +145,7 @@ impl State {
             Command::CreateGroup(create) => {
                 let name = join_group(&create.stream, &create.group);
                 if usable(&name)?.is_none() {
-                    check_name("group", &create.group)?;
+                    self.check_queue_name("group", &create.group)?;
                     creations.queues.insert(name);
                 }
             }
@@ -192,7 +192,7 @@ impl State {
         self.find_namespace(namespace)?;
         if !creations.queues.contains(name) {
             let labels = create.ok_or_else(|| not_found(namespace, name))?;
-            check_name("queue", name)?;
+            self.check_queue_name("queue", name)?;
             creations.queues.insert(name.into());
             creations.label_bytes += labels.weight();
         }
