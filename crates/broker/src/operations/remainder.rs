@@ -2,7 +2,7 @@
 
 use ticketrail_core::command::{DeleteQueue, PurgeQueue, TrimList};
 use ticketrail_core::limits::TRIMMED_PER_COMMAND_MAX;
-use ticketrail_core::{Command, Outcome, Removal, State};
+use ticketrail_core::{Command, Outcome, Rejection, Removal, State};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
@@ -10,6 +10,7 @@ use super::answers::Applied;
 use super::transcript::Step;
 use super::types::{Action, GroupAction};
 use crate::broker::authorized::AuthorizedBroker;
+use crate::log::route::Urgency;
 
 /// The elements that one step of a trim removes. It leaves room for those that are pushed meanwhile.
 const TRIM_STEP: u64 = TRIMMED_PER_COMMAND_MAX / 2;
@@ -81,12 +82,14 @@ impl AuthorizedBroker {
             let length = |state: &State| Some(state.queue(&rest.namespace, &rest.queue)?.ready);
             let length = self.replica().with_state(length).unwrap_or(0);
             let (step, after) = split_trim(rest.clone(), length);
-            match self.log().submit(&Command::TrimList(step), deadline).await {
-                Ok((_, outcome)) => messages += removed(&outcome),
-                Err(problem) if problem.reason() == Reason::QueueNotFound => return Ok(messages),
+            let step = Command::TrimList(step);
+            let applied = self.log().applied(None, &step, &[], Urgency::Now, deadline);
+            match applied.await.map_err(|_| in_part())?.1 {
+                Outcome::Rejected(Rejection::QueueNotFound { .. }) => return Ok(messages),
                 // The list has grown by more than a step allows for.
-                Err(problem) if problem.reason() == Reason::InvalidField => continue,
-                Err(_) => return Err(in_part()),
+                Outcome::Rejected(Rejection::InvalidField { field: "start", .. }) => continue,
+                Outcome::Rejected(_) => return Err(in_part()),
+                outcome => messages += removed(&outcome),
             }
             match after {
                 Some(after) => rest = after,

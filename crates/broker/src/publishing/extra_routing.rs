@@ -140,10 +140,7 @@ pub(crate) async fn create_delay_queues(
             queue,
             settings,
         });
-        if let (_, ticketrail_core::Outcome::Rejected(why)) = log.submit(&command, deadline).await?
-        {
-            return Err(Problem::from(&why));
-        }
+        log.submit(&command, deadline).await?;
     }
     Ok(())
 }
