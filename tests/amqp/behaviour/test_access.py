@@ -62,6 +62,16 @@ def test_a_token_does_not_publish_in_the_name_that_came_with_it(closed):
         channel.basic_publish("", "forger", b"", pika.BasicProperties(user_id="ops"))
 
 
+def test_a_relay_that_may_impersonate_keeps_the_user_id(closed):
+    token = closed.user("shovel")
+    closed.cli("user", "allow", "shovel", "impersonate")
+    channel = closed.connect("shovel", token).channel()
+    channel.queue_declare("shovel")
+    channel.confirm_delivery()
+    channel.basic_publish("", "shovel", b"", pika.BasicProperties(user_id="ops"))
+    assert get(channel, "shovel")[1].user_id == "ops"
+
+
 def test_a_certificate_logs_in_on_both_ports(closed):
     closed.cli("certificate", "client", "shipping")
     with login_refused("belongs to no user"):
