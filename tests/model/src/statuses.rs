@@ -228,7 +228,11 @@ impl Model {
             Phase::Delayed { due } => Stage::Delayed(due),
             Phase::Scheduled { at } => {
                 let left_ms = at.0.saturating_sub(self.wall_now.0);
-                Stage::Delayed(self.lease_now.plus_ms(left_ms))
+                let due = self.lease_now.plus_ms(left_ms);
+                match message.failures {
+                    Some(_) => Stage::Retrying(due),
+                    None => Stage::Delayed(due),
+                }
             }
             Phase::Leased { deadline, holder } => {
                 let lease = (message.offset, message.fence.unwrap_or_default());
