@@ -164,6 +164,16 @@ def test_a_consumer_may_reply_but_not_publish(closed):
         server.basic_publish("", "server", b"")
 
 
+def test_a_refused_publish_creates_no_delay_queue(closed):
+    admin = closed.connect("ops", closed.env["TICKETRAIL_TOKEN"]).channel()
+    admin.exchange_declare("reader.later", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
+    channel = closed.connect("reader", closed.user("reader", rights="consume")).channel()
+    channel.confirm_delivery()
+    with refused(403, "publish"):
+        channel.basic_publish("reader.later", "", b"", pika.BasicProperties(headers={"x-delay": 60_000}))
+    assert "amq.delayed" not in closed.cli("queue", "list")
+
+
 def test_the_counts_of_a_shared_server_named_queue_need_watch(closed):
     admin = closed.connect("ops", closed.env["TICKETRAIL_TOKEN"]).channel()
     queue = admin.queue_declare("").method.queue

@@ -7,7 +7,7 @@ use bytes::Buf as _;
 use ticketrail_core::command::{CreateQueue, ExtraRouting, delay_queue_of};
 use ticketrail_core::limits::{DELAY_MS_MAX, EXTRA_ROUTES_MAX};
 use ticketrail_core::version::RUN_OPTIONS;
-use ticketrail_core::{Command, DeadLetter, Labels, QueueSettings, State};
+use ticketrail_core::{Command, DeadLetter, Labels, QueueSettings, Right, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::settings::duration;
 use ticketrail_proto::stored::header_value_bytes;
@@ -62,6 +62,9 @@ impl AuthorizedBroker {
         let mut delayed_by = self.log().replica.with_state(look);
         let mut delay_ms = 0;
         if !delayed_by.is_empty() {
+            // A publish that will be refused must create no delay queue.
+            self.require(Right::Publish, namespace, &item.exchange)
+                .await?;
             delay_ms = take_delay(message)?;
             let properties = message.properties.get_or_insert_default();
             // The queues that know a deduplication id are found only at a publish. So such a message is routed now, and waits in them.
