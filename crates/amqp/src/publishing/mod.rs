@@ -374,6 +374,12 @@ impl Open<'_> {
         let (namespace, broker) = (shared.topology.namespace(), &self.checker.broker);
         self.may_come_back = rules.stops_at_quota && broker.byte_quota(namespace).is_some();
         let has_options = broker.is_upgraded_to(RUN_OPTIONS);
+        // Older nodes would store a small message behind one that the quota refuses.
+        let count = if self.may_come_back && !has_options {
+            1
+        } else {
+            count
+        };
         let limits_bodies = broker.limits_bodies(namespace);
         let (mut items, mut options) = (Vec::with_capacity(count), Vec::with_capacity(count));
         for mut message in self.waiting.drain(..count) {
