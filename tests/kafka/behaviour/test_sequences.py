@@ -87,3 +87,20 @@ def test_batches_behind_one_that_exceeds_the_quota_are_told_whether_they_are_sto
     full = (Error.NOT_ENOUGH_REPLICAS, -1)
     assert [(part.error_code, part.base_offset) for part in raw.produced()] == [full, (0, 0), full]
     assert [connect(*cluster.nodes).bounds(topic, partition) for partition in range(3)] == [(0, 1), (0, 1), (0, 0)]
+
+
+def test_a_forgotten_producer_keeps_its_order_at_a_full_quota(new_cluster, connect):
+    cluster = new_cluster()
+    raw = connect(*cluster.nodes)
+    producer = raw.new_producer()
+    ok(raw.delete(raw.create("events")))
+    topic = raw.create("events")
+    large, small = batch([bytes(60_000)], producer=producer, sequence=7), batch([b"a"], producer=producer, sequence=8)
+    cluster.cli("namespace", "quota", "default", "--max-bytes=100KiB")
+    ok(raw.produce(topic, batch([bytes(60_000)])))
+    for one in (large, small):
+        raw.send_produce(topic, {0: one})
+    assert [raw.produced()[0].error_code for _ in range(2)] == [Error.NOT_ENOUGH_REPLICAS] * 2
+    cluster.cli("namespace", "quota", "default", "--max-bytes=none")
+    raw = connect(*cluster.nodes)
+    assert [ok(raw.produce(topic, one)).base_offset for one in (large, small)] == [1, 2]

@@ -84,8 +84,14 @@ impl Model {
                 duplicate: true,
             });
         }
-        if let Some(mut room) = self.room(&c.namespace, None) {
-            room.take((c.bytes.into(), 0), (true, true))?;
+        if let Some(mut room) = self.room(&c.namespace, None)
+            && let Err(refusal) = room.take((c.bytes.into(), 0), (true, true))
+        {
+            let unknown = sequence.filter(|(key, _)| !self.sequences.contains_key(key));
+            if let Some((key, sequence)) = unknown.filter(|_| self.version >= 5) {
+                self.remember_batch(key, sequence, 0, 0);
+            }
+            return Err(refusal);
         }
         let stream = self.stream_mut(id);
         let offset = stream.partition(c.partition).end;

@@ -47,7 +47,12 @@ impl State {
                 duplicate: true,
             });
         }
-        self.check_byte_quota(&command.namespace, bytes)?;
+        if let Err(refusal) = self.check_byte_quota(&command.namespace, bytes) {
+            if let Some((key, claim)) = claim {
+                self.sequences.expect(key, &claim, &self.context);
+            }
+            return Err(refusal);
+        }
         let run = Run {
             count,
             first_message_id: self.take_ids(count),

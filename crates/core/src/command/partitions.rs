@@ -42,7 +42,8 @@ pub struct Produce {
 /// The place of a batch among those that its producer sends to the partition.
 ///
 /// * If the partition does not remember the producer, only sequence 0 is accepted, else `UnknownProducer`. From state version 5 on, any is
-///   accepted from a producer that it may have forgotten.
+///   accepted from a producer that it may have forgotten. If the quota refuses the batch, the partition remembers an empty one at its
+///   sequence, with offset 0, so that no later batch overtakes it.
 /// * An older epoch is `ProducerFenced`. A newer one must begin at sequence 0, else `OutOfSequence`.
 /// * A batch with the sequence and the count of one of the epoch's last [`crate::limits::SEQUENCE_BATCHES`] is a `duplicate`. It gets that
 ///   batch's offset, and changes nothing.

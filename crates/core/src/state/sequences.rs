@@ -101,6 +101,23 @@ impl Sequences {
         (row.epoch, row.used_at) = (epoch, used_at);
     }
 
+    /// Notes the sequence of a refused batch of an unknown producer. Its next batch could otherwise pass for the first one.
+    pub(crate) fn expect(
+        &mut self,
+        key: SequenceKey,
+        claim: &BatchSequence,
+        context: &ApplyContext,
+    ) {
+        if context.has(FORGOTTEN_PRODUCERS) && self.rows.get(&key).is_none() {
+            let empty = SequencedBatch {
+                first_sequence: claim.first_sequence,
+                count: 0,
+                offset: 0,
+            };
+            self.remember(key, claim.epoch, empty, context);
+        }
+    }
+
     pub(crate) fn forget_due(&mut self, context: &ApplyContext) {
         let now = context.wall_now;
         for _ in 0..EXPIRIES_PER_ENTRY_MAX {
