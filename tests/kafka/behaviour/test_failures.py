@@ -201,10 +201,14 @@ def test_a_node_that_was_held_back_denies_nothing_that_is_confirmed(cluster, con
     wait_for(node.serves)
 
 
-def test_a_commit_without_a_member_that_was_held_up_moves_nothing_back(cluster, connect, node, raw, topic, group):
+@pytest.mark.parametrize("offset", [5, -2])
+def test_a_commit_without_a_member_that_was_held_up_moves_nothing_back(
+    cluster, connect, node, raw, topic, group, offset
+):
     held, other = connect(node), connect(cluster.leader())
     with frozen(node):
-        held.send("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": [{"committed_offset": 5}]}])
+        partitions = [{"committed_offset": offset}]
+        held.send("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": partitions}])
         ok(other.commit(group, topic, 9))
     with contextlib.suppress(ConnectionError):
         assert held.receive().topics[0].partitions[0].error_code == Error.NOT_COORDINATOR

@@ -62,7 +62,8 @@ impl Model {
             there.need_positions(true)?;
             let is_overtaken = |new: &NewPosition| {
                 there.positions.get(&new.partition).is_some_and(|old| {
-                    new.offset < old.offset
+                    let is_negative = self.version >= 5 && new.offset >= 1 << 63;
+                    (new.offset < old.offset || is_negative && new.offset != old.offset)
                         && (is_old || c.member.is_none() && old.committed_at > c.connected_at)
                 })
             };

@@ -94,9 +94,12 @@ impl State {
 
     /// Whether a commit might undo one that was sent later.
     fn is_overtaken(&self, id: QueueId, commit: &CommitPositions) -> bool {
+        // Kafka's clients reset a position by committing a negative offset.
+        let is_reset = |offset: u64| offset.cast_signed() < 0 && self.has(ORDERED_COMMITS);
         let mut undone = commit.positions.iter().filter_map(|new| {
-            self.position(id, new.partition)
-                .filter(|old| new.offset < old.offset)
+            self.position(id, new.partition).filter(|old| {
+                new.offset < old.offset || is_reset(new.offset) && new.offset != old.offset
+            })
         });
         let all = &self.context.memberships;
         match &commit.member {

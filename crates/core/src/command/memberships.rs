@@ -125,7 +125,8 @@ pub struct DeleteMembership {
 /// * The member is looked up, and gets `Rebalancing` while the group is `Syncing`. Without a member, the group must have none, else `Unknown`.
 /// * The stream and the partitions, as for [`super::Produce`].
 /// * `OldConnection` if the member has a newer connection, and any offset is below the stored position. Without a member: if any offset is
-///   below a stored position whose [`crate::PositionRow::committed_at`] exceeds `connected_at`.
+///   below a stored position whose [`crate::PositionRow::committed_at`] exceeds `connected_at`. From version 5 on, an offset from 2^63 on
+///   also counts as below any other.
 /// * `TooMany` for `bytes of positions`, if they would grow beyond the limit.
 /// * `WrongGroupType` if the stream's group of this name leases. If there is none, the checks of [`super::CreateGroup`].
 ///
