@@ -39,6 +39,14 @@ def test_a_longer_retention_saves_the_backlog(queue, client):
     assert bodies(queue.receive()) == ["saved"]
 
 
+def test_a_first_retention_saves_the_backlog_even_if_the_setting_was_raised_before(queue, client, lifetimes):
+    client.update_queue("jobs", message_ttl=600)
+    queue.send()
+    client.update_queue("jobs", message_ttl=DAY)
+    queue.set(MessageRetentionPeriod=DAY)
+    assert lifetimes(queue) == [DAY]
+
+
 def test_each_change_reaches_messages_in_all_states(queue, lifetimes):
     queue.send_all("in flight", "visible")
     queue.send("delayed", DelaySeconds=900)

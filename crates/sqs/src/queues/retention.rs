@@ -39,11 +39,13 @@ impl Retiming {
         {
             return None;
         }
+        // The command line or an earlier try has changed the setting, and nothing says which period the messages had.
+        let is_unknown = label.is_none() && setting == Some(new);
         let raised_from_ms = label.into_iter().chain(setting).min();
         let raised_from_ms = raised_from_ms.filter(|shortest| *shortest < new);
         Some(Self {
             label: changes.set_labels.remove_entry(&key).into_iter().collect(),
-            raised_from_ms,
+            raised_from_ms: raised_from_ms.or(is_unknown.then_some(0)),
             is_lowered: raised_from_ms.is_none() || label.max(setting) > Some(new),
         })
     }
