@@ -322,6 +322,9 @@ impl Model {
         self.reached("redriven");
         let mut message = self.take_letter(at.queue, at.offset);
         message.history.redriven_by = Some(id).filter(|_| !message.history.deaths.is_empty());
+        if message.history.deaths.is_empty() {
+            message.published_at = self.wall_now;
+        }
         message.history.round.clear();
         message.restore_route();
         message.set_failures_aside();

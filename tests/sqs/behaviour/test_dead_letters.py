@@ -286,6 +286,14 @@ def test_a_task_with_a_destination_also_moves_what_was_sent_to_the_dead_letter_q
     assert (bodies(jobs.receive()), dead.counts()) == (["a", "b", "c"], (0, 0, 0))
 
 
+def test_a_moved_message_that_was_no_dead_letter_starts_its_retention_anew(sqs, jobs, dead):
+    dead.send("a")
+    sent = int(dead.one(AttributeNames=["All"], VisibilityTimeout=0)["Attributes"]["SentTimestamp"])
+    sqs.start_message_move_task(SourceArn=dead.arn, DestinationArn=jobs.arn)
+    task_that_is("COMPLETED", dead)
+    assert int(jobs.one(AttributeNames=["All"])["Attributes"]["SentTimestamp"]) > sent
+
+
 def test_a_task_that_leaves_a_message_fails_and_says_why(sqs, create, jobs, dead):
     gone = create("gone", RedrivePolicy=redrive(dead))
     bury(gone, "its source is deleted")

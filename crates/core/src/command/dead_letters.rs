@@ -84,7 +84,8 @@ pub struct StartJob {
 /// * Redriven letters keep their history, and otherwise count as new. They go to the end of the job's target, or else of the queue that last
 ///   dead-lettered them. A parked letter without a target becomes ready at its old position. If its queue evicts the oldest messages when
 ///   full, the letter waits for capacity, since it would be evicted first. It also waits under `rabbitmq_rules`.
-/// * From version 5 on, a redrive with a target also moves a ready message of a work queue that has no history. It gets none.
+/// * From version 5 on, a redrive with a target also moves a ready message of a work queue that has no history. It gets none,
+///   and counts as published now.
 /// * A delete job removes the letters.
 /// * An undo takes back the letters that the redrive moved, unless they were delivered since. They go to the end of the job's queue, or are
 ///   parked as before. They regain their [`crate::Failures`], which a redrive clears.

@@ -302,11 +302,18 @@ impl State {
         };
         *out = out.saturating_add(1);
         context.messages.live.note_move(message.body);
+        // Without a history, only this time tells a later change of the retention when the message came.
+        let is_new =
+            matches!(by, Move::Redrive(job) if job != JobId::NONE) && history.deaths.is_empty();
         let run = Run {
             count: 1,
             first_message_id: message.id,
             body: message.body,
-            published_at: message.published_at,
+            published_at: if is_new {
+                context.wall_now
+            } else {
+                message.published_at
+            },
             bytes: message.bytes,
             shared: message.shared || targets.len() > 1,
         };
