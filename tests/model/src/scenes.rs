@@ -17,8 +17,8 @@ mod streams;
 mod times;
 
 use ticketrail_core::command::{
-    AttachConsumer, Command, CreateNamespace, DetachConsumer, Settle, SettleKind, SettleRange,
-    Transact, UpdateQueue,
+    AttachConsumer, Command, CreateNamespace, DetachConsumer, Publish, Settle, SettleKind,
+    SettleRange, Transact, UpdateQueue,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{Fence, KeyHash, Offset, QueueChanges, QueueSettings, SessionId, limits};
@@ -37,6 +37,7 @@ pub type Scene = fn() -> Played;
 /// All scenes, by name.
 pub const SCENES: &[(&str, Scene)] = &[
     ("recalled in a transaction", recalled_in_a_transaction),
+    ("a transaction in a full queue", transaction_in_a_full_queue),
     (
         "leases that wait for a reserved one",
         reservations::two_wait_for_one,
@@ -393,6 +394,55 @@ fn exact_ends() -> Played {
     stage.end()
 }
 
+/// A transaction's message takes the place of the one that it acknowledges.
+fn transaction_in_a_full_queue() -> Played {
+    let mut stage = Stage::new()?;
+    let settings = QueueSettings {
+        max_messages: Some(1),
+        ..QueueSettings::default()
+    };
+    let queue = stage.queue("jobs", settings)?;
+    let job = publish("jobs", 1, None);
+    stage.play(vec![
+        job.clone(),
+        Command::AttachConsumer(attach("jobs", 1, 1, 1)),
+    ])?;
+    let ack = SettleRange {
+        queue,
+        first_offset: Offset(0),
+        count: 1,
+        first_fence: Fence(1),
+        kind: SettleKind::Ack,
+        reason: None,
+    };
+    transact(
+        &mut stage,
+        vec![ack],
+        job.publish().expect("it is one").clone(),
+    )?;
+    stage.end()
+}
+
+fn transact(
+    stage: &mut Stage,
+    ranges: Vec<SettleRange>,
+    publish: Publish,
+) -> Result<(), Difference> {
+    let outcome = stage.one(Command::Transact(Transact {
+        namespace: limits::DEFAULT_NAMESPACE.to_owned(),
+        request: None,
+        settle: Settle {
+            session: None,
+            owner: None,
+            ranges,
+            reasons: Vec::new(),
+        },
+        publish,
+    }))?;
+    assert!(matches!(outcome, Outcome::Transacted { .. }), "{outcome:?}");
+    Ok(())
+}
+
 /// A transaction gives back the head of a key, and then the follower that this has recalled.
 fn recalled_in_a_transaction() -> Played {
     let mut stage = Stage::new()?;
@@ -418,17 +468,6 @@ fn recalled_in_a_transaction() -> Played {
         kind: SettleKind::Release { delay_ms: 0 },
         reason: None,
     };
-    let outcome = stage.one(Command::Transact(Transact {
-        namespace: limits::DEFAULT_NAMESPACE.to_owned(),
-        request: None,
-        settle: Settle {
-            session: None,
-            owner: None,
-            ranges: vec![release(0), release(1)],
-            reasons: Vec::new(),
-        },
-        publish: keyed,
-    }))?;
-    assert!(matches!(outcome, Outcome::Transacted { .. }), "{outcome:?}");
+    transact(&mut stage, vec![release(0), release(1)], keyed)?;
     stage.end()
 }
