@@ -134,7 +134,8 @@ def test_subscribing_beside_unsubscribing_leaves_all_bindings_or_none(topic, que
 
 
 @pytest.mark.slow
-def test_a_subscription_outlives_its_queue_and_serves_the_next_one_of_that_name(sqs, sns, topic, queue, cli):
+@pytest.mark.parametrize("creator", ["SQS", "command line"])
+def test_a_subscription_outlives_its_queue_and_serves_the_next_one_of_that_name(sqs, sns, topic, queue, cli, creator):
     def publish(*kinds):
         for kind in kinds:
             topic.publish(kind, MessageAttributes={"kind": attribute(kind)})
@@ -146,9 +147,9 @@ def test_a_subscription_outlives_its_queue_and_serves_the_next_one_of_that_name(
     assert [one["SubscriptionArn"] for one in listed] == [subscription.arn]
     subscription.set(FilterPolicy={"kind": ["sent", "lost"]})
 
-    again = Queue.create(sqs)
+    Queue.create(sqs) if creator == "SQS" else cli("queue", "create", "jobs")
     publish("paid", "sent", "lost")
-    assert bodies(again.receive()) == ["sent", "lost"]
+    assert bodies(queue.receive()) == ["sent", "lost"]
     assert "amq.deleted" not in cli("exchange", "list").stdout
 
 

@@ -57,17 +57,17 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Returns the bindings of its placeholder to a queue that the caller has just found or created, and deletes the placeholder.
+    /// Returns the bindings of its placeholder to a queue that the caller has just found or created, and deletes the placeholder. That
+    /// needs no permission.
     ///
     /// # Errors
-    /// The caller may not watch the queue; the namespace has no room for the copies; no leader in time.
+    /// The namespace has no room for the copies; no leader in time.
     pub async fn restore_bindings(
         &self,
         queue: Name<'_>,
         deadline: Instant,
     ) -> Result<(), Problem> {
         let (namespace, queue) = queue.parts();
-        self.require(Right::Watch, namespace, queue).await?;
         // A queue that is older than its placeholder is being deleted.
         let is_due = |state: &State| {
             let since = state.exchange(namespace, &placeholder(queue))?.created_at;

@@ -195,7 +195,9 @@ impl AuthorizedBroker {
     ) -> Result<bool, Problem> {
         let command = declare(queue_creation(queue, settings), labels);
         let declared = self.perform(queue.parts().0, &command, deadline, created);
-        Ok(declared.await?.value)
+        let is_new = declared.await?.value;
+        self.restore_bindings(queue, deadline).await?;
+        Ok(is_new)
     }
 
     /// Creates an exchange unless one has its name, and returns whether it is new. An exchange that `is_built_in` always exists in the
@@ -290,7 +292,7 @@ pub(super) fn declare(creation: Creation, labels: Labels) -> Command {
     Command::Declare(Declare { creation, labels })
 }
 
-fn queue_creation(queue: Name<'_>, settings: QueueSettings) -> Creation {
+pub(super) fn queue_creation(queue: Name<'_>, settings: QueueSettings) -> Creation {
     let (namespace, queue) = queue.parts();
     Creation::Queue(CreateQueue {
         namespace: namespace.to_owned(),

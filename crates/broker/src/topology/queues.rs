@@ -1,8 +1,6 @@
 //! The calls that create, update, purge and delete queues.
 
-use ticketrail_core::command::{
-    CreateQueue, Creation, DeleteQueue, PurgeQueue, PurgeRest, UpdateQueue,
-};
+use ticketrail_core::command::{DeleteQueue, PurgeQueue, PurgeRest, UpdateQueue};
 use ticketrail_core::limits::PURGE_SPANS_MAX;
 use ticketrail_core::{
     Act, Command, Labels, Outcome, QueueChanges, QueueId, QueueSettings, Rejection, Right,
@@ -11,6 +9,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::SettingChange;
 use tokio::time::Instant;
 
+use super::protocols::queue_creation;
 use super::setting_changes;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::required_rights::RequiredRights;
@@ -51,15 +50,10 @@ impl AuthorizedBroker {
         Valid(labels): Valid<Labels>,
         deadline: Instant,
     ) -> Result<Committed<QueueInfo>, Problem> {
-        let (namespace, queue) = queue.parts();
-        let creation = Creation::Queue(CreateQueue {
-            namespace: namespace.to_owned(),
-            queue: queue.to_owned(),
-            settings,
-        });
-        let declared = self.declared(creation, labels, deadline);
+        let declared = self.declared(queue_creation(queue, settings), labels, deadline);
         let Committed { position, value } = declared.await?;
         let value = queue_info(&value).ok_or_else(|| unexpected(&value))?;
+        self.restore_bindings(queue, deadline).await?;
         Ok(Committed { position, value })
     }
 

@@ -80,6 +80,7 @@ pub(crate) async fn create(
             break;
         }
     }
+    // An earlier try may have failed between the queue and its subscriptions.
     let valid = Name::new(context.namespace, name, "QueueName")?;
     context
         .broker

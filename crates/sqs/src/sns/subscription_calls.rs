@@ -55,7 +55,7 @@ pub(super) async fn subscribe(
             "Endpoint Reason: the queue `{queue}` does not exist. Create it first"
         )));
     };
-    // Another protocol may have created the queue again.
+    // A topology file or a push may have created the queue again.
     context
         .broker
         .restore_bindings(found.valid_name(context)?, context.deadline)
