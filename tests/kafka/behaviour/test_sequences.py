@@ -87,6 +87,7 @@ def test_batches_behind_one_that_exceeds_the_quota_are_told_whether_they_are_sto
     full = (Error.NOT_ENOUGH_REPLICAS, -1)
     assert [(part.error_code, part.base_offset) for part in raw.produced()] == [full, (0, 0), full]
     assert [connect(*cluster.nodes).bounds(topic, partition) for partition in range(3)] == [(0, 1), (0, 1), (0, 0)]
+    assert "has reached its quota of 102400 bytes" in raw.node.log()
 
 
 def test_a_forgotten_producer_keeps_its_order_at_a_full_quota(new_cluster, connect):

@@ -98,6 +98,10 @@ impl Producing {
                 Some(Ok(offset)) => answer.base_offset = offset as i64,
                 Some(Err(problem)) => {
                     let mut error = Error::of(&problem, Subject::Writing);
+                    // Kafka has no code for a full quota, so its clients report a timeout or a record that is too large.
+                    if matches!(problem.reason(), Reason::QueueFull | Reason::QueueTooSmall) {
+                        NOTICES.once(problem.message());
+                    }
                     if is_repeated(error.code) {
                         self.stopped = Some(error.clone());
                         // After a full quota, the later batches are in the log. A client that did not learn their outcomes would
