@@ -116,7 +116,7 @@ class Round:
                 self.end_replayed_entries(*words[1:3])
 
     def end_replayed_entries(self, stream, group):
-        """An entry behind the new position stays pending in Redis until it is read again, and not here. With `--redis`, both sides are Redis."""
+        """Only in Redis does a replayed entry stay pending until it is read. With `--redis`, both sides are Redis."""
         groups = map(as_map, self.redis("XINFO", "GROUPS", stream))
         (position,) = (row["last-delivered-id"] for row in groups if row["name"] == group)
         for entry, *_ in self.redis("XPENDING", stream, group, f"({position}", "+", 999):
