@@ -10,7 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from aiormq_race import keep_reason_of_close
+from aiormq_race import hold_back_close_ok
 from inside_suite import PORT
 from loopback import HOST, redirect_connections
 from yarl import URL
@@ -27,7 +27,7 @@ def pytest_configure(config: pytest.Config) -> None:
     closed.bind((HOST, 0))
     ports = dict.fromkeys(BROKER_PORTS, PORT) | dict.fromkeys(CLOSED_PORTS, closed.getsockname()[1])
     redirect_connections(lambda port: ports.get(port, port))
-    keep_reason_of_close(pytest.MonkeyPatch())
+    hold_back_close_ok(pytest.MonkeyPatch())
 
 
 def pytest_plugin_registered(plugin: Any) -> None:

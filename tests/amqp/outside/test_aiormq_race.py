@@ -1,31 +1,39 @@
 """Shows that the race of `aiormq_race.py` is the client's: only the time of `close-ok` decides it, not the broker."""
 
 import asyncio
+import gc
 import select
+import weakref
 
+import aio_pika
 import aiormq
 import pytest
-from aiormq_race import keep_reason_of_close
+from aiormq_race import LOOP_TURNS, hold_back_close_ok
 from support import PATIENCE_S
 
 REASON = RuntimeError("the caller's reason")
-# aiormq needs fewer to start waiting for the answer.
-LOOP_TURNS = 20
 
 
 @pytest.fixture(params=["node", pytest.param("rabbitmq", marks=pytest.mark.slow)])
-def close(request, monkeypatch):
+def url(request):
+    return request.getfixturevalue(request.param).url()
+
+
+def write_and_stand_still(writer, data):
+    """Until the answer is there, as if a busy machine had taken the client's processor."""
+    writer.transport.write(data)
+    assert select.select([writer.get_extra_info("socket")], [], [], PATIENCE_S)[0]
+
+
+@pytest.fixture
+def close(url, monkeypatch):
     """Closes a new connection with REASON, and returns the reason that aiormq then reports."""
-    url = request.getfixturevalue(request.param).url()
-    real_write = asyncio.StreamWriter.write
 
     async def close(answer_is_late):
         sent = asyncio.Future()
 
         def write(writer, data):
-            real_write(writer, data)
-            # The client stands still until the answer is there, as if a busy machine had taken its processor.
-            assert select.select([writer.get_extra_info("socket")], [], [], PATIENCE_S)[0]
+            write_and_stand_still(writer, data)
             if answer_is_late:
                 writer.transport.pause_reading()
             sent.set_result(writer.transport)
@@ -53,5 +61,20 @@ def test_an_early_answer_loses_the_reason(close):
 
 
 def test_an_early_answer_keeps_the_reason_with_our_patch(close, monkeypatch):
-    keep_reason_of_close(monkeypatch)
+    hold_back_close_ok(monkeypatch)
     assert close(answer_is_late=False) is REASON
+
+
+@pytest.mark.parametrize("is_patched", [False, True])
+@pytest.mark.parametrize("connect", [aio_pika.connect, aio_pika.connect_robust])
+def test_an_early_answer_leaves_a_channel_in_memory_without_our_patch(url, connect, is_patched, monkeypatch):
+    async def is_freed():
+        async with await connect(url) as connection:
+            channel = weakref.ref(await connection.channel())
+            monkeypatch.setattr(asyncio.StreamWriter, "write", write_and_stand_still)
+        gc.collect()
+        return channel() is None
+
+    if is_patched:
+        hold_back_close_ok(monkeypatch)
+    assert asyncio.run(is_freed()) == is_patched
