@@ -18,7 +18,9 @@ class Group:
         self.consumers, self.values, self.revoked = [], [], []
 
     def add(self, settings):
-        consumer = rdkafka.consumer(self.cluster, self.name, {"heartbeat.interval.ms": 200, **settings}).thing
+        # After an automatic commit, librdkafka would refuse ours for having nothing new.
+        settings = {"heartbeat.interval.ms": 200, "enable.auto.commit": False, **settings}
+        consumer = rdkafka.consumer(self.cluster, self.name, settings).thing
         consumer.subscribe([self.topic], on_revoke=lambda _, partitions: self.revoked.extend(partitions))
         self.consumers.append(consumer)
         self.poll_until(self.is_balanced)
