@@ -100,12 +100,17 @@ class Referee:
         keeps_keys = any(KEY not in one and one.get(EXCHANGE, "").endswith("direct") for one in queues.values())
         if headers.get("BCC") and keeps_keys:
             return False
-        # Urgent messages always come first in a quorum queue here. RabbitMQ lets another one pass after two of them,
-        # prefers returned ones, and drops the urgent ones first.
+        # Urgent messages always come first in a quorum queue here. RabbitMQ gives every third delivery to the oldest
+        # message, whatever the two before it were. It also prefers returned ones, and drops the urgent ones first.
         quorum_queues = list(filter(is_quorum, queues.values()))
         if quorum_queues and (priority or 0) >= URGENT_PRIORITY:
             has_cycle = any(one.get(KEY) in JOBS for one in queues.values())
             if self.urgent + len(bodies) > 2 or has_cycle or self.returned or any(map(drops_head, quorum_queues)):
+                return False
+            # So they must be the first two deliveries of their queue, which is not sure in a dead-letter queue.
+            used = {stay.queue for stay in self.ranks}
+            used |= {f"{name}.dead" for name, arguments in queues.items() if EXCHANGE in arguments}
+            if any(is_quorum(queues.get(name, {})) for name in used):
                 return False
             self.urgent += len(bodies)
         return True

@@ -9,7 +9,7 @@ import pika.frame
 from pika.spec import Basic, BasicProperties, Channel, Confirm, Connection, Exchange, Queue, Tx
 from random_steps import CLIENTS, EXCHANGES, FULL, QUEUES, Step
 from raw_client import RawClient, body, method
-from support import Server
+from support import RabbitMQ, Server
 
 # A quorum queue. Its confirm comes after the writes that all queues began earlier.
 BARRIER = "barrier"
@@ -28,6 +28,8 @@ class Client(RawClient):
     def __init__(self, server: Server, vhost: str, mode: str) -> None:
         super().__init__(server)
         self.mode = mode
+        # When it refuses a commit, RabbitMQ may deliver a message of that commit after its `channel.close`.
+        self.late_frames = (Basic.Deliver, pika.frame.Header, pika.frame.Body) if isinstance(server, RabbitMQ) else ()
         self.answers: list[str] = []
         self.messages: list[Message] = []
         self.open(vhost)
@@ -63,7 +65,10 @@ class Client(RawClient):
         return is_there
 
     def reopen(self) -> None:
-        self.call(Channel.Open(), Channel.OpenOk)
+        self.send(method(Channel.Open()))
+        while isinstance(answer := self.read(), self.late_frames):
+            pass
+        assert isinstance(answer, Channel.OpenOk), answer
         self.begin()
 
     def ask(self, request: Any) -> Any:
