@@ -166,11 +166,11 @@ def test_a_consumer_may_reply_but_not_publish(closed):
 
 def test_a_refused_publish_creates_no_delay_queue(closed):
     admin = closed.connect("ops", closed.env["TICKETRAIL_TOKEN"]).channel()
-    admin.exchange_declare("reader.later", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
-    channel = closed.connect("reader", closed.user("reader", rights="consume")).channel()
+    admin.exchange_declare("hasty.later", "x-delayed-message", arguments={"x-delayed-type": "fanout"})
+    channel = closed.connect("hasty", closed.user("hasty", rights="consume")).channel()
     channel.confirm_delivery()
     with refused(403, "publish"):
-        channel.basic_publish("reader.later", "", b"", pika.BasicProperties(headers={"x-delay": 60_000}))
+        channel.basic_publish("hasty.later", "", b"", pika.BasicProperties(headers={"x-delay": 60_000}))
     assert "amq.delayed" not in closed.cli("queue", "list")
 
 
