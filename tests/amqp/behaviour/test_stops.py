@@ -143,7 +143,7 @@ def test_the_clients_of_a_follower_do_not_notice_the_death_of_the_leader(new_clu
         worker.queue_declare("mine", exclusive=True)
         tag = hold_one(worker, "mine")
         # The frames that reach a frozen leader are lost, and must not be overtaken by those that reach the next.
-        leader.process.send_signal(signal.SIGSTOP)
+        leader.freeze()
         elected = background.submit(wait_for, lambda: node.view().leader_node_id not in (0, leader.id))
         sent = []
         while not elected.done():
@@ -164,7 +164,7 @@ def test_a_node_that_was_taken_for_dead_disconnects_its_consumers(new_cluster):
     worker = node.connect().channel()
     worker.queue_declare("jobs")
     hold_one(worker, "jobs")
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     with leader.connect() as connection:
         assert get(connection.channel(), "jobs")[0].redelivered
     node.process.send_signal(signal.SIGCONT)

@@ -1,7 +1,9 @@
 """What all servers of the tests have in common."""
 
 import contextlib
+import os
 import re
+import signal
 import socket
 import subprocess
 from collections.abc import Mapping, Sequence
@@ -49,6 +51,11 @@ class Process:
     def kill(self) -> None:
         self.process.kill()
         self.process.wait()
+
+    def freeze(self) -> None:
+        """Returns when all its threads have stopped. On a busy machine, they go on for a while after the signal."""
+        self.process.send_signal(signal.SIGSTOP)
+        os.waitpid(self.process.pid, os.WUNTRACED)
 
     def close(self) -> None:
         """Kills it and frees its ports."""

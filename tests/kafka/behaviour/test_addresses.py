@@ -118,7 +118,7 @@ def test_only_nodes_that_serve_are_listed(new_cluster):
     lost.start()
     wait_until_listed(*cluster.nodes)
 
-    lost.process.send_signal(signal.SIGSTOP)
+    lost.freeze()
     wait_until_listed(first, second)
     lost.process.send_signal(signal.SIGCONT)
     wait_until_listed(*cluster.nodes)

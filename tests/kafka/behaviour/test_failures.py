@@ -1,7 +1,6 @@
 """What was confirmed outlives kills, restarts and restores. A node that lags or is alone says nothing false."""
 
 import contextlib
-import os
 import shutil
 import signal
 
@@ -30,9 +29,8 @@ PASSING = {
 def frozen(*nodes):
     with contextlib.ExitStack() as thaw:
         for node in nodes:
-            node.process.send_signal(signal.SIGSTOP)
+            node.freeze()
             thaw.callback(node.process.send_signal, signal.SIGCONT)
-            os.waitpid(node.process.pid, os.WUNTRACED)
         yield
 
 

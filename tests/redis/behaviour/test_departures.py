@@ -13,7 +13,7 @@ STALL_S = 0.5
 
 @contextlib.contextmanager
 def frozen(node):
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     try:
         yield
         # The length of the pause is what makes it a stall.

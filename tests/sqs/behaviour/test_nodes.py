@@ -67,7 +67,7 @@ def test_a_node_that_lags_refuses_no_send_that_a_change_has_allowed(cluster, nod
     fifo, at_leader = create("jobs.fifo", **lenient | strict), at(cluster.leader(), "jobs.fifo")
     # The connection exists before the node stands still.
     assert http.json("GetQueueUrl", {"QueueName": fifo.name}).status == 200
-    node.process.send_signal(signal.SIGSTOP)
+    node.freeze()
     try:
         at_leader.set(**lenient)
         http.begin_json("SendMessage", {"QueueUrl": fifo.url, "MessageBody": "a" * 2000, "MessageGroupId": "a"})
