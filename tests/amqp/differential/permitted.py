@@ -89,6 +89,8 @@ class Referee:
     def admits(self, step: Step) -> bool:
         if not self.keeps_transaction_alike(step) or self.overfills(step) or self.isolates(step):
             return False
+        if self.sorts_letters(step):
+            return False
         return self.notes_publish(**step.arguments) if step.verb == "publish" else self.notes_returns(step)
 
     def notes_publish(
@@ -136,6 +138,13 @@ class Referee:
         consumed = {client.consumed for client in clients if client.mode != step.client or step.verb not in CLOSES}
         queues = (self.side.queues[message["queue"]] for message in self.returns(step) if message["queue"] in consumed)
         return any(drops_head(arguments) and not is_quorum(arguments) for arguments in queues)
+
+    def sorts_letters(self, step: Step) -> bool:
+        """Letters that move together reach a waiting consumer by priority here. RabbitMQ hands on each as it comes."""
+        queues = self.side.queues
+        name = step.arguments["queue"] if step.verb == "consume" else ""
+        gets_letters = name.endswith(".dead") or any(one.get(KEY) == name for one in queues.values())
+        return gets_letters and "x-max-priority" in queues.get(name, {})
 
     def isolates(self, step: Step) -> bool:
         """A message that may have crashed its consumers is delivered alone here, and so after others."""

@@ -13,7 +13,7 @@ import pytest
 from permitted import Referee, comparable, ends_round, queues_differ
 from random_steps import CLIENTS, FULL, QUEUES, VERBS, Dice, Step
 from sides import Side
-from support import PATIENCE_S
+from support import PATIENCE_S, wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -83,7 +83,26 @@ class Brokers:
         self.seen = set()
 
     def play(self, steps, patience_s=PATIENCE_S):
-        """The first difference, if there is one."""
+        """The first difference, if there is one. Some steps crash a classic queue of RabbitMQ, which decides nothing."""
+        before = self.crashes()
+        try:
+            difference = self.first_difference(steps, patience_s)
+        except AssertionError as error:
+            # RabbitMQ tells its client before its log.
+            if "has crashed" in str(error):
+                wait_for(lambda: self.crashes() > before)
+            if self.crashes() == before:
+                raise
+        if self.crashes() == before:
+            return difference
+        print("a queue of RabbitMQ has crashed")
+        # The end of an empty round deletes what this one has left.
+        return self.first_difference([], patience_s)
+
+    def crashes(self):
+        return self.theirs[0].log().count("Reason for termination")
+
+    def first_difference(self, steps, patience_s):
         taken, story = [], []
         with Side(*self.ours) as ours, Side(*self.theirs) as theirs:
             referee = Referee(theirs)
@@ -145,6 +164,7 @@ def brokers(node, vhost, rabbitmq):
 def test_we_answer_as_rabbitmq_does(brokers, rounds):
     print(f"TICKETRAIL_TEST_SEED={SEED}")
     for number in range(rounds):
+        print(f"round {number}")
         if difference := brokers.play(draw_round(f"{SEED}/{number}")):
             story = brokers.shorten(difference).story
             pytest.fail("\n".join([f"TICKETRAIL_TEST_SEED={SEED}, round {number}", *story]), pytrace=False)
