@@ -124,6 +124,9 @@ class Referee:
             return "publish" not in client.uncommitted
         if step.client != "transacting" or step.verb not in ("publish", "settle"):
             return True
+        # A commit's messages reach a waiting consumer by priority here, and in RabbitMQ one by one.
+        if step.arguments.get("priority") and "publish" in client.uncommitted:
+            return False
         # Our commit is one step, so a message finds the room that an ack frees, and overtakes none that is requeued.
         # RabbitMQ takes the publishes first, and then the settles in an order of its own.
         kinds = client.uncommitted | {step.arguments.get("how", "publish")}

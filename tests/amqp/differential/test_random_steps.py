@@ -83,7 +83,7 @@ class Brokers:
         self.seen = set()
 
     def play(self, steps, patience_s=PATIENCE_S):
-        """The first difference, if there is one. Some steps crash a classic queue of RabbitMQ, which decides nothing."""
+        """The first difference, if there is one. A round that crashes a queue of RabbitMQ decides nothing."""
         before = self.crashes()
         try:
             difference = self.first_difference(steps, patience_s)
