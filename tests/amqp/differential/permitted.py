@@ -29,6 +29,9 @@ def queues_differ(steps: Sequence[Step]) -> bool:
         # RabbitMQ's quorum queue refuses only some time after it has passed its limit. We keep the limit.
         if overflow == "reject-publish" and is_quorum(arguments):
             return True
+        # Letters that overflow together move in the order of their publishes here, and in RabbitMQ by priority.
+        if "x-max-priority" in arguments and drops_head(arguments) and EXCHANGE in arguments:
+            return True
         # A letter of a delivery limit may go round a cycle of queues here, as a rejected one may. RabbitMQ drops it.
         if arguments.get("x-delivery-limit", -1) >= 0 and name.removesuffix(".dead") in dead_letter_keys:
             return True
@@ -89,7 +92,7 @@ class Referee:
     def admits(self, step: Step) -> bool:
         if not self.keeps_transaction_alike(step) or self.overfills(step) or self.isolates(step):
             return False
-        if self.sorts_letters(step):
+        if self.sorts_letters(step) or self.mistakes_deliveries(step) or self.limits_unacknowledged(step):
             return False
         return self.notes_publish(**step.arguments) if step.verb == "publish" else self.notes_returns(step)
 
@@ -148,6 +151,22 @@ class Referee:
         name = step.arguments["queue"] if step.verb == "consume" else ""
         gets_letters = name.endswith(".dead") or any(one.get(KEY) == name for one in queues.values())
         return gets_letters and "x-max-priority" in queues.get(name, {})
+
+    def mistakes_deliveries(self, step: Step) -> bool:
+        """RabbitMQ counts a delivery of a deleted queue, or of a cancelled consumer, for the next one of that name."""
+        if step.verb not in ("recreate", "consume"):
+            return False
+        clients = self.side.clients.values() if step.verb == "recreate" else [self.side.clients[step.client]]
+        held = (message for client in clients for message in (client.held | client.settled).values())
+        held = (message for message in held if step.verb == "recreate" or not message.get("by get"))
+        return any(message["queue"] == step.arguments["queue"] for message in held)
+
+    def limits_unacknowledged(self, step: Step) -> bool:
+        """A prefetch does not limit a consumer without acks. In RabbitMQ's quorum queue it does, so more overflows."""
+        if step.verb != "consume" or not (step.arguments["no_ack"] and step.arguments["prefetch"]):
+            return False
+        arguments = self.side.queues.get(step.arguments["queue"], {})
+        return is_quorum(arguments) and has_limit(arguments)
 
     def isolates(self, step: Step) -> bool:
         """A message that may have crashed its consumers is delivered alone here, and so after others."""
