@@ -1,5 +1,7 @@
 """An idempotent producer stores nothing twice, and nothing out of order."""
 
+import signal
+
 import pytest
 from batches import batch, numbers
 from raw import Error, ok
@@ -99,8 +101,11 @@ def test_a_forgotten_producer_keeps_its_order_at_a_full_quota(new_cluster, conne
     large, small = batch([bytes(60_000)], producer=producer, sequence=7), batch([b"a"], producer=producer, sequence=8)
     cluster.cli("namespace", "quota", "default", "--max-bytes=100KiB")
     ok(raw.produce(topic, batch([bytes(60_000)])))
+    # The refusal of the first ends the connection, so the node must find both at once.
+    raw.node.freeze()
     for one in (large, small):
         raw.send_produce(topic, {0: one})
+    raw.node.process.send_signal(signal.SIGCONT)
     assert [raw.produced()[0].error_code for _ in range(2)] == [Error.NOT_ENOUGH_REPLICAS] * 2
     cluster.cli("namespace", "quota", "default", "--max-bytes=none")
     raw = connect(*cluster.nodes)
