@@ -25,6 +25,16 @@ type ClusterServiceClient interface {
 	// Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
 	// connections.
 	ListClients(ctx context.Context, in *ListClientsRequest, opts ...grpc.CallOption) (*ListClientsResponse, error)
+	// Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+	// permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+	// is refused (INVALID_FIELD).
+	//
+	// An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+	// The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+	// period, and SQS leases and Redis pending entries stay.
+	//
+	// The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
+	CloseConnection(ctx context.Context, in *CloseConnectionRequest, opts ...grpc.CallOption) (*CloseConnectionResponse, error)
 	// Adds a running node with an empty disk as a learner, which replicates but does not vote. Refused if the node id was ever used
 	// (NODE_ID_USED), or if the node does not answer at its peer address (NODE_UNREACHABLE).
 	//
@@ -114,6 +124,15 @@ func (x *clusterServiceWatchClusterClient) Recv() (*WatchClusterResponse, error)
 func (c *clusterServiceClient) ListClients(ctx context.Context, in *ListClientsRequest, opts ...grpc.CallOption) (*ListClientsResponse, error) {
 	out := new(ListClientsResponse)
 	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/ListClients", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) CloseConnection(ctx context.Context, in *CloseConnectionRequest, opts ...grpc.CallOption) (*CloseConnectionResponse, error) {
+	out := new(CloseConnectionResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/CloseConnection", in, out, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -218,6 +237,16 @@ type ClusterServiceServer interface {
 	// Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
 	// connections.
 	ListClients(context.Context, *ListClientsRequest) (*ListClientsResponse, error)
+	// Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+	// permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+	// is refused (INVALID_FIELD).
+	//
+	// An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+	// The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+	// period, and SQS leases and Redis pending entries stay.
+	//
+	// The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
+	CloseConnection(context.Context, *CloseConnectionRequest) (*CloseConnectionResponse, error)
 	// Adds a running node with an empty disk as a learner, which replicates but does not vote. Refused if the node id was ever used
 	// (NODE_ID_USED), or if the node does not answer at its peer address (NODE_UNREACHABLE).
 	//
@@ -268,6 +297,9 @@ func (UnimplementedClusterServiceServer) WatchCluster(*WatchClusterRequest, Clus
 }
 func (UnimplementedClusterServiceServer) ListClients(context.Context, *ListClientsRequest) (*ListClientsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ListClients not implemented")
+}
+func (UnimplementedClusterServiceServer) CloseConnection(context.Context, *CloseConnectionRequest) (*CloseConnectionResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method CloseConnection not implemented")
 }
 func (UnimplementedClusterServiceServer) AddNode(context.Context, *AddNodeRequest) (*AddNodeResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method AddNode not implemented")
@@ -356,6 +388,24 @@ func _ClusterService_ListClients_Handler(srv interface{}, ctx context.Context, d
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ClusterServiceServer).ListClients(ctx, req.(*ListClientsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_CloseConnection_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(CloseConnectionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).CloseConnection(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/CloseConnection",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).CloseConnection(ctx, req.(*CloseConnectionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -500,6 +550,10 @@ var _ClusterService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ListClients",
 			Handler:    _ClusterService_ListClients_Handler,
+		},
+		{
+			MethodName: "CloseConnection",
+			Handler:    _ClusterService_CloseConnection_Handler,
 		},
 		{
 			MethodName: "AddNode",

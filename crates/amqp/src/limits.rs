@@ -27,14 +27,7 @@ pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How often a channel that waits for a quota looks for room, and how often it tries again even without seeing any.
 pub(crate) const QUOTA_LOOK_EVERY: Duration = Duration::from_millis(20);
 pub(crate) const QUOTA_RETRY_EVERY: Duration = Duration::from_secs(1);
-/// How long the node waits for the answer to its `connection.close`.
-pub(crate) const GOODBYE_WAIT_MAX: Duration = Duration::from_secs(2);
-/// How long a client may take for a large body, for which the node has reserved memory.
-pub(crate) const BODY_WAIT_MAX: Duration = Duration::from_secs(60);
 
-/// The sizes of a connection's read buffer. It grows while reads fill it.
-pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
-pub(crate) const READ_BYTES_MAX: usize = 128 << 10;
 /// The bytes of a connection's requests that may wait for their channels, unless publishes are blocked.
 pub(crate) const BACKLOG_BYTES_MAX: usize = 512 << 10;
 /// The memory of a decoded request, beside its bytes.
@@ -44,10 +37,6 @@ pub(crate) const DELIVERY_BYTES_MAX: usize = 64 << 10;
 /// Reading pauses while this much waits to be written, beside one body. Deliveries alone stay below it, so a client that is busy
 /// writing is never stuck.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 5 << 20;
-/// The large bodies that a node receives at a time.
-pub(crate) const UNFINISHED_BYTES_MAX: u32 = 128 << 20;
-/// The messages in all uncommitted transactions of a node.
-pub(crate) const TRANSACTIONS_BYTES_MAX: u32 = 128 << 20;
 
 /// The prefetch of a consumer that sends no acks.
 pub(crate) const NO_ACK_PREFETCH: u32 = 1_000;

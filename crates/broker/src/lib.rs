@@ -10,6 +10,7 @@
 //! | `calendar` | the times of a schedule: cron expressions, time zones and intervals |
 //! | `input` | checks and limits of what a client sends |
 //! | `runtime` | the wall clock, randomness and tasks, which the simulator replaces; the [`Host`] of consumers and publishers |
+//! | `usage` | what clients publish and get: the counters, the spans, and what the list of clients shows |
 //! | `needed_version` | the version of the state machine that each command needs |
 //! | `overload` | who is let in, and who is refused while a node is short of something ([`Admission`]) |
 //! | `bodies` | the bytes of messages, from memory or from the disk |
@@ -76,6 +77,7 @@ mod start;
 mod statuses;
 mod streams;
 mod topology;
+mod usage;
 mod users;
 
 pub use access::access_keys::Signature;
@@ -116,8 +118,7 @@ pub use input::message::{NewMessage, read_message};
 pub use input::names::{GroupRef, Name, Namespace, QueueName, QueueRef};
 pub use input::namespace::namespace_or_default;
 pub use input::search_text::SearchText;
-pub use input::settlement::delivery_ids_of;
-pub use input::trace::{Trace, is_traceparent, traceparent_of};
+pub use input::trace::Trace;
 pub use input::valid::{PageSize, Valid};
 pub use input::{check, limits, queue_settings};
 pub use log::peers::PeerProcess;
@@ -127,8 +128,8 @@ pub use memberships::*;
 pub use needed_version::needed_version;
 pub use operations::*;
 pub use overload::{
-    Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, CallBudgets, CallKind, Level,
-    MessageShare, PublishBudget, RefusalCounts, Share,
+    Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, BufferShare, Buffers,
+    CallBudgets, CallKind, ClientMemory, Level, MessageShare, PublishBudget, RefusalCounts, Share,
 };
 pub use partitions::*;
 pub use publishing::extra_routing::ROUTING_HEADERS;
@@ -150,6 +151,9 @@ pub use topology::outlines::QueueOutline;
 pub use topology::protocols::*;
 pub use topology::stream_outlines::{StreamOutline, StreamOutlines, StreamShape};
 pub use topology::{ApplyOptions, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo};
+pub use usage::spans::{Span, Tracer, Work};
+pub use usage::totals::{MessageCounts, Totals};
+pub use usage::{Destination, OTHERS, Usage};
 pub use users::audit::{AuditPage, AuditQuery};
 pub use users::changes::{ChangedUser, Issued, NewUser};
 pub use users::requests::SecretDelay;

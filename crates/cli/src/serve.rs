@@ -10,13 +10,14 @@ use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
 use ticketrail_gateway::Protocol;
 use ticketrail_gateway::cluster::PortAddress;
+use ticketrail_gateway::listen::Proxies;
 use ticketrail_gateway::listen::files::has_files_to_spare;
 use ticketrail_grpc::Grpc;
 use ticketrail_kafka::Kafka;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{
-    ConfigError, KafkaConfig, Listeners, RawAmqp, RawConfig, RawConsole, RawKafka, RawLog,
-    RawMetrics, RawRedis, RawSqs, RawTls, RunError, ServerConfig, runtime, standard_error,
+    ConfigError, Flags, KafkaConfig, Listeners, RawConfig, RunError, ServerConfig, runtime,
+    standard_error,
 };
 use ticketrail_sqs::Sqs;
 use ticketrail_verbs::args::Serve;
@@ -81,22 +82,27 @@ async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
     };
     let mut listeners = Listeners::bind(config, grpc).await?;
     let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
-    open(&mut listeners, &amqp.listen, || {
-        Amqp::new(amqp.enforce_heartbeats)
-    })
-    .await?;
-    open(&mut listeners, &amqp.management_listen, Management::default).await?;
+    let (addresses, proxies) = (&amqp.listen, &amqp.proxy_protocol_from);
+    let create = || Amqp::new(amqp.enforce_heartbeats);
+    open(&mut listeners, addresses, proxies, create).await?;
+    let (addresses, proxies) = (
+        &amqp.management_listen,
+        &amqp.management_proxy_protocol_from,
+    );
+    open(&mut listeners, addresses, proxies, Management::default).await?;
     let settings = RedisSettings {
         namespace: redis.namespace.clone(),
         allow_flush: redis.allow_flush,
     };
-    open(&mut listeners, &redis.listen, || Redis::new(settings)).await?;
+    let (addresses, proxies) = (&redis.listen, &redis.proxy_protocol_from);
+    open(&mut listeners, addresses, proxies, || Redis::new(settings)).await?;
     let settings = ticketrail_sqs::Settings {
         namespace: sqs.namespace.clone(),
         url: sqs.url.clone(),
         keep_encryption_attributes: sqs.keep_encryption_attributes,
     };
-    open(&mut listeners, &sqs.listen, || Sqs::new(settings)).await?;
+    let (addresses, proxies) = (&sqs.listen, &sqs.proxy_protocol_from);
+    open(&mut listeners, addresses, proxies, || Sqs::new(settings)).await?;
     open_kafka(&mut listeners, config.kafka.clone()).await?;
     Ok(listeners)
 }
@@ -113,7 +119,8 @@ async fn open_kafka(listeners: &mut Listeners, kafka: KafkaConfig) -> Result<(),
         shared_address: kafka.shared_address,
     };
     let first = listeners.clients.len();
-    open(listeners, &kafka.listen, || Kafka::new(settings)).await?;
+    let (addresses, proxies) = (&kafka.listen, &kafka.proxy_protocol_from);
+    open(listeners, addresses, proxies, || Kafka::new(settings)).await?;
     if let Some(listen) = kafka.listen.into_iter().next() {
         let advertise = kafka.advertise;
         listeners.clients[first].advertised = Some(PortAddress { listen, advertise });
@@ -121,16 +128,17 @@ async fn open_kafka(listeners: &mut Listeners, kafka: KafkaConfig) -> Result<(),
     Ok(())
 }
 
-/// Serves a protocol at each of its addresses, by clones that share their budgets. A closed port creates nothing.
+/// Serves a protocol at each of its addresses. A closed port creates nothing.
 async fn open<P: Protocol + Clone>(
     listeners: &mut Listeners,
     addresses: &[String],
+    proxies: &Proxies,
     create: impl FnOnce() -> P,
 ) -> Result<(), RunError> {
     if !addresses.is_empty() {
         let protocol = create();
         for address in addresses {
-            listeners.add(address, protocol.clone()).await?;
+            listeners.add(address, proxies, protocol.clone()).await?;
         }
     }
     Ok(())
@@ -199,88 +207,23 @@ fn on_loopback(listen: &str) -> Option<String> {
 /// The configuration of a node, from flags, environment and file.
 pub(crate) fn config(args: Serve) -> Result<ServerConfig> {
     let usage = |error: ConfigError| Failure::Usage(error.to_string());
-    let file = match &args.config {
-        Some(path) => RawConfig::read(path).map_err(usage)?,
-        None => RawConfig::default(),
-    };
-    let (path, test_segment_bytes) = (args.config.clone(), args.test_segment_bytes);
-    let flags = written(args);
-    let tls_flags = flags.tls.clone();
-    let mut config = flags.clone().over_file(file).validate().map_err(usage)?;
-    config.file = path.clone().map(|path| (path, flags));
-    config.test_segment_bytes = test_segment_bytes;
-    if let (Some(tls), Some(path)) = (&mut config.tls, path) {
-        tls.follow_file(&path, tls_flags);
+    let flags = flags(&args);
+    let written = flags.over_file(args.config.as_deref());
+    let mut config = written.and_then(RawConfig::validate).map_err(usage)?;
+    if let (Some(tls), Some(path)) = (&mut config.tls, &args.config) {
+        tls.follow_file(path, flags.clone());
     }
+    config.file = args.config.map(|path| (path, flags));
+    config.test_segment_bytes = args.test_segment_bytes;
     Ok(config)
 }
 
 /// The settings from flags and environment; clap has given the flags precedence.
-fn written(args: Serve) -> RawConfig {
-    RawConfig {
-        node_id: args.node_id,
-        listen: args.listen,
-        peer_listen: args.peer_listen,
-        data_dir: args.data_dir,
-        reflection: args.reflection,
-        bootstrap: args.bootstrap,
-        cluster_id: args.cluster_id,
-        join: args.join,
-        learner: args.learner.then_some(true),
-        catch_up: args.catch_up.then_some(true),
-        trust_disk: args.trust_disk,
-        accept_loss: args.accept_loss.then_some(true),
-        advertise: args.advertise,
-        peer_advertise: args.peer_advertise,
-        election_timeout_ms: args.election_timeout_ms,
-        worker_threads: args.worker_threads,
-        tls: RawTls {
-            certificate: args.tls_certificate,
-            key: args.tls_key,
-            ca: args.tls_ca,
-            require: args.tls_require.then_some(true),
-            ..RawTls::default()
-        },
-        amqp: RawAmqp {
-            listen: args.amqp_listen,
-            management_listen: args.amqp_management_listen,
-            enforce_heartbeats: args.amqp_enforce_heartbeats,
-        },
-        redis: RawRedis {
-            listen: args.redis_listen,
-            namespace: args.redis_namespace,
-            allow_flush: args.redis_allow_flush,
-        },
-        sqs: RawSqs {
-            listen: args.sqs_listen,
-            namespace: args.sqs_namespace,
-            url: args.sqs_url,
-            signing_key_file: args.sqs_signing_key_file,
-            keep_encryption_attributes: args.sqs_keep_encryption_attributes,
-        },
-        kafka: RawKafka {
-            listen: args.kafka_listen,
-            advertise: args.kafka_advertise,
-            shared_address: args.kafka_shared_address,
-            namespace: args.kafka_namespace,
-            auto_create_topics: args.kafka_auto_create_topics,
-            default_partitions: args.kafka_default_partitions,
-            default_retention_ms: args.kafka_default_retention_ms,
-            initial_rebalance_delay_ms: args.kafka_initial_rebalance_delay_ms,
-            position_retention_ms: args.kafka_position_retention_ms,
-        },
-        console: RawConsole {
-            listen: args.console_listen,
-        },
-        metrics: RawMetrics {
-            listen: args.metrics_listen,
-            ..RawMetrics::default()
-        },
-        log: RawLog {
-            format: args.log_format,
-            filter: args.log,
-        },
-        ..RawConfig::default()
+fn flags(args: &Serve) -> Flags {
+    Flags {
+        values: serde_json::to_value(args).expect("only paths can fail, and they are skipped"),
+        data_dir: args.data_dir.clone(),
+        sqs_signing_key_file: args.sqs_signing_key_file.clone(),
     }
 }
 
@@ -289,4 +232,34 @@ pub(crate) fn check_config(text: &str) -> Result {
     let written = toml::from_str::<RawConfig>(text).map_err(|error| error.to_string());
     let checked = written.and_then(|written| written.validate().map_err(|error| error.to_string()));
     checked.map(drop).map_err(Failure::Usage)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Arg, Args, Command, FromArgMatches};
+
+    use super::*;
+
+    #[test]
+    fn every_flag_sets_a_setting_of_its_own() {
+        let serve = Serve::augment_args(Command::new("serve"));
+        let serve = serve.mut_args(|arg| arg.env(None::<&'static str>));
+        let written = |words: &[&str]| {
+            let matches = serve.clone().try_get_matches_from(words).ok()?;
+            let args = Serve::from_arg_matches(&matches).expect("clap has checked them");
+            Some(flags(&args).over_file(None).expect("there is no file"))
+        };
+        assert_eq!(written(&["serve"]), Some(RawConfig::default()));
+        let mut seen = vec![RawConfig::default()];
+        let names = serve.get_arguments().filter_map(Arg::get_long);
+        for name in names.filter(|name| !["config", "test-segment-bytes"].contains(name)) {
+            let forms = ["", "=1", "=true", "=text"].map(|value| format!("--{name}{value}"));
+            let raw = forms
+                .iter()
+                .find_map(|form| written(&["serve", form.as_str()]));
+            let raw = raw.expect("one of the values fits");
+            assert!(!seen.contains(&raw), "--{name}");
+            seen.push(raw);
+        }
+    }
 }

@@ -2,6 +2,7 @@
 
 import { auditPage } from "./audit.js";
 import { clusterPage } from "./cluster.js";
+import { connectionsPage } from "./connections.js";
 import { deadLettersPage, lettersPage } from "./dead-letters.js";
 import { isolated } from "./direction.js";
 import { fill, go, h, refill } from "./dom.js";
@@ -56,6 +57,7 @@ function pageOf(address) {
   if (area === "dead-letters" && parts.length === 1) return deadLettersPage(params);
   if (area === "dead-letters" && parts.length === 3) return lettersPage(namespace, name, params);
   if (area === "cluster" && parts.length === 1) return clusterPage();
+  if (area === "cluster" && parts.length === 2 && parts[1] === "connections") return connectionsPage(params);
   if (area === "users" && parts.length === 1) return usersPage(params);
   if (area === "users" && parts.length === 2 && parts[1] === "audit") return auditPage(params);
   // A playground creates a namespace.

@@ -72,6 +72,7 @@ export function clusterPage() {
       ["Node", "State", "Address", "Entries behind", "Disk used", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
     tls.element,
+    !lacks("admin") && h("p", {}, h("a", { href: "/cluster/connections" }, "See the connections of clients")),
     // The demonstration is a playground, and creates a namespace.
     !lacks("admin") && [h("h2", {}, "Is anything lost when a node dies?"), proof.element],
     h("h2", {}, "Events"), speed.element, events);

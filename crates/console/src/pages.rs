@@ -33,6 +33,7 @@ const FILES: &[(&str, &str)] = files![
     "chart.js",
     "cluster-tls.js",
     "cluster.js",
+    "connections.js",
     "consumers.js",
     "dead-letters.js",
     "direction.js",

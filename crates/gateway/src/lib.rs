@@ -4,11 +4,12 @@
 //! `server` builds the [`Gateway`] and serves its ports; each protocol is a crate that calls it. It never speaks a protocol, reads no
 //! settings and writes no data.
 //!
-//! A protocol implements [`Protocol`], and gets its connections with TLS already handled. For each request it:
+//! A protocol implements [`Protocol`], and gets its connections with TLS already handled. It reads and writes through
+//! [`connection::split`], or lets [`http::serve`] do that. For each request it:
 //!
 //! 1. counts the call with [`metrics::Calls::begin`];
 //! 2. describes it as a [`Call`] to [`Gateway::admit`], which returns the broker for the call's user;
-//! 3. takes the share of its bytes from [`ticketrail_broker::CallBudgets`] before it buffers them;
+//! 3. takes the share of its bytes from [`ticketrail_broker::CallBudgets`];
 //! 4. calls the broker. Work that lasts runs in [`Streams`], and watches [`Stopping`] and [`QuorumLoss`]. The broker's consumers
 //!    and publishers watch these themselves, with the gateway as their [`ticketrail_broker::Host`].
 //!
@@ -20,12 +21,13 @@
 //! | `runtime` | small tools for tasks and streams |
 //! | `tls` | who may connect without TLS |
 //! | `metrics` | counters of calls and connections |
-//! | `spans` | spans of messages for a collector of traces |
 //! | `access` | the login of a connection, and who may make a call |
 //! | `clients` | who is connected |
 //! | `listen` | accepting connections, and their limits |
+//! | `connection` | reading and writing within the node's memory, and the orderly close |
 //! | `cluster` | what the gateway needs of the server |
 //! | `gateway` | [`Gateway`]: the gate, health, the phases of a stop, calls about the cluster |
+//! | `http` | the server of HTTP/1.1 |
 //! | `protocol` | [`Protocol`], and serving its ports |
 //!
 //! Start reading at `protocol.rs`, then `gateway/gate.rs`.
@@ -34,13 +36,14 @@
 pub mod access;
 pub mod clients;
 pub mod cluster;
+pub mod connection;
 mod gateway;
+pub mod http;
 pub mod limits;
 pub mod listen;
 pub mod metrics;
 mod protocol;
 pub mod runtime;
-pub mod spans;
 pub mod tls;
 
 pub use gateway::{

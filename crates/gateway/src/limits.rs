@@ -29,6 +29,33 @@ pub const PROGRAM_CHARS_MAX: usize = 100;
 
 /// How long a client may leave data unread before it is cut off. A consumer gets the length of its lease, if that is longer.
 pub const SLOW_READER_MAX: Duration = Duration::from_secs(60);
+/// How long a client may make no progress while the memory that it holds is short, and how often that is checked.
+pub(crate) const STALL_MAX: Duration = Duration::from_secs(3);
+pub(crate) const STALL_LOOK: Duration = Duration::from_secs(1);
+/// Fewer bytes are no progress, or a trickle would keep memory for days.
+pub(crate) const PROGRESS_BYTES_MIN: usize = 16 << 10;
+/// The sizes of a connection's reads. They grow while the client fills them.
+pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
+pub(crate) const READ_BYTES_MAX: usize = 128 << 10;
+/// A write buffer of this size is given up once it is written. A quarter of it is enough if the client reads slowly.
+pub(crate) const WRITE_BUFFER_BYTES_MAX: usize = 256 << 10;
+/// The parts of the output that one write takes.
+pub(crate) const PARTS_PER_WRITE: usize = 128;
+/// Before a connection is closed, its input is discarded until the client pauses for so long.
+pub(crate) const GOODBYE_PAUSE: Duration = Duration::from_millis(500);
+/// How long the whole goodbye may take.
+pub const GOODBYE_WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a connection stays open after its certificate or its login was refused, so that the error can be sent.
+pub(crate) const REFUSAL_TIME: Duration = Duration::from_secs(1);
+/// How long a client of HTTP may take to read an answer and to send the head of its next request. It is above the minute for which load
+/// balancers keep an idle connection, so that they close it first.
+pub(crate) const HTTP_QUIET_MAX: Duration = Duration::from_secs(65);
+/// This much of a request's body is read before it counts against a budget.
+pub(crate) const HTTP_BODY_BYTES_FREE: usize = 16 << 10;
+/// A refused body up to this size is read and dropped, so that its client gets to read the error.
+pub(crate) const HTTP_BODY_BYTES_SKIPPED_MAX: u64 = 64 << 20;
+/// The time for sending a body.
+pub const HTTP_BODY_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// Deadline of a call whose client did not set one.
 pub const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
@@ -63,14 +90,10 @@ pub const LAST_FRAMES_MAX: Duration = Duration::from_secs(10);
 /// How long a client waits before it retries after this node stopped.
 pub const RETRY_AFTER: Duration = Duration::from_millis(100);
 
-/// Maximum full queues that have their own counter of refused messages.
-pub(crate) const FULL_QUEUES_MAX: usize = 1_000;
 /// Maximum clients reported in one answer.
 pub(crate) const CLIENTS_TOLD_MAX: usize = 2_000;
 /// Maximum consumers reported per client.
 pub(crate) const CONSUMERS_TOLD_MAX: usize = 10;
-/// Maximum destinations (queues and exchanges) remembered per connection.
-pub(crate) const DESTINATIONS_KEPT_MAX: usize = 10;
 /// Maximum destinations reported in one answer, over all connections.
 pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
 
@@ -86,15 +109,6 @@ pub(crate) const NOTICES_PAUSE: Duration = Duration::from_secs(3_600);
 pub(crate) const TURNED_AWAY_MAX: usize = 64;
 /// How long a refused connection may take to read the reason.
 pub(crate) const TURN_AWAY_WAIT_MAX: Duration = Duration::from_millis(500);
-/// Timeout for an export of spans.
-#[cfg(feature = "otlp")]
-pub(crate) const SPANS_EXPORT_MAX: Duration = Duration::from_secs(5);
-/// Timeout for the last export of spans when the node stops.
-#[cfg(feature = "otlp")]
-pub(crate) const SPANS_LAST_EXPORT_MAX: Duration = Duration::from_secs(1);
-/// Maximum unsettled deliveries per stream that are tracked for tracing. Beyond that, the oldest delivery gets no `settle` span.
-#[cfg(feature = "otlp")]
-pub(crate) const SPANS_UNSETTLED_MAX: usize = 10_000;
 /// The open-file limit divided by this number is the reserve that clients cannot use.
 pub(crate) const FILES_KEPT_PART: usize = 8;
 /// The minimum reserve of open files.
@@ -129,4 +143,5 @@ pub const fn request_bytes_max(batch_bytes: usize, body_bytes: usize) -> usize {
 const _: () = {
     assert!(broker::HEADERS_BYTES_MAX <= REQUEST_OVERHEAD_BYTES);
     assert!(DEADLINE_DEFAULT.as_secs() < CALL_TIME_MAX.as_secs());
+    assert!(CALL_TIME_MAX.as_secs() < HTTP_QUIET_MAX.as_secs());
 };

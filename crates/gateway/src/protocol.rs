@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use crate::cluster::PortAddress;
 use crate::gateway::{Gateway, quorum_lost_for};
 use crate::limits;
-use crate::listen::{Acceptor, AdminSocket, Incoming, Opening};
+use crate::listen::{Acceptor, AdminSocket, Incoming, Opening, Proxies};
 
 /// A protocol that clients speak.
 pub trait Protocol: Send + Sync + 'static {
@@ -40,6 +40,8 @@ pub struct Port {
     pub listener: TcpListener,
     /// Its addresses, if [`Gateway::live_nodes`] lists this port.
     pub advertised: Option<PortAddress>,
+    /// The load balancers that send a PROXY header to this port.
+    pub proxies: Proxies,
 }
 
 impl Port {
@@ -49,6 +51,7 @@ impl Port {
             protocol: Box::new(protocol),
             listener,
             advertised: None,
+            proxies: Proxies::default(),
         }
     }
 }
@@ -70,10 +73,13 @@ impl Serving {
         let (mut tasks, watched) = (JoinSet::new(), Arc::clone(&gateway));
         tasks.spawn(async move { watched.watch_health().await });
         for Port {
-            protocol, listener, ..
+            protocol,
+            listener,
+            proxies,
+            ..
         } in ports
         {
-            let mut incoming = acceptor.accept(listener, protocol.opening());
+            let mut incoming = acceptor.accept(listener, protocol.opening(), proxies);
             if let Some(socket) = admin_socket.take_if(|_| protocol.serves_admin_socket()) {
                 incoming = stream::select(incoming, socket.accept(acceptor)).boxed();
             }

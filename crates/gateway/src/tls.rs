@@ -175,10 +175,10 @@ impl Encryption {
         party.is_refused_plain_by(self.policy())
     }
 
-    /// Classifies a plain connection from the address `from`.
-    pub(crate) fn without_tls(&self, party: Party, from: IpAddr) -> Protection {
+    /// Classifies a plain connection.
+    pub(crate) fn without_tls(&self, party: Party, is_loopback: bool) -> Protection {
         let on_loopback = party == Party::Client
-            && from.is_loopback()
+            && is_loopback
             && self.config().is_some_and(|config| config.plain_loopback);
         match on_loopback || self.certificates(party).is_none() {
             true => Protection::Exempt,

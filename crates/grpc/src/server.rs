@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use futures::StreamExt;
 use futures::future::BoxFuture;
-use ticketrail_gateway::listen::{Accepted, ClientProtocol, Connection, Incoming, Opening};
+use ticketrail_gateway::listen::{
+    Accepted, ClientProtocol, Connection, Dismissal, Incoming, Opening,
+};
 use ticketrail_gateway::{Gateway, Protocol};
 use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::cluster_service_server::ClusterServiceServer;
@@ -47,6 +49,7 @@ impl Protocol for Grpc {
             alpn: ClientProtocol::Grpc,
             greeting_bytes: limits::GREETING_BYTES,
             goodbye,
+            dismissal: Dismissal::Multiplexed,
             ..Opening::new("grpc")
         }
     }

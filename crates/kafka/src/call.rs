@@ -3,7 +3,7 @@
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ticketrail_broker::{AuthorizedBroker, Budget, PartitionRef, Share};
+use ticketrail_broker::{AuthorizedBroker, Bound, PartitionRef, Share};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::listen::Connection;
@@ -12,10 +12,7 @@ use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout_at};
 
 use crate::addresses::{Addresses, Brokers, Origin};
-use crate::limits::{
-    ANSWERS_BUDGET_BYTES, FRAMES_BUDGET_BYTES, REQUESTS_BUDGET_BYTES, SMALL_FRAME_BYTES_MAX,
-    TOPIC_NAME_BYTES_MAX,
-};
+use crate::limits::{SMALL_FRAME_BYTES_MAX, TOPIC_NAME_BYTES_MAX};
 use crate::settings::Settings;
 
 /// Refusals whose cause a client cannot be told, or does not show.
@@ -26,12 +23,6 @@ pub(crate) static NOTICES: Notices = Notices::new("a request of a Kafka client i
 pub(crate) struct Port {
     pub(crate) settings: Settings,
     pub(crate) addresses: Addresses,
-    pub(crate) large_requests: Budget,
-    /// For the calls that may wait long, so that they hold up no others.
-    pub(crate) waiting_requests: Budget,
-    /// For frames other than Produce, while they arrive.
-    pub(crate) large_frames: Budget,
-    large_answers: Budget,
 }
 
 /// What all calls of a connection share.
@@ -43,6 +34,8 @@ pub(crate) struct Session {
     pub(crate) connected_at: u64,
     /// Whether its client has a newer connection, so that this one closes after the current answer.
     pub(crate) is_outdated: AtomicBool,
+    /// Whether the current request holds a share of the node's memory.
+    pub(crate) is_large: AtomicBool,
     issued_member_id: Mutex<Option<String>>,
     lost_group: Mutex<Option<String>>,
     kept: Mutex<Vec<Share>>,
@@ -66,10 +59,6 @@ impl Port {
         Self {
             addresses: Addresses::new(settings.shared_address.as_deref()),
             settings,
-            large_requests: Budget::new(REQUESTS_BUDGET_BYTES),
-            waiting_requests: Budget::new(REQUESTS_BUDGET_BYTES),
-            large_frames: Budget::new(FRAMES_BUDGET_BYTES),
-            large_answers: Budget::new(ANSWERS_BUDGET_BYTES),
         }
     }
 }
@@ -79,6 +68,7 @@ impl Session {
         Self {
             connected_at: gateway.applied_index(),
             is_outdated: AtomicBool::new(false),
+            is_large: AtomicBool::new(false),
             port,
             gateway,
             connection,
@@ -137,11 +127,9 @@ impl Call {
     /// Waits for the memory of an answer whose size depends on the state. Call it once, before the answer is built.
     pub(crate) async fn reserve_answer(&self, bytes: usize) -> Result<(), Problem> {
         if bytes > SMALL_FRAME_BYTES_MAX {
-            let share =
-                timeout_at(self.deadline, self.session.port.large_answers.take(bytes)).await;
-            self.keep(
-                share.map_err(|_| Problem::overloaded("bytes of large answers", RETRY_AFTER))?,
-            );
+            let admission = self.broker.admission();
+            let share = timeout_at(self.deadline, admission.memory.answers.take(bytes)).await;
+            self.keep(share.map_err(|_| admission.refuse(Bound::AnswerBytes, RETRY_AFTER))?);
         }
         Ok(())
     }

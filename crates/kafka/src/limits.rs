@@ -12,35 +12,23 @@ pub(crate) const FRAME_BYTES_MAX: usize = 16 << 20;
 pub(crate) const REFUSED_FRAME_BYTES_MAX: usize = 1_000_000_000;
 /// What is kept of it, which is all but its records.
 pub(crate) const OUTLINE_BYTES_MAX: usize = 256 << 10;
-/// The least room for which a connection asks its socket.
-pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
 /// How long a client may pause in the middle of a frame.
 pub(crate) const FRAME_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// How long a connection may go without a request, as on Kafka. Clients close theirs after 9 minutes, or connect again.
 pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
 /// How long a connection may go without a request before it has passed the gate.
 pub(crate) const IDLE_BEFORE_LOGIN_MAX: Duration = Duration::from_secs(60);
-/// How long a closed connection waits for its client to close, too.
-pub(crate) const GOODBYE_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// The items in all arrays of a request.
 pub(crate) const ITEMS_MAX: usize = 1 << 16;
-/// A request with up to this many items needs no share of [`REQUESTS_BUDGET_BYTES`].
+/// A request with up to this many items needs no share of the node's memory.
 pub(crate) const FREE_ITEMS_MAX: usize = 256;
 /// What an item is taken to need in memory, with its part of the answer.
 pub(crate) const ITEM_BYTES: usize = 512;
 /// A string is in memory this often: in the frame, in the decoded request, and in the answer.
 pub(crate) const STRING_COPIES: usize = 3;
-/// The memory for the large frames that are arriving, except those of Produce.
-pub(crate) const FRAMES_BUDGET_BYTES: u32 = 64 << 20;
-/// The memory for the large decoded requests that may wait long, and as much for the others.
-pub(crate) const REQUESTS_BUDGET_BYTES: u32 = 128 << 20;
-/// The memory for all large answers of a node that describe its state.
-pub(crate) const ANSWERS_BUDGET_BYTES: u32 = 64 << 20;
 /// Bytes up to this size are copied into an answer. Larger ones are written from where they are.
 pub(crate) const COPIED_BYTES_MAX: usize = 2 << 10;
-/// The parts of an answer that one write takes.
-pub(crate) const PARTS_PER_WRITE: usize = 128;
 /// An error's text is cut to this length, since it may quote the request.
 pub(crate) const ERROR_CHARS_MAX: usize = 600;
 
@@ -76,14 +64,6 @@ pub(crate) const DESCRIBED_CONFIGS_MAX: usize = 4_000;
 pub(crate) const DESCRIBED_CONFIG_BYTES: usize = 16 << 10;
 /// The length of the value of a topic's setting.
 pub(crate) const CONFIG_VALUE_BYTES_MAX: usize = 64;
-
-const _: () = {
-    assert!(
-        STRING_COPIES * FRAME_BYTES_MAX + ITEMS_MAX * ITEM_BYTES <= REQUESTS_BUDGET_BYTES as usize
-    );
-    assert!(DESCRIBED_PARTITIONS_MAX * DESCRIBED_PARTITION_BYTES <= ANSWERS_BUDGET_BYTES as usize);
-    assert!(DESCRIBED_CONFIGS_MAX * DESCRIBED_CONFIG_BYTES <= ANSWERS_BUDGET_BYTES as usize);
-};
 
 /// How long the machine's routes and the addresses of its peer host are not read again.
 pub(crate) const NETWORK_FRESH: Duration = Duration::from_secs(10);

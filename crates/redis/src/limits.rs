@@ -30,20 +30,14 @@ pub(crate) const TRANSACTION_OVERHEAD_BYTES: usize = 8 << 20;
 /// The names that one call of the broker lists.
 pub(crate) const SCANNED_NAMES_MAX: usize = 1_000;
 
-/// The sizes of a connection's read buffer. It grows while reads fill it.
-pub(crate) const READ_BYTES_MIN: usize = 4 << 10;
-pub(crate) const READ_BYTES_MAX: usize = 128 << 10;
 /// The bytes of a connection's requests that may wait for their turn. As many may be with the broker.
 pub(crate) const BACKLOG_BYTES_MAX: usize = 1 << 20;
 /// A request is read beyond this size only with a reservation.
 pub(crate) const SMALL_REQUEST_BYTES_MAX: usize = 128 << 10;
 /// Replies pause while this much waits to be written.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 64 << 10;
-/// The further replies that may wait for a client that is still writing its pipeline, and the steps in which they are reserved.
+/// The replies that may wait for a client that is still writing its pipeline.
 pub(crate) const UNREAD_BYTES_MAX: usize = 16 << 20;
-pub(crate) const UNREAD_STEP_BYTES: usize = 1 << 20;
-/// A node's memory for each of these: large requests, open transactions, and unread replies.
-pub(crate) const BUDGET_BYTES: u32 = 128 << 20;
 
 /// How long a command waits for a leader or for capacity before it gets `LOADING`.
 pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -52,14 +46,8 @@ pub(crate) const STALL_MIN: Duration = Duration::from_millis(300);
 pub(crate) const PULSE_EVERY: Duration = Duration::from_millis(100);
 /// How long a node may need after a stall to see which clients have left.
 pub(crate) const AFTER_STALL: Duration = Duration::from_secs(2);
-/// How long a large request may take to get its reservation and to arrive.
-pub(crate) const REQUEST_WAIT_MAX: Duration = Duration::from_secs(60);
-/// Before a connection is closed, its input is discarded until the client pauses, but only for so long.
-pub(crate) const GOODBYE_PAUSE: Duration = Duration::from_millis(100);
-pub(crate) const GOODBYE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 const _: () = {
     assert!(2 * ELEMENTS_MAX as usize <= ARGUMENTS_MAX);
     assert!(LINE_BYTES_MAX <= SMALL_REQUEST_BYTES_MAX);
-    assert!(UNREAD_BYTES_MAX < BUDGET_BYTES as usize);
 };

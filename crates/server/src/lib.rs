@@ -31,9 +31,9 @@ mod run;
 mod tls;
 
 pub use config::{
-    AmqpConfig, Bootstrap, ConfigError, JoinMode, KafkaConfig, LogConfig, LogFormat, MetricsConfig,
-    OverloadLimits, RawAmqp, RawConfig, RawConsole, RawKafka, RawLimits, RawLog, RawMetrics,
-    RawRedis, RawSnapshots, RawSqs, RawStop, RawTls, RawTracing, RawUsers, RedisConfig,
+    AmqpConfig, Bootstrap, ConfigError, Flags, JoinMode, KafkaConfig, LogConfig, LogFormat,
+    MetricsConfig, OverloadLimits, RawAmqp, RawConfig, RawConsole, RawKafka, RawLimits, RawLog,
+    RawMetrics, RawRedis, RawSnapshots, RawSqs, RawStop, RawTls, RawTracing, RawUsers, RedisConfig,
     ServerConfig, Snapshots, SqsConfig, TlsConfig, UsersConfig, new_signing_key, new_token,
     setting_called,
 };

@@ -88,6 +88,12 @@ pub(crate) const DRAIN_END_MAX: Duration = Duration::from_secs(1);
 /// How long a failed node waits for Raft to end.
 pub(crate) const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
 
+/// Timeout for an export of spans, and for the last one when the node stops.
+#[cfg(feature = "otlp")]
+pub(crate) const SPANS_EXPORT_MAX: Duration = Duration::from_secs(5);
+#[cfg(feature = "otlp")]
+pub(crate) const SPANS_LAST_EXPORT_MAX: Duration = Duration::from_secs(1);
+
 /// Default number of queues with their own series.
 pub(crate) const METRICS_QUEUES_DEFAULT: usize = 1_000;
 /// The highest configurable number of queues with their own series: each takes about 300 bytes during a scrape.
@@ -118,6 +124,8 @@ pub(crate) const SCRAPER_BUFFER_BYTES: usize = 16 << 10;
 /// The HTTP/2 windows of all publish streams together may use at most the memory limit divided by this number.
 /// The same bound applies separately to consume streams.
 pub(crate) const WINDOWS_PART: u64 = 8;
+/// The memory that is allowed for a consumer without an HTTP/2 window: its task, its session and its buffers.
+pub(crate) const CONSUMER_BYTES: u32 = 8 << 10;
 /// HTTP/2 window of a stream between nodes.
 pub(crate) const PEER_STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// HTTP/2 window of a connection between nodes.

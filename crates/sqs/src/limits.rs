@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use ticketrail_gateway::limits::{CALL_TIME_MAX, SLOW_READER_MAX};
+use ticketrail_gateway::limits::{CALL_TIME_MAX, HTTP_BODY_WAIT_MAX};
 
 /// The size of a message with its attributes, and of all messages of a batch.
 pub(crate) const MESSAGE_BYTES_MAX: u32 = 1 << 20;
@@ -63,10 +63,6 @@ pub(crate) const BINDINGS_CHANGED_TOGETHER: usize = 32;
 pub(crate) const HEAD_BYTES_MAX: usize = 64 << 10;
 /// The size of a request's body. JSON may spell a byte of a message with six.
 pub(crate) const BODY_BYTES_MAX: usize = 7 * MESSAGE_BYTES_MAX as usize;
-/// A refused body up to this size is read and dropped, so that its client gets to read the error.
-pub(crate) const BODY_BYTES_SKIPPED_MAX: u64 = 64 << 20;
-/// This much of a body is read before it counts against a budget, since a form names its operation there.
-pub(crate) const BODY_BYTES_FREE: usize = 16 << 10;
 /// The values in a request, and how deeply they nest. These bound the memory that a parsed request takes beyond its bytes.
 pub(crate) const VALUES_MAX: usize = 4_096;
 pub(crate) const DEPTH_MAX: usize = 12;
@@ -79,16 +75,11 @@ pub(crate) const PRESIGNED_S_MAX: i64 = 7 * 24 * 60 * 60;
 /// The region of a signature, which ARNs repeat.
 pub(crate) const REGION_BYTES_MAX: usize = 64;
 
-/// The time for sending a body.
-pub(crate) const BODY_WAIT_MAX: Duration = Duration::from_secs(30);
 /// How long a request is tried again for lack of a leader or of capacity. An SDK tries only three times, within a few seconds.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(10);
 /// The time for an operation, or what a long poll has beyond its wait. Some SDKs give up after 30 s.
 pub(crate) const OPERATION_TIME_MAX: Duration = Duration::from_secs(20);
 pub(crate) const AFTER_WAIT_MAX: Duration = Duration::from_secs(8);
-/// How long a client may take to read an answer and to send the head of its next request. It is above the minute for which load balancers
-/// keep an idle connection, so that they close it first.
-pub(crate) const QUIET_MAX: Duration = SLOW_READER_MAX.saturating_add(Duration::from_secs(5));
 
 /// The lease of a receive with a visibility of 0. It runs out only if the node fails before it has ended it.
 pub(crate) const BRIEF_LEASE_SECONDS: u32 = 5;
@@ -102,6 +93,5 @@ const _: () = {
         OPERATION_TIME_MAX.as_secs() <= long_poll
             && PATIENCE.as_secs() < OPERATION_TIME_MAX.as_secs()
     );
-    assert!(BODY_WAIT_MAX.as_secs() + long_poll < CALL_TIME_MAX.as_secs());
-    assert!(CALL_TIME_MAX.as_secs() < QUIET_MAX.as_secs());
+    assert!(HTTP_BODY_WAIT_MAX.as_secs() + long_poll < CALL_TIME_MAX.as_secs());
 };

@@ -5,10 +5,20 @@
 use std::time::Duration;
 
 use ticketrail_client::proto::TlsPolicy;
+use ticketrail_client::{Client, ClientOptions, Error};
 
 pub use ticketrail_client::overview::*;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// A client of the node at `endpoint` alone, with the TLS and the login of `like`. It does not wait for a node that is down.
+pub fn client_of(like: &Client, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
+    let options = ClientOptions::new().tls_of(like).login_of(like);
+    options
+        .timeout(timeout)
+        .unreachable_max(Duration::ZERO)
+        .connect_lazy(endpoint)
+}
 
 /// The word for a node's TLS policy.
 pub fn tls_policy(policy: TlsPolicy) -> &'static str {

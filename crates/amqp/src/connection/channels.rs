@@ -9,13 +9,13 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use ticketrail_broker::{Budget, CallBudgets, CallKind, MessageShare};
+use ticketrail_broker::{CallBudgets, CallKind, MessageShare};
+use ticketrail_gateway::connection::Reader;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
-use super::unfinished::Unfinished;
 use crate::channel::{self, Request};
 use crate::exception::{Code, Exception};
-use crate::limits::{BACKLOG_BYTES_MAX, CHANNELS_MAX, REQUEST_OVERHEAD_BYTES};
+use crate::limits::{BACKLOG_BYTES_MAX, CHANNELS_MAX, FRAME_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
 use crate::publishing::Content;
 use crate::shared::{Counted, Shared};
 use crate::wire::method::{ChannelCloseOk, ChannelOpenOk};
@@ -29,7 +29,9 @@ pub(super) struct Channels<'a> {
     budgets: CallBudgets,
     /// A complete message and its channel, while it waits for its share of the budgets.
     admitting: Option<(u16, Box<Content>, BoxFuture<'static, MessageShare>)>,
-    pub(super) unfinished: Unfinished,
+    /// What has arrived of the messages that lack frames, and the size of the newest of them.
+    pub(super) unfinished: usize,
+    announced: usize,
     pub(super) has_published: bool,
 }
 
@@ -55,7 +57,7 @@ enum Expects {
 }
 
 impl<'a> Channels<'a> {
-    pub(super) fn new(shared: &'a Shared, unfinished: Budget) -> Self {
+    pub(super) fn new(shared: &'a Shared) -> Self {
         let own_budget = Some(&shared.connection.publish);
         Self {
             shared,
@@ -67,7 +69,8 @@ impl<'a> Channels<'a> {
                 own_budget,
             ),
             admitting: None,
-            unfinished: Unfinished::new(shared, unfinished),
+            unfinished: 0,
+            announced: 0,
             has_published: false,
         }
     }
@@ -84,11 +87,15 @@ impl<'a> Channels<'a> {
     pub(super) fn close(&mut self) {
         self.send_admitted();
         self.open.clear();
-        self.unfinished.clear();
     }
 
     /// Ready when the next frame may be read.
-    pub(super) fn poll_admitted(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Poll<()> {
+    pub(super) fn poll_admitted(
+        &mut self,
+        is_blocked: bool,
+        reader: &mut Reader,
+        cx: &mut Context<'_>,
+    ) -> Poll<()> {
         if let Some((_, content, taking)) = &mut self.admitting {
             // Blocked publishers soon hold the whole budget. The acks of other channels must still get through, which lift the block.
             if !is_blocked || self.shared.backlog.get() >= BACKLOG_BYTES_MAX {
@@ -96,7 +103,24 @@ impl<'a> Channels<'a> {
             }
             self.send_admitted();
         }
-        self.unfinished.poll_reserved(cx)
+        // One reservation serves all channels, since the connection could wait for ever for a second one.
+        if self.unfinished > FRAME_BYTES_MAX as usize {
+            return reader.poll_reserve(
+                cx,
+                self.announced.max(self.unfinished),
+                true,
+                self.unfinished,
+            );
+        }
+        self.end_reservation(reader);
+        Poll::Ready(())
+    }
+
+    /// Frees the memory of a large message that has arrived, once its share as a publish covers it.
+    pub(super) fn end_reservation(&self, reader: &mut Reader) {
+        if self.admitting.is_none() && self.unfinished <= FRAME_BYTES_MAX as usize {
+            reader.take_reservation();
+        }
     }
 
     /// Takes a frame of any channel but 0.
@@ -135,7 +159,7 @@ impl<'a> Channels<'a> {
                 Payload::Method(close @ (Method::ChannelClose(_) | Method::ChannelCloseOk(_))),
             ) => {
                 if let Expects::Body { content, .. } = abandoned {
-                    self.unfinished.remove(content.bytes);
+                    self.unfinished -= content.bytes;
                 }
                 self.take_method(number, close, bytes)?
             }
@@ -231,7 +255,8 @@ impl<'a> Channels<'a> {
             self.send(number, Request::Refused(problem.into()), 0);
             return Ok(Expects::Refused);
         }
-        self.unfinished.add(content.bytes)?;
+        self.announced = content.bytes + missing;
+        self.add_unfinished(content.bytes)?;
         self.take_body(number, content, Vec::new(), missing, Bytes::new())
     }
 
@@ -250,7 +275,7 @@ impl<'a> Channels<'a> {
             ));
         };
         content.bytes += part.len();
-        self.unfinished.add(part.len())?;
+        self.add_unfinished(part.len())?;
         content.body = if missing == 0 && parts.is_empty() {
             part
         } else {
@@ -264,7 +289,7 @@ impl<'a> Channels<'a> {
             }
             parts.into()
         };
-        self.unfinished.remove(content.bytes);
+        self.unfinished -= content.bytes;
         let bytes = content.bytes + REQUEST_OVERHEAD_BYTES;
         content.share = self.budgets.try_take(bytes)?;
         match content.share {
@@ -274,6 +299,15 @@ impl<'a> Channels<'a> {
             }
         }
         Ok(Expects::Method)
+    }
+
+    fn add_unfinished(&mut self, bytes: usize) -> Result<(), Exception> {
+        self.unfinished += bytes;
+        if self.unfinished as u64 > self.shared.connection.publish.max() {
+            let text = "the unfinished messages of this connection exceed `limits.connection_bytes_max`; publish on fewer channels at once";
+            return Err(Exception::new(Code::ResourceError, text));
+        }
+        Ok(())
     }
 
     fn send_admitted(&mut self) {

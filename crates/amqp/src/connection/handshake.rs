@@ -4,11 +4,11 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use ticketrail_broker::{Budget, CallKind, Caller};
+use bytes::{Buf as _, Bytes};
+use ticketrail_broker::{CallKind, Caller};
+use ticketrail_gateway::limits::GOODBYE_WAIT_MAX;
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::{Call, Gateway, Route};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
 use super::socket::{End, Socket};
@@ -18,7 +18,7 @@ use crate::limits::{
     LOGIN_WAIT_MAX,
 };
 use crate::notices;
-use crate::shared::{Capabilities, Gauge, Login, MECHANISMS, Output, Shared, metric_name};
+use crate::shared::{Capabilities, Gauge, Login, MECHANISMS, Shared, metric_name};
 use crate::topology::Topology;
 use crate::wire::method::{ConnectionOpenOk, ConnectionStart, ConnectionTune, ConnectionTuneOk};
 use crate::wire::{
@@ -46,16 +46,12 @@ pub(super) struct Opened {
     pub(super) heartbeat: Duration,
 }
 
-pub(super) async fn open(
-    socket: &mut Socket,
-    gateway: &Arc<Gateway>,
-    transactions: Budget,
-) -> Result<Opened, End> {
+pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<Opened, End> {
     read_protocol_header(socket).await?;
     let Method::ConnectionStartOk(start) = ask(socket, Some(start(gateway))).await? else {
         return Err(expected("connection.start-ok"));
     };
-    let connection = Arc::clone(socket.stream.connection());
+    let connection = socket.reader.connection();
     if let Some(client) = &connection.client {
         let program = program(&start.client_properties);
         client.introduce(|| program.as_bytes());
@@ -79,6 +75,7 @@ pub(super) async fn open(
         return Err(expected("connection.tune-ok"));
     };
     socket.frame_size = frame_size(&tuned)?;
+    socket.output.set_frame_size(socket.frame_size);
     let open = ask(socket, None).await?;
     let Method::ConnectionOpen(asked) = &open else {
         return Err(expected("connection.open"));
@@ -97,8 +94,7 @@ pub(super) async fn open(
         connection,
         login,
         capabilities: capabilities(&start.client_properties),
-        output: Output::new(socket.frame_size),
-        transactions,
+        output: Arc::clone(&socket.output),
         backlog: Gauge::default(),
         unsettled: Gauge::default(),
         quota_waits: Default::default(),
@@ -115,12 +111,14 @@ pub(super) async fn open(
 }
 
 async fn read_protocol_header(socket: &mut Socket) -> Result<(), End> {
+    let reader = &mut socket.reader;
+    while reader.bytes.len() < PROTOCOL_HEADER.len() {
+        poll_fn(|cx| reader.poll_read(cx, 0))
+            .await
+            .map_err(|_| End::Broken)?;
+    }
     let mut header = [0; PROTOCOL_HEADER.len()];
-    socket
-        .stream
-        .read_exact(&mut header)
-        .await
-        .map_err(|_| End::Broken)?;
+    reader.bytes.copy_to_slice(&mut header);
     if is_protocol_header(&header) {
         return Ok(());
     }
@@ -129,22 +127,21 @@ async fn read_protocol_header(socket: &mut Socket) -> Result<(), End> {
             "refused: a client asked for another version than AMQP 0-9-1, such as AMQP 1.0",
         );
     }
-    if socket.stream.write_all(&PROTOCOL_HEADER).await.is_ok() {
-        let _ = socket.stream.shutdown().await;
-    }
+    socket.output.send_bytes(&PROTOCOL_HEADER);
+    socket.write().await?;
+    let _ = timeout(GOODBYE_WAIT_MAX, socket.reader.shut_down(Duration::ZERO)).await;
     Err(End::Broken)
 }
 
 /// Sends a method, if there is one, and reads the client's next.
 async fn ask(socket: &mut Socket, question: Option<Method>) -> Result<Method, End> {
     let asking = async {
-        let output = Output::new(socket.frame_size);
-        question
-            .into_iter()
-            .for_each(|method| output.send(0, method));
-        socket.write(&output).await?;
+        if let Some(method) = question {
+            socket.output.send(0, method);
+        }
+        socket.write().await?;
         loop {
-            let (frame, _) = poll_fn(|cx| socket.poll_frame(cx)).await?;
+            let (frame, _) = poll_fn(|cx| socket.poll_frame(cx, 0)).await?;
             return match (frame.channel, frame.payload) {
                 (_, Payload::Heartbeat) => continue,
                 (0, Payload::Method(Method::ConnectionClose(_))) => Err(End::Closed),

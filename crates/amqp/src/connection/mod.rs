@@ -6,7 +6,6 @@
 mod channels;
 mod handshake;
 mod socket;
-mod unfinished;
 
 use std::future::{pending, poll_fn};
 use std::sync::Arc;
@@ -15,8 +14,8 @@ use std::task::{Context, Poll, ready};
 use bytes::BytesMut;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
-use ticketrail_broker::{Blocked, Budget, WhenWoken};
-use ticketrail_gateway::listen::{Incoming, Opening};
+use ticketrail_broker::{Blocked, WhenWoken};
+use ticketrail_gateway::listen::{Dismissal, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol};
 use tokio::sync::watch;
 use tokio::time::sleep;
@@ -27,15 +26,13 @@ use self::socket::{End, Socket};
 use crate::channel::COUNTED_METHODS;
 use crate::exception::{Code, Exception};
 use crate::limits;
-use crate::shared::{Neighbours, Output, Shared, metric_name};
+use crate::shared::{Neighbours, Shared, metric_name};
 use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked, ConnectionUpdateSecretOk};
 use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortString};
 
-/// AMQP 0-9-1, for programs that were written for RabbitMQ. Clones share their budgets.
+/// AMQP 0-9-1, for programs that were written for RabbitMQ.
 #[derive(Clone, Debug)]
 pub struct Amqp {
-    transactions: Budget,
-    unfinished: Budget,
     neighbours: Neighbours,
     enforces_heartbeats: bool,
 }
@@ -47,8 +44,6 @@ impl Amqp {
         Self {
             enforces_heartbeats,
             neighbours: Neighbours::default(),
-            transactions: Budget::new(limits::TRANSACTIONS_BYTES_MAX),
-            unfinished: Budget::new(limits::UNFINISHED_BYTES_MAX),
         }
     }
 }
@@ -60,6 +55,8 @@ impl Protocol for Amqp {
             tls_scheme: "amqps",
             greeting_bytes: PROTOCOL_HEADER.len(),
             goodbye: turn_away,
+            slow_readers: SlowReaders::OfOutputWhileBusy,
+            dismissal: Dismissal::Announced,
             ..Opening::new("amqp")
         }
     }
@@ -73,7 +70,7 @@ impl Protocol for Amqp {
         Box::pin(async move {
             while let Some(accepted) = incoming.next().await {
                 gateway.streams.spawn(serve(
-                    Socket::new(accepted),
+                    Socket::new(accepted, &gateway),
                     Arc::clone(&gateway),
                     amqp.clone(),
                 ));
@@ -99,17 +96,12 @@ fn turn_away(why: &str) -> Vec<u8> {
 
 async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     let opened = tokio::select! {
-        opened = handshake::open(&mut socket, &gateway, amqp.transactions).boxed() => opened,
+        opened = handshake::open(&mut socket, &gateway).boxed() => opened,
         () = gateway.stopping.drains() => Err(gateway.shutting_down().into()),
     };
     let opened = match opened {
         Ok(opened) => opened,
-        Err(end) => {
-            return socket
-                .close(&Output::new(FrameSize::MIN), end)
-                .boxed()
-                .await;
-        }
+        Err(end) => return socket.close(end).boxed().await,
     };
     if amqp.enforces_heartbeats && !opened.heartbeat.is_zero() {
         socket.expect_heartbeats(opened.heartbeat);
@@ -125,7 +117,7 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     let mut connection = Connection {
         shared,
         socket: &mut socket,
-        channels: Channels::new(shared, amqp.unfinished),
+        channels: Channels::new(shared),
         blocked: gateway.admission().blocked(),
         is_anonymous: opened.caller.is_anonymous(),
         was_told_blocked: false,
@@ -148,11 +140,8 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     .await;
     drop(interrupted);
     let end = connection.finish(end).boxed().await;
-    let Shared {
-        output, topology, ..
-    } = opened.shared;
-    drop(topology);
-    socket.close(&output, end).boxed().await;
+    drop(opened.shared);
+    socket.close(end).boxed().await;
 }
 
 /// Sends heartbeats, and wakes the connection when publishes are blocked or unblocked. Resolves when the node must close it.
@@ -177,6 +166,7 @@ async fn watch_node(opened: &Opened) -> Exception {
         () = gateway.stopping.ends() => gateway.shutting_down().into(),
         () = gateway.quorum_loss.begins() => cut_off(),
         problem = opened.caller.shut_out() => Exception::from(problem).with_code(Code::ConnectionForced),
+        () = shared.connection.closed_by_operator() => Exception::new(Code::ConnectionForced, "an operator has closed this connection"),
         exception = shared.topology.lost() => exception,
         never = heartbeats => never,
         never = blocks => never,
@@ -216,18 +206,16 @@ impl Connection<'_> {
     /// Reads frames. Ready when there is no room for more.
     fn read(&mut self, is_blocked: bool, cx: &mut Context<'_>) -> Poll<Result<(), End>> {
         while self.has_room(is_blocked) {
-            ready!(self.channels.poll_admitted(is_blocked, cx));
-            let Poll::Ready((frame, bytes)) = self.socket.poll_frame(cx)? else {
-                return self
-                    .channels
-                    .unfinished
-                    .poll_overdue(cx)
-                    .map(|exception| Err(exception.into()));
-            };
+            ready!(
+                self.channels
+                    .poll_admitted(is_blocked, &mut self.socket.reader, cx)
+            );
+            let (frame, bytes) = ready!(self.socket.poll_frame(cx, self.channels.unfinished))?;
             match frame.channel {
                 0 => self.take_own(&frame.payload)?,
                 _ => self.channels.take(frame, bytes)?,
             }
+            self.channels.end_reservation(&mut self.socket.reader);
         }
         Poll::Ready(Ok(()))
     }
@@ -276,7 +264,7 @@ impl Connection<'_> {
     }
 
     fn write(&mut self, cx: &mut Context<'_>) -> Result<(), End> {
-        match self.shared.output.poll_write(&mut self.socket.stream, cx) {
+        match self.shared.output.poll_write(cx) {
             Poll::Ready(Err(_)) => Err(End::Broken),
             _ => Ok(()),
         }
@@ -291,6 +279,7 @@ impl Connection<'_> {
             End::Failed(exception) if exception.is_dismissal() => shared.dismiss(),
             End::Failed(_) | End::Closed => {}
         }
+        self.socket.reader.take_reservation();
         self.channels.close();
         let mut failure = None;
         let finishing = async {

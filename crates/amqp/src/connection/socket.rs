@@ -1,17 +1,18 @@
 //! Reads frames from a client, and says goodbye to it.
 
 use std::future::poll_fn;
-use std::pin::pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use bytes::BytesMut;
+use ticketrail_gateway::Gateway;
+use ticketrail_gateway::connection::{self, NoInput, Reader};
+use ticketrail_gateway::limits::GOODBYE_WAIT_MAX;
 use ticketrail_gateway::listen::Accepted;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, timeout};
 
-use crate::exception::Exception;
-use crate::limits::{GOODBYE_WAIT_MAX, READ_BYTES_MAX, READ_BYTES_MIN, SILENT_HALVES_MAX};
+use crate::exception::{Code, Exception};
+use crate::limits::SILENT_HALVES_MAX;
 use crate::notices;
 use crate::shared::Output;
 use crate::wire::method::ConnectionCloseOk;
@@ -34,10 +35,9 @@ impl<E: Into<Exception>> From<E> for End {
 }
 
 pub(super) struct Socket {
-    pub(super) stream: Accepted,
+    pub(super) reader: Reader,
+    pub(super) output: Arc<Output>,
     pub(super) frame_size: FrameSize,
-    input: BytesMut,
-    read_bytes: usize,
     /// Ticks twice in each heartbeat, if the client must send heartbeats.
     halves: Option<Interval>,
     /// The ticks since the last read. A node that stood still, or did not read, counts that time as one tick.
@@ -45,12 +45,12 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    pub(super) fn new(stream: Accepted) -> Self {
+    pub(super) fn new(accepted: Accepted, gateway: &Gateway) -> Self {
+        let (reader, writer) = connection::split(accepted, gateway.admission());
         Self {
-            stream,
+            reader,
+            output: Arc::new(Output::new(writer)),
             frame_size: FrameSize::MAX,
-            input: BytesMut::new(),
-            read_bytes: READ_BYTES_MIN,
             halves: None,
             silent_halves: 0,
         }
@@ -63,24 +63,29 @@ impl Socket {
         halves.set_missed_tick_behavior(MissedTickBehavior::Delay);
     }
 
-    /// The next frame, and its size.
-    pub(super) fn poll_frame(&mut self, cx: &mut Context<'_>) -> Poll<Result<(Frame, usize), End>> {
+    /// The next frame, and its size. `unfinished` is what has arrived of messages that lack frames.
+    pub(super) fn poll_frame(
+        &mut self,
+        cx: &mut Context<'_>,
+        unfinished: usize,
+    ) -> Poll<Result<(Frame, usize), End>> {
         loop {
-            let before = self.input.len();
-            if let Some(frame) = Frame::decode(&mut self.input, self.frame_size)? {
-                return Poll::Ready(Ok((frame, before - self.input.len())));
+            let before = self.reader.bytes.len();
+            if let Some(frame) = Frame::decode(&mut self.reader.bytes, self.frame_size)? {
+                return Poll::Ready(Ok((frame, before - self.reader.bytes.len())));
             }
-            if self.input.capacity() - before < self.read_bytes / 2 {
-                self.input.reserve(self.read_bytes);
-            }
-            let read = pin!(self.stream.read_buf(&mut self.input)).poll(cx);
-            let read = match read {
-                Poll::Ready(Ok(read @ 1..)) => read,
-                Poll::Ready(_) => return Poll::Ready(Err(End::Broken)),
-                Poll::Pending => return self.poll_silence(cx).map(|()| Err(End::Broken)),
+            let end = match self.reader.poll_read(cx, unfinished) {
+                Poll::Ready(Ok(_)) => {
+                    self.silent_halves = 0;
+                    continue;
+                }
+                Poll::Ready(Err(NoInput::Left)) => End::Broken,
+                Poll::Ready(Err(NoInput::Stalled(why))) => {
+                    Exception::from(why).with_code(Code::ResourceError).into()
+                }
+                Poll::Pending => ready!(self.poll_silence(cx).map(|()| End::Broken)),
             };
-            self.silent_halves = 0;
-            self.read_bytes = (4 * read).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
+            return Poll::Ready(Err(end));
         }
     }
 
@@ -93,19 +98,21 @@ impl Socket {
             self.silent_halves += 1;
         }
         tracing::warn!(
-            client = self.stream.connection().from.map(tracing::field::display),
+            client = self.reader.connection().from.map(tracing::field::display),
             "an AMQP client has missed its heartbeats, so its connection ends (`amqp.enforce_heartbeats`)"
         );
         Poll::Ready(())
     }
 
-    pub(super) async fn write(&mut self, output: &Output) -> Result<(), End> {
-        let written = poll_fn(|cx| output.poll_write(&mut self.stream, cx)).await;
+    pub(super) async fn write(&mut self) -> Result<(), End> {
+        let output = &self.output;
+        let written = poll_fn(|cx| output.poll_write(cx)).await;
         written.map_err(|_| End::Broken)
     }
 
     /// Writes the last frames, and closes.
-    pub(super) async fn close(mut self, output: &Output, end: End) {
+    pub(super) async fn close(mut self, end: End) {
+        let output = Arc::clone(&self.output);
         let close_ok = || output.send(0, Method::ConnectionCloseOk(ConnectionCloseOk {}));
         match &end {
             End::Broken => return,
@@ -116,26 +123,25 @@ impl Socket {
             }
         }
         let goodbye = async {
-            self.write(output).await?;
+            self.write().await?;
             // After its own `close`, a client closes first: some report an end of file that comes with `close-ok` as a lost connection.
-            if matches!(end, End::Failed(_)) {
-                while let Ok((frame, _)) = poll_fn(|cx| self.poll_frame(cx)).await {
-                    match frame.payload {
-                        Payload::Method(Method::ConnectionClose(_)) => {
-                            close_ok();
-                            break;
-                        }
-                        Payload::Method(Method::ConnectionCloseOk(_)) => break,
-                        _ => {}
-                    }
-                }
-                self.write(output).await?;
-                self.stream.shutdown().await.map_err(|_| End::Broken)?;
+            if matches!(end, End::Closed) {
+                self.reader.discard(GOODBYE_WAIT_MAX).await;
+                return Ok(());
             }
-            // Closing with unread input resets the connection, and the client could lose the frames above.
-            tokio::io::copy(&mut self.stream, &mut tokio::io::sink())
-                .await
-                .map_err(|_| End::Broken)
+            while let Ok((frame, _)) = poll_fn(|cx| self.poll_frame(cx, 0)).await {
+                match frame.payload {
+                    Payload::Method(Method::ConnectionClose(_)) => {
+                        close_ok();
+                        break;
+                    }
+                    Payload::Method(Method::ConnectionCloseOk(_)) => break,
+                    _ => {}
+                }
+            }
+            self.write().await?;
+            self.reader.shut_down(GOODBYE_WAIT_MAX).await;
+            Ok::<_, End>(())
         };
         // The connection ends either way.
         let _ = timeout(GOODBYE_WAIT_MAX, goodbye).await;

@@ -185,10 +185,24 @@ impl<'a> Consuming<'a> {
             self.share_prefetch();
         }
         let mut result = Ok(());
-        while !self.stalled.is_empty()
-            && self.shared.output.has_room(self.channel, cx)
-            && let Some(key) = self.stalled.pop_front()
-        {
+        for _ in 0..self.stalled.len() {
+            let is_ending = |key| {
+                self.subscriptions
+                    .get(key)
+                    .is_some_and(|one| one.phase != Phase::Active)
+            };
+            let has_room = |last| self.shared.output.has_room(self.channel, last, cx);
+            let next = match has_room(false) {
+                true => Some(0),
+                false => self
+                    .stalled
+                    .iter()
+                    .position(is_ending)
+                    .filter(|_| has_room(true)),
+            };
+            let Some(key) = next.and_then(|place| self.stalled.remove(place)) else {
+                break;
+            };
             if let Some(subscription) = self.subscriptions.get_mut(&key) {
                 subscription.is_stalled = false;
             }
@@ -215,7 +229,8 @@ impl<'a> Consuming<'a> {
 
     fn poll_one(&mut self, key: Key, cx: &Context<'_>) -> Result<(), Exception> {
         while let Some(subscription) = self.subscriptions.get_mut(&key) {
-            let has_room = self.shared.output.has_room(self.channel, cx);
+            let is_ending = subscription.phase != Phase::Active;
+            let has_room = self.shared.output.has_room(self.channel, is_ending, cx);
             let waker = subscription.signal.begin_poll();
             let Poll::Ready(event) = subscription.poll(
                 &self.shared.output,

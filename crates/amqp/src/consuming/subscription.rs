@@ -205,7 +205,7 @@ impl Subscription {
             let Step::Event(event) =
                 ready!(pin!(consumer.step(buffered, never(), never())).poll(cx));
             return Poll::Ready(match event {
-                ConsumerEvent::Deliveries { deliveries, .. } => Event::Leased(deliveries),
+                ConsumerEvent::Deliveries(deliveries) => Event::Leased(deliveries),
                 ConsumerEvent::Fetched { ready } => Event::Fetched(ready),
                 ConsumerEvent::Drained { .. } if self.phase == Phase::Cancelling => {
                     self.phase = Phase::Cancelled;

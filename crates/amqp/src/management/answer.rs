@@ -2,21 +2,19 @@
 
 use bytes::Bytes;
 use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE};
-use http::{HeaderValue, Response, StatusCode};
-use http_body_util::Full;
+use http::{HeaderValue, StatusCode};
 use serde_json::{Value, json};
 use ticketrail_broker::Problem;
+pub(super) use ticketrail_gateway::http::Response as Answer;
+use ticketrail_gateway::http::response;
 use tonic::Code;
-
-pub(super) type Answer = Response<Full<Bytes>>;
 
 pub(super) fn ok(body: &Value) -> Answer {
     with_status(StatusCode::OK, body.to_string().into())
 }
 
 pub(super) fn with_status(status: StatusCode, json: Bytes) -> Answer {
-    let mut answer = Response::new(Full::new(json));
-    *answer.status_mut() = status;
+    let mut answer = response(status, json);
     let required = match status {
         StatusCode::UNAUTHORIZED => Some((WWW_AUTHENTICATE, r#"Basic realm="Ticketrail""#)),
         StatusCode::METHOD_NOT_ALLOWED => Some((ALLOW, "GET, HEAD")),

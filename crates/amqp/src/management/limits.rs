@@ -2,14 +2,10 @@
 
 use std::time::Duration;
 
-/// The size of a request's line and headers, and the time for sending them. An idle connection ends after that time, too.
+/// The size of a request's line and headers.
 pub(super) const HEAD_BYTES_MAX: usize = 16 << 10;
-pub(super) const HEAD_WAIT_MAX: Duration = Duration::from_secs(60);
 /// The size of a request's body.
 pub(super) const BODY_BYTES_MAX: usize = 4 << 10;
-/// A connection takes no more requests after this time, and has the grace period to read its last answer.
-pub(super) const CONNECTION_TIME_MAX: Duration = Duration::from_secs(300);
-pub(super) const CONNECTION_GRACE: Duration = Duration::from_secs(60);
 
 /// The items of a page, as in RabbitMQ.
 pub(super) const PAGE_DEFAULT: usize = 100;
@@ -18,9 +14,9 @@ pub(super) const PAGE_MAX: usize = 500;
 pub(super) const FILTER_BYTES_MAX: usize = 512;
 /// The time that one request may spend on matching names.
 pub(super) const FILTER_TIME_MAX: Duration = Duration::from_secs(2);
-/// The size of one list, and of all lists that are being built or sent.
+/// The size of one list, and how long it waits for more memory while it holds some.
 pub(super) const LIST_BYTES_MAX: u32 = 32 << 20;
-pub(super) const ALL_LISTS_BYTES_MAX: usize = 128 << 20;
+pub(super) const GROWTH_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long a list is built before the node's other tasks get their turn.
 pub(super) const WORK_TIME_MAX: Duration = Duration::from_millis(1);
 
@@ -29,5 +25,3 @@ pub(super) const RATE_WINDOW_MIN: Duration = Duration::from_secs(5);
 pub(super) const RATE_WINDOW_MAX: Duration = Duration::from_secs(600);
 /// The number of queues for which rates are kept.
 pub(super) const RATES_MAX: usize = 100_000;
-
-const _: () = assert!(LIST_BYTES_MAX as usize <= ALL_LISTS_BYTES_MAX);

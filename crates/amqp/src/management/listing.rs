@@ -7,17 +7,18 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use http::StatusCode;
 use serde_json::Value;
-use ticketrail_broker::Problem;
+use ticketrail_broker::{Admission, Problem, Share};
 use ticketrail_proto::error::Reason;
 use ticketrail_rabbitmq::{BadPattern, Pattern};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::{spawn_blocking, yield_now};
 
 use super::answer::{self, Answer};
 use super::limits::{
-    FILTER_BYTES_MAX, FILTER_TIME_MAX, LIST_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, WORK_TIME_MAX,
+    FILTER_BYTES_MAX, FILTER_TIME_MAX, GROWTH_WAIT_MAX, LIST_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX,
+    WORK_TIME_MAX,
 };
 use super::query::{Query, field};
+use super::request::Request;
 
 pub(super) struct Listing {
     query: Query,
@@ -30,7 +31,8 @@ pub(super) struct Listing {
     filtered_count: usize,
     items: Vec<Item>,
     bytes: usize,
-    memory: OwnedSemaphorePermit,
+    admission: Arc<Admission>,
+    memory: Vec<Share>,
     yielded_at: Instant,
 }
 
@@ -46,18 +48,21 @@ struct Item {
     json: String,
 }
 
-/// A body that counts against the memory of all lists until it has been sent.
+/// A body that counts against the memory for answers until it has been sent.
 struct Body {
     json: String,
-    _memory: Option<OwnedSemaphorePermit>,
+    _memory: Vec<Share>,
 }
 
 impl Listing {
-    pub(super) async fn new(query: Query, memory: &Arc<Semaphore>) -> Result<Self, Problem> {
+    pub(super) async fn new(request: &Request<'_>) -> Result<Self, Problem> {
+        let (query, admission) = (
+            request.query.clone(),
+            Arc::clone(request.broker.admission()),
+        );
         let size = query.number("page_size", PAGE_MAX)?.unwrap_or(PAGE_DEFAULT);
         let page = query.number("page", u32::MAX as usize / PAGE_MAX)?;
-        let memory = Arc::clone(memory).acquire_many_owned(LIST_BYTES_MAX).await;
-        let memory = memory.expect("the semaphore is never closed");
+        let memory = vec![admission.answer(request.deadline).await?];
         // Compiling a regular expression can take long enough to hold up other clients.
         let built = spawn_blocking(move || {
             Ok(Self {
@@ -70,6 +75,7 @@ impl Listing {
                 filtered_count: 0,
                 items: Vec::new(),
                 bytes: 0,
+                admission,
                 memory,
                 yielded_at: Instant::now(),
             })
@@ -132,6 +138,10 @@ impl Listing {
             );
             return Err(Problem::invalid_field("page", must));
         }
+        if self.bytes > self.memory.iter().map(Share::amount).sum() {
+            let soon = tokio::time::Instant::now() + GROWTH_WAIT_MAX;
+            self.memory.push(self.admission.answer(soon).await?);
+        }
         self.items.push(Item { key, json });
         Ok(())
     }
@@ -169,8 +179,18 @@ impl Listing {
                 r#"{{{counts},"page":{page},"page_count":{pages},"page_size":{size},"items":{json}}}"#
             );
         }
-        let _memory = self.memory.split(self.bytes);
-        answer::with_status(StatusCode::OK, Bytes::from_owner(Body { json, _memory }))
+        let (mut memory, mut left) = (self.memory, json.len());
+        for share in &mut memory {
+            share.shrink_to(left);
+            left -= share.amount();
+        }
+        answer::with_status(
+            StatusCode::OK,
+            Bytes::from_owner(Body {
+                json,
+                _memory: memory,
+            }),
+        )
     }
 }
 

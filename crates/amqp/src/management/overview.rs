@@ -59,7 +59,7 @@ impl Request<'_> {
     }
 
     pub(super) async fn virtual_hosts(&self) -> Result<Answer, Problem> {
-        let mut listing = Listing::new(self.query.clone(), &self.api.list_memory).await?;
+        let mut listing = Listing::new(self).await?;
         for namespace in self.namespaces().await? {
             let totals = unless_deleted(self.totals(&namespace).await)?;
             let name = virtual_host_of(&namespace);

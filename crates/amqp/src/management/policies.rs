@@ -2,10 +2,9 @@
 
 use bytes::Bytes;
 use http::StatusCode;
-use http_body_util::{BodyExt, Limited};
-use hyper::body::Incoming;
 use ticketrail_broker::{Name, Problem, Valid, queue_settings};
 use ticketrail_core::QueueSettings;
+use ticketrail_gateway::http::{RequestBody, read_body};
 use ticketrail_proto::v1;
 use ticketrail_rabbitmq::{DeliveryLimitPolicy, Queue, QueueType, namespace_of};
 
@@ -18,10 +17,12 @@ impl Request<'_> {
     pub(super) async fn put_policy(
         &self,
         virtual_host: &str,
-        body: Incoming,
+        body: RequestBody,
     ) -> Result<Answer, Problem> {
-        let body = Limited::new(body, BODY_BYTES_MAX).collect().await.ok();
-        let Some(policy) = body.and_then(|body| DeliveryLimitPolicy::read(&body.to_bytes())) else {
+        let body = read_body(body, BODY_BYTES_MAX, false, self.broker.admission())
+            .await
+            .ok();
+        let Some(policy) = body.and_then(|(body, _)| DeliveryLimitPolicy::read(&body)) else {
             return Ok(unsupported());
         };
         let name = Name::new(namespace_of(virtual_host), &policy.queue, "pattern")?;

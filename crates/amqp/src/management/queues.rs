@@ -12,7 +12,7 @@ use super::request::{Cursor, Request, unless_deleted};
 
 impl Request<'_> {
     pub(super) async fn queues(&self, virtual_host: Option<&str>) -> Result<Answer, Problem> {
-        let mut listing = Listing::new(self.query.clone(), &self.api.list_memory).await?;
+        let mut listing = Listing::new(self).await?;
         if let Some(name) = virtual_host {
             self.list_queues(namespace_of(name), &mut listing).await?;
         } else {

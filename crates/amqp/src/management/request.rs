@@ -8,7 +8,6 @@ use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use ticketrail_rabbitmq::{LABEL_PREFIX, virtual_host_of};
-use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::counts::{Counts, History};
@@ -18,8 +17,6 @@ use super::query::Query;
 pub(super) struct Api {
     pub(super) gateway: Arc<Gateway>,
     pub(super) history: History,
-    /// One permit for each byte of a list.
-    pub(super) list_memory: Arc<Semaphore>,
 }
 
 pub(super) struct Request<'a> {

@@ -5,10 +5,10 @@ use std::time::Duration;
 use http::header::{AUTHORIZATION, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
-use hyper::body::Incoming;
 use percent_encoding::percent_decode_str;
 use ticketrail_broker::{CallKind, Credentials, Problem};
 use ticketrail_gateway::access::{Need, Presented};
+use ticketrail_gateway::http::RequestBody;
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::{Call, Route};
 use tokio::time::timeout_at;
@@ -40,7 +40,7 @@ pub(super) async fn answer(
     api: &Api,
     connection: &Connection,
     head: &Parts,
-    body: Incoming,
+    body: RequestBody,
 ) -> Answer {
     let parts = head.uri.path().trim_matches('/').split('/');
     let parts: Vec<_> = parts

@@ -158,7 +158,7 @@ impl<'a> Publishing<'a> {
         if backlog < BACKLOG_BYTES_MAX || !shared.has_acks_behind_quota() {
             return Ok(None);
         }
-        let share = (shared.transactions).try_take(content.bytes + REQUEST_OVERHEAD_BYTES);
+        let share = shared.hold(content.bytes);
         if share.is_some() && backlog < shared.connection.publish.max() as usize {
             return Ok(share);
         }
@@ -403,9 +403,6 @@ impl Open<'_> {
             });
             message.backlog = None;
             self.sent.push_back(message);
-        }
-        if let Some(client) = &shared.connection.client {
-            client.sends(namespace, &items);
         }
         let first = self.publisher.next_sequence();
         // A publisher that refuses the batch says why in its last event.

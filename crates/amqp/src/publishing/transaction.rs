@@ -14,7 +14,6 @@ use super::content::{Checker, Content, Item};
 use super::quota::allowance;
 use crate::consuming::{Consuming, Unsettled, Verdict};
 use crate::exception::{Code, Exception, patiently};
-use crate::limits::{REQUEST_OVERHEAD_BYTES, TRANSACTIONS_BYTES_MAX};
 use crate::shared::Shared;
 
 pub(crate) struct Transaction<'a> {
@@ -56,14 +55,10 @@ impl<'a> Transaction<'a> {
         }
         // A transaction may stay open for long, so it must not hold the budget that other publishers wait for.
         content.share = None;
-        let Some(share) = self
-            .shared
-            .transactions
-            .try_take(content.bytes + REQUEST_OVERHEAD_BYTES)
-        else {
-            return Err(too_large(&format!(
-                "the open transactions of a node may have {TRANSACTIONS_BYTES_MAX} bytes"
-            )));
+        let Some(share) = self.shared.hold(content.bytes) else {
+            return Err(too_large(
+                "the open transactions of this node have their whole part of `limits.memory_bytes_max`",
+            ));
         };
         let item = self.checker.item(self.shared, &content).await?;
         self.messages.push(Uncommitted {
@@ -88,7 +83,7 @@ impl<'a> Transaction<'a> {
         consuming: &mut Consuming<'a>,
     ) -> Result<(), Exception> {
         let (shared, mut messages) = (self.shared, self.take_messages());
-        let (calls, namespace) = (&shared.gateway.calls, shared.topology.namespace());
+        let namespace = shared.topology.namespace();
         let decided = self.settlements.iter();
         let mut settlements: Vec<_> = decided
             .filter_map(|(delivery, verdict)| consuming.settle_item(delivery, *verdict))
@@ -106,9 +101,7 @@ impl<'a> Transaction<'a> {
         }
         // In AMQP, neither a message that reaches no queue nor the ack for a deleted queue fails a transaction. It is repeated without them.
         while !messages.is_empty() || !settlements.is_empty() {
-            let transacted = transact(shared, broker, &settlements, &messages, &rules).await;
-            let transacted =
-                transacted.inspect_err(|problem| calls.transactions.count(Err(problem)))?;
+            let transacted = transact(shared, broker, &settlements, &messages, &rules).await?;
             let (items, leases) = (
                 &transacted.published.refused,
                 &transacted.refused_settlements,
@@ -118,7 +111,6 @@ impl<'a> Transaction<'a> {
                 && !rules.skips_full_queues
                 && items.iter().any(|item| is_full(&item.rejection))
             {
-                calls.full_queues.count(namespace, items);
                 // As in RabbitMQ, the other queues get the messages, and the channel then closes.
                 rules.skips_full_queues = true;
                 continue;
@@ -131,10 +123,6 @@ impl<'a> Transaction<'a> {
                     .iter()
                     .all(|lease| lease.status == SettleStatus::NotFound);
             if !is_mendable {
-                calls.transactions.count(Ok(&transacted));
-                if !rules.skips_full_queues {
-                    calls.full_queues.count(namespace, items);
-                }
                 match broker.transaction_refusal(namespace, &transacted) {
                     Some(problem) => return Err(problem.into()),
                     None => break,
@@ -178,14 +166,6 @@ async fn transact(
         .iter()
         .map(|message| message.item.item.clone())
         .collect();
-    if let Some(client) = shared
-        .connection
-        .client
-        .as_ref()
-        .filter(|_| !items.is_empty())
-    {
-        client.sends(namespace, &items);
-    }
     let limits_bodies = broker.is_upgraded_to(RUN_OPTIONS) && broker.limits_bodies(namespace);
     let items = limits
         .messages(items, &trace)

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use ticketrail_broker::{Host, MessageLimits};
-use ticketrail_core::outcome::RefusedItem;
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::error::Problem;
 
 pub(crate) struct ChannelHost {
     gateway: Arc<Gateway>,
@@ -53,13 +52,5 @@ impl Host for ChannelHost {
 
     fn message_limits(&self) -> MessageLimits {
         self.gateway.limits
-    }
-
-    fn count_refused(&self, reason: Reason) {
-        self.gateway.count_refused(reason);
-    }
-
-    fn count_rejected(&self, namespace: &str, items: &[RefusedItem]) {
-        self.gateway.count_rejected(namespace, items);
     }
 }

@@ -8,7 +8,7 @@ mod output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ticketrail_broker::{Budget, CallKind};
+use ticketrail_broker::{Bound, CallKind, Share};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Admitted, Call, Gateway};
@@ -18,6 +18,7 @@ pub(crate) use self::host::ChannelHost;
 pub(crate) use self::login::{Login, MECHANISMS};
 pub(crate) use self::output::Output;
 use crate::exception::Exception;
+use crate::limits::REQUEST_OVERHEAD_BYTES;
 use crate::topology::Topology;
 
 /// An open connection, as its channels see it.
@@ -27,9 +28,7 @@ pub(crate) struct Shared {
     pub(crate) login: Login,
     pub(crate) capabilities: Capabilities,
     pub(crate) topology: Topology,
-    pub(crate) output: Output,
-    /// The node's memory for uncommitted transactions, and for messages that were read past while they wait for a quota.
-    pub(crate) transactions: Budget,
+    pub(crate) output: Arc<Output>,
     /// The bytes of requests that were read, and not passed to the broker yet.
     pub(crate) backlog: Gauge,
     /// The deliveries that the client has not settled.
@@ -55,6 +54,19 @@ impl Shared {
         // Programs keep pools of idle channels, and a worker must be able to publish its result while the node stops.
         call.slot.take_if(|_| kind == CallKind::PublishStream);
         Ok(self.gateway.admit(&self.connection, &call).await?)
+    }
+
+    /// The memory for a message that may be kept for long: in a transaction, or read past while it waits for a quota.
+    pub(crate) fn hold(&self, message_bytes: usize) -> Option<Share> {
+        let admission = self.gateway.admission();
+        let share = admission
+            .memory
+            .held
+            .try_take(message_bytes + REQUEST_OVERHEAD_BYTES);
+        if share.is_none() {
+            admission.count_refusal(Bound::HeldBytes);
+        }
+        share
     }
 
     /// Notes that the node ends the connection for a reason of its own, such as its stop or a revoked login.

@@ -385,6 +385,23 @@ pub struct ClientConsumer {
     #[prost(string, tag = "7")]
     pub group: ::prost::alloc::string::String,
 }
+/// Closes a connection of a client.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CloseConnectionRequest {
+    /// The client's address, `host:port`, as ListClients shows it.
+    #[prost(string, tag = "1")]
+    pub address: ::prost::alloc::string::String,
+}
+/// The connections that a node has closed.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CloseConnectionResponse {
+    /// The node that answers.
+    #[prost(uint64, tag = "1")]
+    pub node_id: u64,
+    /// The connections that it closed. Empty if it has none from that address, which is no error.
+    #[prost(message, repeated, tag = "2")]
+    pub closed: ::prost::alloc::vec::Vec<Client>,
+}
 /// Adds a learner.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AddNodeRequest {
@@ -921,6 +938,41 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "ListClients"));
             self.inner.unary(req, path, codec).await
         }
+        /// Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+        /// permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+        /// is refused (INVALID_FIELD).
+        ///
+        /// An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+        /// The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+        /// period, and SQS leases and Redis pending entries stay.
+        ///
+        /// The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
+        pub async fn close_connection(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CloseConnectionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CloseConnectionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/CloseConnection",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ClusterService", "CloseConnection"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         /// Adds a running node with an empty disk as a learner, which replicates but does not vote. Refused if the node id was ever used
         /// (NODE_ID_USED), or if the node does not answer at its peer address (NODE_UNREACHABLE).
         ///
@@ -1164,6 +1216,22 @@ pub mod cluster_service_server {
             request: tonic::Request<super::ListClientsRequest>,
         ) -> std::result::Result<
             tonic::Response<super::ListClientsResponse>,
+            tonic::Status,
+        >;
+        /// Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+        /// permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+        /// is refused (INVALID_FIELD).
+        ///
+        /// An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+        /// The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+        /// period, and SQS leases and Redis pending entries stay.
+        ///
+        /// The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
+        async fn close_connection(
+            &self,
+            request: tonic::Request<super::CloseConnectionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::CloseConnectionResponse>,
             tonic::Status,
         >;
         /// Adds a running node with an empty disk as a learner, which replicates but does not vote. Refused if the node id was ever used
@@ -1442,6 +1510,52 @@ pub mod cluster_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ListClientsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/CloseConnection" => {
+                    #[allow(non_camel_case_types)]
+                    struct CloseConnectionSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::CloseConnectionRequest>
+                    for CloseConnectionSvc<T> {
+                        type Response = super::CloseConnectionResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CloseConnectionRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::close_connection(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CloseConnectionSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -18134,6 +18248,7 @@ pub mod user_service_server {
 }
 crate::unary::call!("/ticketrail.v1.ClusterService/GetCluster", GetClusterRequest, GetClusterResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/ListClients", ListClientsRequest, ListClientsResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/CloseConnection", CloseConnectionRequest, CloseConnectionResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/AddNode", AddNodeRequest, AddNodeResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/PromoteNode", PromoteNodeRequest, PromoteNodeResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/DemoteNode", DemoteNodeRequest, DemoteNodeResponse);

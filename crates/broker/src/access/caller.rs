@@ -353,6 +353,17 @@ impl Caller {
         self.shut_out_now()
     }
 
+    /// Waits until the secret of this login no longer works. Unlike [`Self::shut_out`], it records no refusal. Cancel safe.
+    pub async fn secret_revoked(&self) {
+        self.until_not(|| self.works(&self.0.account.current.load()))
+            .await;
+    }
+
+    /// Stops counting the caller's connection as one of its user's.
+    pub fn release_connection(&self) {
+        self.0.source.release_slot(self.0.user);
+    }
+
     /// Builds the audit entry for an action by this caller. `action` is the name of the call. If the resource's name and namespace are
     /// both empty, as in [`Resource::default`], the entry has no namespace.
     #[must_use]

@@ -13,6 +13,7 @@ use tokio::sync::Notify;
 
 use super::directory::Account;
 use crate::runtime::lock;
+use crate::usage::Usage;
 
 /// The text shown as the address of a client on the node's admin socket.
 const ADMIN_SOCKET: &str = "admin socket";
@@ -35,6 +36,7 @@ pub struct Source {
     /// `Some` if the client's protocol always sends a name and a password: the names that stand for no login.
     anonymous_names: Option<Arc<[String]>>,
     program: OnceLock<String>,
+    usage: Arc<Usage>,
     slots: Mutex<BTreeMap<UserId, ConnectionSlot>>,
 }
 
@@ -74,6 +76,7 @@ impl Source {
             protocol: None,
             anonymous_names: None,
             program: OnceLock::new(),
+            usage: Arc::default(),
             slots: Mutex::default(),
         }
     }
@@ -116,6 +119,17 @@ impl Source {
     pub fn with_anonymous_names(mut self, names: Option<Arc<[String]>>) -> Self {
         self.anonymous_names = names;
         self
+    }
+
+    /// Sets where the broker records what the connection publishes and gets.
+    #[must_use]
+    pub fn with_usage(mut self, usage: Arc<Usage>) -> Self {
+        self.usage = usage;
+        self
+    }
+
+    pub(crate) fn usage(&self) -> &Usage {
+        &self.usage
     }
 
     /// The URL scheme with which the client would use TLS.
@@ -193,6 +207,10 @@ impl Source {
 
     pub(super) fn has_logins(&self) -> bool {
         lock(&self.slots).keys().any(|id| *id != UserId::ANONYMOUS)
+    }
+
+    pub(super) fn release_slot(&self, user: UserId) {
+        lock(&self.slots).remove(&user);
     }
 
     /// Counts this connection as one of the user's, unless it is counted already.

@@ -66,7 +66,7 @@ impl AuthorizedBroker {
     }
 
     /// Writes an audit entry for an action that has no command. During a cluster upgrade, the action goes only to this node's log output.
-    pub(crate) async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
+    pub async fn note(&self, act: Act, deadline: Instant) -> Result<(), Problem> {
         if !self.log().keeps_acts() {
             log_act(&act);
             return Ok(());

@@ -93,11 +93,15 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<Received, Problem> {
         let receipts = self.receipts(&request.namespace, &request.queue);
+        let queue = request.queue.clone();
         let (position, leased) = self.lease(request, deadline).await?;
         let (leased, share) = leased.into_parts();
+        let deliveries = receipts.deliveries(leased, std::iter::repeat(0))?;
+        // They are settled by receipt, perhaps on another node, so their settlements get no spans.
+        self.report_deliveries(&queue, &deliveries);
         Ok(Received {
-            position: position.filter(|_| !leased.is_empty()),
-            deliveries: receipts.deliveries(leased, std::iter::repeat(0))?,
+            position: position.filter(|_| !deliveries.is_empty()),
+            deliveries,
             share,
         })
     }
@@ -110,6 +114,7 @@ impl AuthorizedBroker {
     ) -> Result<(Option<Position>, Deliveries), Problem> {
         let caller = self.caller();
         caller.require(Right::Consume, request.target()).await?;
+        self.usage().polls(&request.namespace, &request.queue);
         if let Some(key) = caller.key()
             && !request.attempt.is_empty()
         {

@@ -14,13 +14,14 @@ mod logins;
 pub(crate) mod popper;
 mod receipts;
 pub(crate) mod removal_log;
+pub(crate) mod reports;
 pub(crate) mod required_rights;
 pub(crate) mod settle;
 pub(crate) mod state;
 pub(crate) mod tuning;
 mod workers;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use ticketrail_core::version::SETTLEMENTS_BY_OWNER;
 use ticketrail_raft::{Leadership, Replica, Watcher};
@@ -36,6 +37,8 @@ use crate::input::valid::Valid;
 use crate::log::Log;
 use crate::overload::Admission;
 use crate::runtime::Entropy;
+use crate::usage::spans::Tracer;
+use crate::usage::totals::Totals;
 
 /// One node's broker. Cheap to clone; all clones share the same state.
 #[derive(Clone)]
@@ -52,6 +55,8 @@ pub(crate) struct Parts {
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) browsed: Arc<Bodies>,
     pub(crate) entropy: Entropy,
+    pub(crate) totals: Totals,
+    pub(crate) tracer: OnceLock<Arc<dyn Tracer>>,
     pub(crate) tasks: tokio::sync::Mutex<JoinSet<()>>,
 }
 

@@ -44,6 +44,9 @@ impl Consumer {
             self.flush();
         }
         self.shares.extend(share);
+        if let Some(spans) = &mut self.spans {
+            ranges.iter().for_each(|range| spans.settle(range));
+        }
         let (broker, receipts) = (&self.broker, &self.receipts);
         let queue = self.attachment.handle.queue();
         // Refuse a kind of settlement that the cluster does not support yet, instead of waiting for the upgrade.
@@ -82,17 +85,13 @@ impl Consumer {
         !self.gathered.is_full()
     }
 
-    pub(super) fn flush(&mut self) {
-        self.flush_with(|_| {});
-    }
-
-    /// Submits the settlements that were taken, and calls `observe` with the log's answer. Only a protocol that traces settlements needs
-    /// this: waiting for the next event submits them, too.
-    pub fn flush_with(&mut self, observe: impl FnOnce(Result<(), &Problem>) + Send + 'static) {
+    /// Submits the settlements that were taken. Waiting for the next event does that, too.
+    pub fn flush(&mut self) {
         if self.gathered.is_empty() {
             return;
         }
-        let (mut gathered, mut observe) = (mem::take(&mut self.gathered), Some(observe));
+        let mut gathered = mem::take(&mut self.gathered);
+        let mut end_spans = self.spans.as_mut().map(|spans| spans.submit());
         let shared = Arc::new((gathered.take_reasons(), mem::take(&mut self.shares)));
         let redelivered = gathered.has_redelivered();
         self.settling += gathered.messages;
@@ -100,7 +99,7 @@ impl Consumer {
         let last = commands.len() - 1;
         for (place, (batch, ranges)) in commands.into_iter().enumerate() {
             let (handle, shared) = (self.attachment.handle.clone(), Arc::clone(&shared));
-            let observe = observe.take_if(|_| place == last);
+            let end_spans = end_spans.take_if(|_| place == last);
             let urgency = self.urgency(&ranges, redelivered);
             let messages = ranges.iter().map(|range| u64::from(range.count)).sum();
             let done = move |settled| Done::Settled {
@@ -125,8 +124,8 @@ impl Consumer {
                 if let Some(committed) = committed.filter(|_| settled.is_ok()) {
                     let _ = committed.send(());
                 }
-                if let Some(observe) = observe {
-                    observe(settled.as_ref().map(drop));
+                if let Some(end_spans) = end_spans {
+                    end_spans(settled.as_ref().err().map(Problem::reason));
                 }
                 Ok(done(Some(settled?)))
             }));
@@ -172,8 +171,8 @@ impl Consumer {
     }
 
     /// Stops deliveries after those already granted. With `release_unsettled`, ends the session instead and releases its leases without
-    /// counting a delivery. Only the first call has an effect. Returns the ids of deliveries that were settled outside this connection.
-    pub fn drain(&mut self, release_unsettled: bool) -> Vec<u64> {
+    /// counting a delivery. Only the first call has an effect.
+    pub fn drain(&mut self, release_unsettled: bool) {
         self.flush();
         let is_cancelled = self.mode.passive
             && matches!(
@@ -181,13 +180,13 @@ impl Consumer {
                 Phase::Draining { .. } | Phase::Drained { released: false }
             );
         if !(self.is_undrained() || is_cancelled) || self.ending.is_some() {
-            return Vec::new();
+            return;
         }
         self.phase = match release_unsettled {
             true => Phase::Releasing,
             false => Phase::Draining { stopped: false },
         };
-        let settled_elsewhere = self.forget_settled_elsewhere();
+        self.forget_settled_elsewhere();
         let unsettled = u32::try_from(self.settlements.held.unsettled()).unwrap_or(u32::MAX);
         let handle = self.attachment.handle.clone();
         let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
@@ -203,7 +202,6 @@ impl Consumer {
             let released = release_unsettled.then_some(unsettled);
             Ok(Done::Stopped { released })
         }));
-        settled_elsewhere
     }
 
     /// Makes the session passive, and releases the messages that were not delivered yet. [`super::ConsumerEvent::Drained`] answers it.

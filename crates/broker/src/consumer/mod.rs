@@ -34,17 +34,13 @@ use crate::consuming::requests::Credit;
 use crate::input::limits;
 use crate::overload::MessageShare;
 use crate::runtime::host::{Buffered, Host, Signals, Step};
+use crate::usage::spans::ConsumerSpans;
 
 /// What a protocol tells the client of a [`Consumer`].
 #[derive(Debug)]
 pub enum ConsumerEvent {
-    /// Messages were leased to the consumer.
-    Deliveries {
-        /// The messages. Their delivery ids count from 1 on each connection.
-        deliveries: Vec<v1::Delivery>,
-        /// The ids of earlier deliveries that another call has settled.
-        settled_elsewhere: Vec<u64>,
-    },
+    /// Messages were leased to the consumer. Their delivery ids count from 1 on each connection.
+    Deliveries(Vec<v1::Delivery>),
     /// These settlements, and all earlier ones, are committed.
     Settled(Answer),
     /// A change of credit is committed.
@@ -127,6 +123,8 @@ pub struct Consumer {
     has_keys: bool,
     /// Whether the client has closed cleanly.
     is_closed: bool,
+    /// `None` unless the node makes spans.
+    spans: Option<Box<ConsumerSpans>>,
     phase: Phase,
     ending: Option<Ending>,
 }
@@ -295,6 +293,7 @@ impl Consumer {
             } => {
                 self.has_lapsed = true;
                 let delivery_ids = self.settlements.held.lost(first_offset, count);
+                self.forget_spans(&delivery_ids);
                 if !delivery_ids.is_empty() {
                     return Some(ConsumerEvent::LeasesLost {
                         delivery_ids,
@@ -320,14 +319,13 @@ impl Consumer {
     }
 
     fn deliver(&mut self, batch: Vec<Delivery>) -> Result<ConsumerEvent, Problem> {
-        let mut settled_elsewhere = Vec::new();
         // Fetches go beyond the credit.
         let expected = match self.mode.passive {
             true => self.still_unsettled,
             false => self.credit.messages.into(),
         };
         if self.settlements.held.unsettled() > 2 * expected {
-            settled_elsewhere = self.forget_settled_elsewhere();
+            self.forget_settled_elsewhere();
             self.still_unsettled = self.settlements.held.unsettled();
         }
         let held = &mut self.settlements.held;
@@ -341,18 +339,25 @@ impl Consumer {
         }
         let deliveries = self.receipts.deliveries(batch, first_id..)?;
         self.has_keys = self.has_keys || deliveries.iter().any(has_key);
-        Ok(ConsumerEvent::Deliveries {
-            deliveries,
-            settled_elsewhere,
-        })
+        let sampled = (self.broker).report_deliveries(self.attachment.names().1, &deliveries);
+        if let Some(spans) = self.spans.as_mut().filter(|_| !self.auto_ack) {
+            spans.await_settlements(sampled);
+        }
+        Ok(ConsumerEvent::Deliveries(deliveries))
     }
 
-    /// Forgets deliveries that were settled outside this connection, and returns their ids.
-    /// They would otherwise pile up for a client that settles only through transactions.
-    fn forget_settled_elsewhere(&mut self) -> Vec<u64> {
-        match self.attachment.leased() {
-            Some(leased) => self.settlements.held.settled_elsewhere(&leased),
-            None => Vec::new(),
+    /// Forgets deliveries that were settled outside this connection. They would otherwise pile up for a client that settles only through
+    /// transactions.
+    fn forget_settled_elsewhere(&mut self) {
+        if let Some(leased) = self.attachment.leased() {
+            let ids = self.settlements.held.settled_elsewhere(&leased);
+            self.forget_spans(&ids);
+        }
+    }
+
+    fn forget_spans(&mut self, delivery_ids: &[u64]) {
+        if let Some(spans) = &mut self.spans {
+            spans.forget(delivery_ids);
         }
     }
 }

@@ -18,6 +18,7 @@ use crate::consuming::requests::{ClientInfo, ConsumeRequest, ConsumerOptions};
 use crate::consuming::right::ConsumerRight;
 use crate::input::{check, limits};
 use crate::runtime::host::{Host, Signals};
+use crate::usage::spans::ConsumerSpans;
 
 /// A newly opened consumer, with the details to report to its client.
 pub struct OpenedConsumer {
@@ -142,6 +143,7 @@ impl AuthorizedBroker {
                 has_lapsed: false,
                 has_keys: false,
                 is_closed: false,
+                spans: self.spans().map(ConsumerSpans::new),
                 phase: Phase::Delivering,
                 ending: None,
             },

@@ -385,6 +385,11 @@ impl Answer {
         self.deliveries.iter().map(Delivery::answer_bytes).sum()
     }
 
+    /// Whether no granted message was left out.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.rest.is_empty()
+    }
+
     /// Returns the deliveries, and the grants that did not fit. Messages from the disk are throttled, but not beyond `until`.
     pub(crate) async fn finish(
         self,

@@ -80,6 +80,8 @@ pub const LISTED_KEYS_DEFAULT: u32 = 20;
 /// The maximum size of an answer with messages: gRPC clients of every language refuse a larger one by default. A single message that
 /// exceeds this size is sent alone.
 pub const ANSWER_BYTES_MAX: usize = 4 << 20;
+/// An answer up to this size fits into its connection's buffers. It need not wait for memory behind clients that do not read.
+pub(crate) const SMALL_ANSWER_BYTES_MAX: usize = 64 << 10;
 /// The part of an answer that is reserved for everything but messages.
 pub const ANSWER_SPARE_BYTES: usize = 256;
 

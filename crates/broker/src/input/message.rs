@@ -125,6 +125,11 @@ impl NewMessage {
         &self.exchange
     }
 
+    /// `false` if it certainly has no `traceparent`.
+    pub(crate) fn may_have_trace(&self) -> bool {
+        self.given.is_some() || self.essence.is_some()
+    }
+
     /// The bytes that are stored.
     #[must_use]
     pub fn encoded(&self) -> &Bytes {

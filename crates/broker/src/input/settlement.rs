@@ -13,7 +13,7 @@ use super::check::millis;
 /// The delivery ids in a range. If `last_delivery_id` is 0, the range has only its first id.
 #[must_use]
 #[inline]
-pub fn delivery_ids_of(range: &v1::SettleRange) -> RangeInclusive<u64> {
+pub(crate) fn delivery_ids_of(range: &v1::SettleRange) -> RangeInclusive<u64> {
     match range.last_delivery_id {
         0 => range.first_delivery_id..=range.first_delivery_id,
         last => range.first_delivery_id..=last,

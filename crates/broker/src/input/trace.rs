@@ -6,7 +6,7 @@ use ticketrail_proto::v1;
 use super::limits;
 
 /// The key of the header that ties a message to its trace.
-const TRACEPARENT: &str = "traceparent";
+pub(crate) const TRACEPARENT: &str = "traceparent";
 /// The key of the header with vendor-specific trace data.
 const TRACESTATE: &str = "tracestate";
 
@@ -29,12 +29,6 @@ impl Trace {
             parent: parent.map(str::to_owned),
             state: state.map(str::to_owned),
         }
-    }
-
-    /// The trace's `traceparent` value.
-    #[must_use]
-    pub fn parent(&self) -> Option<&str> {
-        self.parent.as_deref()
     }
 
     /// Returns a copy of the message with the trace headers appended. `None` if the trace is empty, or the message has its own
@@ -63,8 +57,7 @@ pub(crate) fn is_trace_key(key: &str) -> bool {
 }
 
 /// The `traceparent` of a message, valid or not.
-#[must_use]
-pub fn traceparent_of(message: &v1::Message) -> Option<&str> {
+pub(crate) fn traceparent_of(message: &v1::Message) -> Option<&str> {
     let mut headers = message.headers.iter();
     let header = headers.find(|header| header.key == TRACEPARENT)?;
     match header.value.as_ref()?.value.as_ref()? {
@@ -84,8 +77,7 @@ fn header(key: &str, text: &str) -> v1::Header {
 
 /// Whether the text has the form `00-<32 hex digits>-<16 hex digits>-<2 hex digits>`, in lower case and with neither id zero.
 /// Later W3C versions may append more fields; such values are not passed on.
-#[must_use]
-pub fn is_traceparent(text: &str) -> bool {
+pub(crate) fn is_traceparent(text: &str) -> bool {
     let parts: Vec<&str> = text.split('-').collect();
     let &[version, trace, span, flags] = parts.as_slice() else {
         return false;

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 
 use crate::bodies::{Bodies, Entry, NotRead, Unreadable};
 use crate::input::message::read_message;
+use crate::usage::spans::{Span, Tracer, sampled_parent};
 
 /// How long the disk may take for one entry. A message that was popped cannot be asked for again, so this is generous.
 const DISK_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -23,6 +24,8 @@ pub struct FoundMessages {
     bodies: Arc<Bodies>,
     /// The entry that was read last, with its index. Neighbours usually share one.
     last: Option<(u64, Entry)>,
+    /// Gets a span for each sampled message that is read, with the name of their queue.
+    tracer: Option<(Arc<dyn Tracer>, String)>,
 }
 
 impl FoundMessages {
@@ -32,7 +35,12 @@ impl FoundMessages {
             pinned: bodies.replica.pin(state, located.into()),
             bodies: Arc::clone(bodies),
             last: None,
+            tracer: None,
         }
+    }
+
+    pub(super) fn trace_as_delivered(&mut self, tracer: &Arc<dyn Tracer>, queue: &str) {
+        self.tracer = Some((Arc::clone(tracer), queue.to_owned()));
     }
 
     /// The messages. One without a `body` is deleted.
@@ -46,7 +54,8 @@ impl FoundMessages {
     /// # Errors
     /// The message is deleted; the disk is too slow or damaged; a snapshot has replaced this node's state.
     pub async fn read(&mut self, index: usize) -> Result<v1::Message, Problem> {
-        let body = self.located().get(index).and_then(|found| found.body);
+        let found = self.located().get(index);
+        let (id, body) = (found.map(|it| it.id.0), found.and_then(|it| it.body));
         let body =
             body.ok_or_else(|| Problem::new(Reason::MessageNotFound, "the message is deleted"))?;
         let index = body.position.index;
@@ -57,10 +66,16 @@ impl FoundMessages {
         let stored = entry.messages.get(body.position.place, body.item);
         let stored = stored.map(|stored| stored.message.clone());
         self.last = Some((index, entry));
-        read_message(stored.ok_or_else(|| {
+        let message = read_message(stored.ok_or_else(|| {
             let why = "no such message in the entry".to_owned();
             self.problem(NotRead::Unreadable(Unreadable { index, why }))
-        })?)
+        })?)?;
+        if let Some((tracer, queue)) = &self.tracer
+            && let Some(parent) = sampled_parent(&message)
+        {
+            tracer.record(Span::unleased_delivery(queue, id, parent));
+        }
+        Ok(message)
     }
 
     #[inline(never)]

@@ -14,6 +14,7 @@ mod load;
 mod perform;
 mod reads;
 mod remainder;
+mod reports;
 mod search;
 mod transcript;
 mod types;

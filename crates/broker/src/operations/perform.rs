@@ -65,32 +65,57 @@ impl AuthorizedBroker {
     ) -> BoxFuture<'a, Result<Vec<Result<Answer, Problem>>, Problem>> {
         Box::pin(async move {
             let Namespace(namespace) = Namespace::new(namespace)?;
-            let mut load = Load::default();
-            operations
+            let reports = operations
                 .iter()
-                .try_for_each(|one| load.add(one, &ANY_BYTES))?;
-            self.caller().refresh().await?;
-            let is_fresh = operations
-                .iter()
-                .any(|one| self.needs_fresh_state(namespace, one));
-            if is_fresh {
-                self.log().read_barrier(deadline).await?;
-            }
-            let (plan, refusals) = self.plan(namespace, operations).await;
-            if terms.is_atomic && !plan.commands.is_empty() {
-                if let Some(refusal) = refusals.iter().flatten().next() {
-                    return Err(refusal.clone());
+                .map(|it| self.begin_report(namespace, it, terms.is_tentative));
+            let reports = Vec::from_iter(reports);
+            let mut answers = self
+                .perform_uncounted(&terms, namespace, operations, deadline)
+                .await;
+            // Nothing is tried again in parts after an error of the whole call.
+            let is_final = !terms.is_tentative || answers.is_err();
+            for (nth, report) in reports.into_iter().enumerate() {
+                let answer = answers.as_mut().and_then(|answers| answers[nth].as_mut());
+                if is_final || answer.is_ok() {
+                    self.end_report(namespace, report, answer.map_err(|problem| &*problem));
                 }
-                self.try_reads(&plan, deadline).await?;
             }
-            let answers = match self.without_writing(&plan, is_fresh, deadline).await? {
-                Some(answers) => answers,
-                None => self.write(plan, &terms, deadline).await?,
-            };
-            let mut answers = answers.into_iter();
-            let answer = |refusal: Option<Problem>| refusal.map(Err).or_else(|| answers.next());
-            Ok(refusals.into_iter().filter_map(answer).collect())
+            answers
         })
+    }
+
+    async fn perform_uncounted(
+        &self,
+        terms: &Terms<'_>,
+        namespace: &str,
+        operations: Vec<Operation>,
+        deadline: Instant,
+    ) -> Result<Answers, Problem> {
+        let mut load = Load::default();
+        operations
+            .iter()
+            .try_for_each(|one| load.add(one, &ANY_BYTES))?;
+        self.caller().refresh().await?;
+        let is_fresh = operations
+            .iter()
+            .any(|one| self.needs_fresh_state(namespace, one));
+        if is_fresh {
+            self.log().read_barrier(deadline).await?;
+        }
+        let (plan, refusals) = self.plan(namespace, operations).await;
+        if terms.is_atomic && !plan.commands.is_empty() {
+            if let Some(refusal) = refusals.iter().flatten().next() {
+                return Err(refusal.clone());
+            }
+            self.try_reads(&plan, deadline).await?;
+        }
+        let answers = match self.without_writing(&plan, is_fresh, deadline).await? {
+            Some(answers) => answers,
+            None => self.write(plan, terms, deadline).await?,
+        };
+        let mut answers = answers.into_iter();
+        let answer = |refusal: Option<Problem>| refusal.map(Err).or_else(|| answers.next());
+        Ok(refusals.into_iter().filter_map(answer).collect())
     }
 
     /// The checks that need no state, for a transaction that must be refused before anything is done.

@@ -24,6 +24,8 @@ pub struct Terms<'a> {
     /// Whether a right, a limit or a quota that refuses one operation refuses all. An operation still fails by itself if its key is of the
     /// wrong kind, or a key or group that it needs is missing. Before state version 5, so it does at a limit or a quota.
     pub is_atomic: bool,
+    /// Whether refused operations are tried again in smaller parts, so that only those count as refused.
+    pub is_tentative: bool,
     /// Asked last before the commands leave this node, also after a wait for a leader. If it says no, the call fails with `NOT_PROPOSED`.
     pub is_wanted: Option<IsWanted>,
 }

@@ -52,6 +52,7 @@ impl AuthorizedBroker {
                 }
                 Wanted::Message { stream, from } => (stream, Awaited::Message, from),
             };
+            self.usage().polls(namespace, &queue);
             let namespace = namespace_or_default(namespace).to_owned();
             (
                 Arc::new(LineName {

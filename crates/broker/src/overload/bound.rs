@@ -42,8 +42,22 @@ bounds! {
     ConnectionBytes = "connection_bytes", "bytes of publishes in flight on one connection", "limits.connection_bytes_max";
     /// Bytes of all other requests under way on this node.
     ReservedBytes = "reserved_bytes", "bytes of requests in flight", "limits.reserved_bytes_max";
-    /// Bytes of messages in responses that clients have not read yet. Limited to a fraction of the memory limit.
+    /// Bytes of answers that clients have not read yet. This bound and the next seven are [parts of the memory limit](super::ClientMemory).
     AnswerBytes = "answer_bytes", "bytes of messages in unread responses", "limits.memory_bytes_max";
+    /// Bytes of large publishes that are still arriving.
+    ArrivingPublishBytes = "arriving_publish_bytes", "bytes of large publishes that are arriving", "limits.memory_bytes_max";
+    /// Bytes of other large requests that are still arriving.
+    ArrivingCallBytes = "arriving_call_bytes", "bytes of large calls that are arriving", "limits.memory_bytes_max";
+    /// Bytes of decoded requests that are much larger than their frames.
+    LargeCallBytes = "large_call_bytes", "bytes of large calls in progress", "limits.memory_bytes_max";
+    /// The same, of calls that may wait long.
+    WaitingCallBytes = "waiting_call_bytes", "bytes of large calls that wait", "limits.memory_bytes_max";
+    /// Bytes of requests that may be kept for long.
+    HeldBytes = "held_bytes", "bytes of open transactions and blocked requests", "limits.memory_bytes_max";
+    /// Bytes that connections have read, and that no other bound counts.
+    InputBytes = "input_bytes", "bytes in the input buffers of connections", "limits.memory_bytes_max";
+    /// Bytes that connections cannot write yet, and that no other bound counts.
+    OutputBytes = "output_bytes", "bytes in the output buffers of connections", "limits.memory_bytes_max";
     /// Memory use, on this node or on any node that replicates the log.
     Memory = "memory", "memory", "limits.memory_bytes_max";
     /// Free disk space, on this node or on any node that replicates the log.
@@ -56,6 +70,8 @@ bounds! {
     PublishStreams = "publish_streams", "publish streams", "limits.publish_streams_max";
     /// Open consume streams.
     Consumers = "consumers", "consume streams", "limits.consumers_max";
+    /// Those of them that use gRPC. Each costs an HTTP/2 window, which is far more than other consumers cost.
+    GrpcConsumers = "grpc_consumers", "consume streams of gRPC", "limits.memory_bytes_max";
     /// Calls that wait for messages.
     LongPolls = "long_polls", "calls that wait for messages", "limits.long_polls_max";
 }

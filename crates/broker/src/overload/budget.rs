@@ -9,6 +9,8 @@ use tokio::time::Instant;
 
 use crate::runtime::lock;
 
+/// A budget is short once no more than its size divided by this is free.
+const SHORT_PART: u32 = 8;
 /// The window over which the rate of returned shares is measured.
 const RATE_OVER: Duration = Duration::from_millis(100);
 /// The suggested retry delay while no share has been returned yet.
@@ -75,6 +77,12 @@ impl Budget {
     pub fn used(&self) -> u64 {
         let free = u64::try_from(self.permits.available_permits()).unwrap_or(u64::MAX);
         u64::from(self.max).saturating_sub(free)
+    }
+
+    /// Whether so little is free that others wait for it, or soon will.
+    #[must_use]
+    pub fn is_short(&self) -> bool {
+        self.permits.available_permits() <= (self.max / SHORT_PART) as usize
     }
 
     /// The size of the budget.

@@ -98,6 +98,12 @@ impl CallBudgets {
         }
     }
 
+    /// Whether the node's budget for these calls [is short](super::Budget::is_short).
+    #[must_use]
+    pub fn is_short(&self) -> bool {
+        self.node.is_short()
+    }
+
     /// The share of a message, once the budget allows it.
     pub async fn take(self, bytes: usize) -> MessageShare {
         let connection = match &self.connection {

@@ -11,6 +11,7 @@
 mod bound;
 mod budget;
 mod call;
+mod client_memory;
 mod pressure;
 mod publish_budget;
 
@@ -28,12 +29,11 @@ use crate::runtime::lock;
 pub use bound::{Bound, RefusalCounts};
 pub use budget::{Budget, Share};
 pub use call::{CallBudgets, CallKind, MessageShare};
+pub use client_memory::{BufferShare, Buffers, ClientMemory};
 pub use pressure::Blocked;
 use pressure::{Pressure, Watermark};
 pub use publish_budget::{BudgetSource, PublishBudget};
 
-/// The memory limit divided by this is the budget for messages in responses that clients have not read yet.
-const ANSWERS_PART: u64 = 8;
 /// The memory watermark is cleared below this percentage of the level that triggers it.
 const LEFT_AT_PERCENT: u64 = 90;
 /// How often to check whether apply lags, and whether the reports of other nodes are too old.
@@ -65,6 +65,8 @@ pub struct AdmissionConfig {
     pub publish_streams_max: u32,
     /// Open consume streams.
     pub consumers_max: u32,
+    /// Those of them that use gRPC.
+    pub grpc_consumers_max: u32,
     /// Calls that wait for messages.
     pub long_polls_max: u32,
     /// A fixed rate for delivering backlogs from disk while clients are publishing. With `None`, backlogs are delivered in bursts.
@@ -85,6 +87,7 @@ impl Default for AdmissionConfig {
             apply_lag_entries_max: 4_096,
             publish_streams_max: 8_192,
             consumers_max: 16_384,
+            grpc_consumers_max: u32::MAX,
             long_polls_max: 16_384,
             backlog_bytes_per_second: None,
         }
@@ -112,11 +115,10 @@ pub struct Admission {
     pub reserved: Budget,
     publish_streams: Budget,
     consumers: Budget,
+    grpc_consumers: Budget,
     long_polls: Budget,
-    /// Bytes of answers with messages.
-    answers: Budget,
-    /// Bytes of answers that wait for the disk: half the size of `answers`.
-    answers_from_disk: Budget,
+    /// The budgets that are parts of the memory limit.
+    pub memory: ClientMemory,
     pressure: Pressure,
     marks: Mutex<Marks>,
     refusals: RefusalCounts,
@@ -143,7 +145,6 @@ impl Admission {
     #[must_use]
     pub fn new(config: AdmissionConfig) -> Self {
         let part = |high: u64| high / 100 * LEFT_AT_PERCENT;
-        let answers = u32::try_from(config.memory_bytes_max / ANSWERS_PART).unwrap_or(u32::MAX);
         let marks = Marks {
             memory: Watermark::new(config.memory_bytes_max, part(config.memory_bytes_max)),
             lag: Watermark::new(
@@ -157,9 +158,9 @@ impl Admission {
             reserved: Budget::new(config.reserved_bytes_max),
             publish_streams: Budget::new(config.publish_streams_max),
             consumers: Budget::new(config.consumers_max),
+            grpc_consumers: Budget::new(config.grpc_consumers_max.min(config.consumers_max)),
             long_polls: Budget::new(config.long_polls_max),
-            answers: Budget::new(answers.max(ANSWER_BYTES_MAX as u32)),
-            answers_from_disk: Budget::new((answers / 2).max(ANSWER_BYTES_MAX as u32)),
+            memory: ClientMemory::new(config.memory_bytes_max),
             pressure: Pressure::new(),
             marks: Mutex::new(marks),
             refusals: RefusalCounts::default(),
@@ -209,6 +210,7 @@ impl Admission {
         let slots = match bound {
             Bound::PublishStreams => &self.publish_streams,
             Bound::Consumers => &self.consumers,
+            Bound::GrpcConsumers => &self.grpc_consumers,
             _ => &self.long_polls,
         };
         slots
@@ -221,7 +223,7 @@ impl Admission {
     /// # Errors
     /// `OVERLOADED`: other responses kept the budget exhausted until `deadline`.
     pub async fn answer(&self, deadline: Instant) -> Result<Share, Problem> {
-        self.answer_of(&self.answers, deadline).await
+        self.answer_of(&self.memory.answers, deadline).await
     }
 
     /// Reserves an extra share for a response that may wait for the disk. Take it before [`Self::answer`], and hold it during the read.
@@ -230,12 +232,21 @@ impl Admission {
     /// # Errors
     /// As [`Self::answer`].
     pub async fn answer_from_disk(&self, deadline: Instant) -> Result<Share, Problem> {
-        self.answer_of(&self.answers_from_disk, deadline).await
+        self.answer_of(&self.memory.answers_from_disk, deadline)
+            .await
+    }
+
+    /// Like [`Self::answer`], if that needs no wait.
+    pub(crate) fn answer_at_once(&self) -> Option<Share> {
+        self.memory.answers.try_take(self.answer_bytes_max())
+    }
+
+    fn answer_bytes_max(&self) -> usize {
+        ANSWER_BYTES_MAX.max(self.config.body_bytes_max)
     }
 
     async fn answer_of(&self, budget: &Budget, deadline: Instant) -> Result<Share, Problem> {
-        let most = ANSWER_BYTES_MAX.max(self.config.body_bytes_max);
-        let share = timeout_at(deadline, budget.take(most)).await;
+        let share = timeout_at(deadline, budget.take(self.answer_bytes_max())).await;
         share.map_err(|_| self.refuse(Bound::AnswerBytes, budget.retry_after()))
     }
 
@@ -331,9 +342,17 @@ impl Admission {
         let (used, max) = match bound {
             Bound::PublishBytes => (self.publish.used(), self.publish.max()),
             Bound::ReservedBytes => taken(&self.reserved),
-            Bound::AnswerBytes => taken(&self.answers),
+            Bound::AnswerBytes => taken(&self.memory.answers),
+            Bound::ArrivingPublishBytes => taken(&self.memory.arriving_publishes),
+            Bound::ArrivingCallBytes => taken(&self.memory.arriving_calls),
+            Bound::LargeCallBytes => taken(&self.memory.large_calls),
+            Bound::WaitingCallBytes => taken(&self.memory.waiting_calls),
+            Bound::HeldBytes => taken(&self.memory.held),
+            Bound::InputBytes => self.memory.input.level(),
+            Bound::OutputBytes => self.memory.output.level(),
             Bound::PublishStreams => taken(&self.publish_streams),
             Bound::Consumers => taken(&self.consumers),
+            Bound::GrpcConsumers => taken(&self.grpc_consumers),
             Bound::LongPolls => taken(&self.long_polls),
             Bound::Memory => (lock(&self.marks).memory_bytes, self.config.memory_bytes_max),
             Bound::ApplyLag => (
@@ -492,7 +511,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn answers_wait_for_memory_and_are_refused_by_name() {
         let admission = Admission::new(AdmissionConfig {
-            memory_bytes_max: ANSWERS_PART * ANSWER_BYTES_MAX as u64,
+            memory_bytes_max: 8 * ANSWER_BYTES_MAX as u64,
             ..AdmissionConfig::default()
         });
         let soon = || Instant::now() + Duration::from_secs(1);

@@ -90,6 +90,10 @@ impl BudgetSource {
         self.common.take(amount).await
     }
 
+    pub(super) fn is_short(&self) -> bool {
+        self.common.is_short()
+    }
+
     /// As [`Budget::retry_after`], of the part that is tried first.
     #[must_use]
     pub fn retry_after(&self) -> Duration {

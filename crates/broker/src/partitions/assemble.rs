@@ -6,23 +6,26 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use ticketrail_core::{BodyRef, PartitionRun, QueueId};
-use ticketrail_proto::batch::BatchWriter;
+use ticketrail_proto::batch::{BatchWriter, UNPACKED_BYTES_MAX};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::decode_message;
 use tokio::task::yield_now;
 use tokio::time::{Instant, sleep_until};
 
 use super::fetch::Fetch;
-use crate::bodies::{Bodies, Cost, Entry, NotRead};
+use crate::bodies::{Bodies, Cost, Entry, NotRead, with_records};
 use crate::broker::AuthorizedBroker;
-use crate::input::limits::ANSWER_BYTES_MAX;
+use crate::input::limits::{ANSWER_BYTES_MAX, SMALL_ANSWER_BYTES_MAX};
 use crate::overload::Share;
+use crate::usage::spans::{Span, sampled_parent, sampled_parents};
 
 /// The size of the entries that one answer reads, however little of them is for it. Beyond that it takes only those that are in memory,
 /// so that a partition's backlog does not keep the newest records of others waiting.
 const READ_BYTES_MAX: usize = 32 << 20;
 /// How many bytes of entries are read before other tasks get a turn.
 const TURN_BYTES: usize = 1 << 20;
+/// The most that a batch and a record add to a stored message.
+const RECORD_OVERHEAD_BYTES: u64 = 128;
 
 /// A run for the partition at the index `slot` of the request.
 pub(super) struct Planned {
@@ -35,6 +38,7 @@ pub(super) struct Planned {
 type Read = BTreeMap<usize, Result<Bytes, Problem>>;
 
 pub(super) struct Assembly<'a> {
+    broker: &'a AuthorizedBroker,
     bodies: &'a Bodies,
     until: Instant,
     fixed_rate: Option<u64>,
@@ -81,8 +85,14 @@ impl<'a> Assembly<'a> {
             Some(_) => Some(admission.answer_from_disk(until).await?),
             None => None,
         };
-        let mut share = admission.answer(until).await?;
+        let size = |it: &Planned| it.run.bytes + u64::from(it.run.count) * RECORD_OVERHEAD_BYTES;
+        let is_small = runs.iter().map(size).sum::<u64>() <= SMALL_ANSWER_BYTES_MAX as u64;
+        let mut share = match is_small {
+            true => admission.answer_at_once(),
+            false => Some(admission.answer(until).await?),
+        };
         let mut assembly = Self {
+            broker,
             bodies: broker.broker().delivered(),
             until,
             fixed_rate: admission.config().backlog_bytes_per_second,
@@ -94,7 +104,9 @@ impl<'a> Assembly<'a> {
             cold: BTreeMap::new(),
         };
         let read = assembly.read_all(request, &runs).await;
-        share.shrink_to(assembly.bytes);
+        if let Some(share) = &mut share {
+            share.shrink_to(assembly.bytes);
+        }
         drop((from_disk, assembly.last));
         let pause = |(stream, cost)| {
             broker
@@ -106,7 +118,7 @@ impl<'a> Assembly<'a> {
         if let Some(due) = assembly.cold.into_iter().filter_map(pause).max() {
             sleep_until(due.min(until)).await;
         }
-        Ok((read, Some(share)))
+        Ok((read, share))
     }
 
     async fn read_all(&mut self, request: &Fetch<'_>, runs: &[Planned]) -> Read {
@@ -130,7 +142,13 @@ impl<'a> Assembly<'a> {
             if partition.is_closed {
                 continue;
             }
-            let added = self.add(planned, partition).await;
+            let added = self
+                .add(
+                    planned,
+                    request.partitions[planned.slot].partition.stream,
+                    partition,
+                )
+                .await;
             partition.is_closed = !matches!(added, Ok(true));
             // Retention may have removed the messages meanwhile. The next fetch tells that.
             if let Err(not_read) = added
@@ -156,6 +174,7 @@ impl<'a> Assembly<'a> {
     async fn add(
         &mut self,
         &Planned { stream, run, .. }: &Planned,
+        name: &str,
         to: &mut Partition,
     ) -> Result<bool, NotRead> {
         let epoch = self.leader_epoch;
@@ -175,6 +194,18 @@ impl<'a> Assembly<'a> {
             let entry = self.entry(body, true).await?;
             let (_, batch) = entry.messages.batch(place).ok_or_else(missing)?;
             batch.write_at(run.offset - u64::from(body.item), epoch, &mut to.out);
+            self.broker.usage().messages.delivered.add(run.count.into());
+            if self.broker.spans().is_some() {
+                let found = with_records(
+                    self.broker.replica(),
+                    &batch,
+                    UNPACKED_BYTES_MAX,
+                    sampled_parents,
+                );
+                let parents = found.await.and_then(Result::ok).unwrap_or_default();
+                let wanted = parents.iter().filter(|(item, _)| *item >= body.item);
+                wanted.for_each(|(_, parent)| self.trace_delivery(name, parent));
+            }
             let bytes = batch.bytes().len();
             self.note_added(
                 to,
@@ -197,6 +228,10 @@ impl<'a> Assembly<'a> {
             if !writer.push(&message, run.published_at.0 as i64, len_max, &mut to.out) {
                 return Ok(false);
             }
+            self.broker.usage().messages.delivered.add(1);
+            if let Some(parent) = self.broker.spans().and_then(|_| sampled_parent(&message)) {
+                self.trace_delivery(name, parent);
+            }
             self.note_added(
                 to,
                 to.out.len() - before,
@@ -206,6 +241,12 @@ impl<'a> Assembly<'a> {
             );
         }
         Ok(true)
+    }
+
+    fn trace_delivery(&self, stream: &str, parent: &str) {
+        if let Some(tracer) = self.broker.spans() {
+            tracer.record(Span::unleased_delivery(stream, None, parent));
+        }
     }
 
     /// How long a partition's records may become. The first batch always fits, or a consumer could never get past it.

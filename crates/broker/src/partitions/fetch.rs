@@ -96,6 +96,10 @@ impl AuthorizedBroker {
     pub async fn fetch(&self, request: &Fetch<'_>, deadline: Instant) -> Result<Fetched, Problem> {
         let until = deadline.min(Instant::now() + request.wait);
         let mut plan = self.plan_fetch(request, false);
+        let found = request.partitions.iter().zip(&plan.partitions);
+        for (FetchFrom { partition, .. }, _) in found.filter(|it| it.1.is_ok()) {
+            self.usage().polls(partition.namespace, partition.stream);
+        }
         if !plan.is_enough && !plan.has_error() && !request.wait.is_zero() {
             let _slot = self.admission().slot(Bound::LongPolls)?;
             plan = self.wait_for_records(request, &plan, until).await;

@@ -1,5 +1,6 @@
 //! Checks record batches, and stores them as they came, in the order in which they were sent.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
@@ -15,11 +16,13 @@ use super::PartitionRef;
 use crate::access::Resource;
 use crate::bodies::with_records;
 use crate::broker::AuthorizedBroker;
+use crate::broker::reports::{Decision, PendingPublish};
 use crate::input::limits::{
     BODY_BYTES_DEFAULT, RECORD_BYTES_MAX, RECORD_HEADERS_MAX, UNPACKED_RATIO_MAX,
 };
 use crate::log::submit::{stopped, unexpected};
 use crate::publishing::pipeline::Pipeline;
+use crate::usage::spans::sampled_parents;
 
 /// What a stream demands of its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,8 +77,6 @@ pub enum BatchRefusal {
 /// A batch that is on its way to the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SentBatch {
-    /// The number of its records.
-    pub records: u32,
     /// The time that replaces the producer's, if the stream asks for that.
     pub append_time_ms: Option<i64>,
     /// The start of its partition.
@@ -85,7 +86,11 @@ pub struct SentBatch {
 /// The batches of one connection, all in one namespace. They advance while [`Self::next`] is awaited, and keep their order across a change
 /// of leader. After an unknown outcome, drop it: a later batch could otherwise be stored without an earlier one.
 #[derive(Default)]
-pub struct BatchPublisher(Option<Pipeline>);
+pub struct BatchPublisher {
+    pipeline: Option<Pipeline>,
+    /// Of each unconfirmed batch, with the number of its records.
+    reports: VecDeque<(PendingPublish, u32)>,
+}
 
 /// What the state and the limits need to know of a batch's records.
 #[derive(Default)]
@@ -96,6 +101,8 @@ struct Summary {
     has_keys: bool,
     record_bytes: usize,
     headers: u32,
+    /// The `traceparent` of the sampled records, if the node makes spans.
+    parents: Vec<(u32, String)>,
 }
 
 impl AuthorizedBroker {
@@ -176,13 +183,17 @@ impl BatchPublisher {
                 first_sequence: it.first_sequence,
             }),
         });
-        let pipeline = match &mut self.0 {
+        let pipeline = match &mut self.pipeline {
             Some(pipeline) => pipeline,
             none => none.insert(Pipeline::open(broker, to.namespace, None).await?),
         };
         pipeline.send_command(command, vec![batch.bytes().clone()]);
+        let mut report = broker.begin_publish_to(to.namespace, to.stream, batch.count() as usize);
+        for (place, parent) in &summary.parents {
+            report.trace(*place, to.stream, parent);
+        }
+        self.reports.push_back((report, batch.count()));
         Ok(SentBatch {
-            records: batch.count(),
             append_time_ms,
             partition_start: view.start,
         })
@@ -190,11 +201,20 @@ impl BatchPublisher {
 
     /// The first offset of the oldest unconfirmed batch, once a majority has it on disk; `None`: nothing is unconfirmed. Cancel safe.
     pub async fn next(&mut self) -> Option<Result<u64, Problem>> {
-        let applied = self.0.as_mut()?.next_applied().await?;
-        Some(applied.and_then(|applied| match applied.outcome {
-            Outcome::Produced { offset, .. } => Ok(offset),
+        let pipeline = self.pipeline.as_mut()?;
+        let applied = pipeline.next_applied().await?;
+        let (report, records) = self.reports.pop_front()?;
+        let produced = applied.and_then(|applied| match applied.outcome {
+            Outcome::Produced { offset, duplicate } => Ok((offset, applied.position, duplicate)),
             other => Err(unexpected(&other)),
-        }))
+        });
+        let decision = produced.as_ref().map(|&(_, position, duplicate)| Decision {
+            position: Some(position),
+            stored: if duplicate { 0 } else { records.into() },
+            ..Decision::default()
+        });
+        (pipeline.broker).report_publish(&pipeline.namespace, report, decision);
+        Some(produced.map(|(offset, ..)| offset))
     }
 }
 
@@ -202,6 +222,8 @@ impl BatchPublisher {
 async fn check_records(broker: &AuthorizedBroker, batch: &Batch) -> Result<Summary, BatchRefusal> {
     let usual_max =
         (batch.bytes().len() * UNPACKED_RATIO_MAX).clamp(BODY_BYTES_DEFAULT, UNPACKED_BYTES_MAX);
+    let is_traced = broker.spans().is_some();
+    let summarize = move |records: &Records| summarize(records, is_traced);
     let summary = with_records(broker.replica(), batch, usual_max, summarize).await;
     let summary = match summary.ok_or_else(stopped)? {
         // So high a ratio takes the whole budget for unpacking, or many small batches could fill the memory.
@@ -234,7 +256,7 @@ async fn check_records(broker: &AuthorizedBroker, batch: &Batch) -> Result<Summa
     Ok(summary)
 }
 
-fn summarize(records: &Records) -> Result<Summary, BatchError> {
+fn summarize(records: &Records, is_traced: bool) -> Result<Summary, BatchError> {
     let mut all = Summary::default();
     records.each(|record| {
         all.max_time_ms = all.max_time_ms.max(Some(record.time_ms));
@@ -246,6 +268,9 @@ fn summarize(records: &Records) -> Result<Summary, BatchError> {
         all.record_bytes = all.record_bytes.max(record.bytes);
         all.headers = all.headers.max(record.header_count);
     })?;
+    if is_traced {
+        all.parents = sampled_parents(records)?;
+    }
     Ok(all)
 }
 

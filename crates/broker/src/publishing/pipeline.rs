@@ -37,8 +37,8 @@ const ATTEMPT_IDEMPOTENT_MAX: Duration = Duration::from_secs(5);
 /// is dropped, frames that were sent may still be stored.
 pub struct Pipeline {
     log: Arc<Log>,
-    pub(super) broker: AuthorizedBroker,
-    pub(super) namespace: String,
+    pub(crate) broker: AuthorizedBroker,
+    pub(crate) namespace: String,
     open_to: targets::OpenTo,
     producer: Option<Producer>,
     /// Number of the window's first frame.

@@ -18,6 +18,7 @@ use super::targets;
 use crate::access::Caller;
 use crate::broker::Broker;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::reports::Decision;
 use crate::input::batch::MessageLimits;
 use crate::input::hashes::hash_of_user;
 use crate::input::message::NewMessage;
@@ -151,6 +152,22 @@ impl AuthorizedBroker {
         batch: PublishBatch<'_>,
         deadline: Instant,
     ) -> Result<Published, Problem> {
+        let namespace = batch.namespace;
+        let pending = self.begin_publish(namespace, &batch.messages);
+        let published = self.store(batch, deadline).await;
+        self.report_publish(
+            namespace,
+            pending,
+            published.as_ref().map(Published::decision),
+        );
+        published
+    }
+
+    async fn store(
+        &self,
+        batch: PublishBatch<'_>,
+        deadline: Instant,
+    ) -> Result<Published, Problem> {
         let (namespace, known_by, messages) = (batch.namespace, batch.known_by, batch.messages);
         targets::require_all(self.caller(), namespace, &messages).await?;
         self.check_batch(&messages)?;
@@ -242,6 +259,10 @@ impl Broker {
 }
 
 impl Published {
+    pub(super) fn decision(&self) -> Decision<'_> {
+        Decision::of(self.position, &self.accepted, &self.refused)
+    }
+
     /// Whether the batch was refused only because messages before `first_sequence` are missing.
     fn is_ahead_of(&self, first_sequence: u64) -> bool {
         let mut own = self.refused.iter().map(|item| &item.rejection);

@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::publish::{Published, Publishing, publish_of, publish_request};
 use super::targets;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::reports::Decision;
 use crate::broker::settle::lease_of;
 use crate::consuming::reasons::FailureReasons;
 use crate::input::batch::MessageLimits;
@@ -147,6 +148,43 @@ impl AuthorizedBroker {
     /// no such namespace; a `deliver_at` too far ahead; a different transaction used the request id; no leader in time; outcome unknown.
     /// A refused settlement or message is not an error: see [`Transacted::is_refused`].
     pub async fn transact(
+        &self,
+        transaction: Transaction<'_>,
+        deadline: Instant,
+    ) -> Result<Transacted, Problem> {
+        let (namespace, totals) = (transaction.namespace, self.broker().totals());
+        let pending = self.begin_publish(namespace, &transaction.messages);
+        let transacted = self.commit(transaction, deadline).await;
+        let result = match &transacted {
+            Ok(done) if done.is_refused() => &totals.refused,
+            Ok(done) if done.duplicate => &totals.duplicate,
+            Ok(_) => &totals.committed,
+            Err(_) => &totals.failed,
+        };
+        result.add(1);
+        // Messages that were left out for a settlement's sake have no refusal of their own.
+        let unsettled = transacted
+            .iter()
+            .flat_map(|done| &done.refused_settlements)
+            .next();
+        let unsettled = unsettled.map(|wrong| not_settled(wrong.status));
+        let decision = transacted.as_ref().and_then(|done| match &unsettled {
+            Some(problem) if done.published.refused.is_empty() => Err(problem),
+            _ => {
+                let decision = done.published.decision();
+                Ok(Decision {
+                    // A repeated transaction gets the answer of the first.
+                    stored: if done.duplicate { 0 } else { decision.stored },
+                    is_void: done.is_refused(),
+                    ..decision
+                })
+            }
+        });
+        self.report_publish(namespace, pending, decision);
+        transacted
+    }
+
+    async fn commit(
         &self,
         transaction: Transaction<'_>,
         deadline: Instant,

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use ticketrail_core::outcome::RefusedItem;
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::error::Problem;
 
 use super::when_woken::WhenWoken;
 use crate::input::batch::MessageLimits;
@@ -22,12 +21,6 @@ pub trait Host: Send + Sync {
 
     /// The bounds of what clients may send.
     fn message_limits(&self) -> MessageLimits;
-
-    /// Counts a publisher's message that was refused before it reached the log.
-    fn count_refused(&self, reason: Reason);
-
-    /// Counts a publisher's messages that the state machine refused.
-    fn count_rejected(&self, namespace: &str, items: &[RefusedItem]);
 }
 
 /// How much a protocol has buffered for a client and not written yet.

@@ -157,6 +157,8 @@ impl Broker {
             cluster,
             browsed,
             entropy: config.entropy,
+            totals: Default::default(),
+            tracer: Default::default(),
             tasks: tokio::sync::Mutex::new(tasks),
         }))
     }

@@ -20,6 +20,7 @@ mod statuses;
 mod streams;
 mod tls_policy;
 mod tuning;
+mod usage;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -14,7 +14,7 @@ use crate::{Node, soon};
 
 const ALL: Action = Action::ReadList { start: 0, stop: -1 };
 
-fn on(name: &str, action: Action) -> Operation {
+pub(crate) fn on(name: &str, action: Action) -> Operation {
     let name = name.to_owned();
     Operation { name, action }
 }
@@ -36,7 +36,7 @@ fn append(bodies: &[&'static str]) -> Action {
     push(Some(End::Right), bodies)
 }
 
-fn pop(count: u32) -> Action {
+pub(crate) fn pop(count: u32) -> Action {
     Action::Pop {
         others: Vec::new(),
         end: End::Left,

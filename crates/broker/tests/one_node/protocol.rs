@@ -8,7 +8,6 @@ use ticketrail_broker::{
     Buffered, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Host, MessageLimits,
     OpenedConsumer, Problem, PublisherEvent, Step, Trace,
 };
-use ticketrail_core::outcome::RefusedItem;
 use ticketrail_core::{SessionId, State};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
@@ -19,7 +18,7 @@ use crate::{Node, consume, eventually, soon, span};
 
 /// A node that begins to stop when it is notified.
 #[derive(Default)]
-struct Stop(Notify);
+pub(crate) struct Stop(Notify);
 
 impl Host for Stop {
     fn draining(self: Arc<Self>) -> BoxFuture<'static, ()> {
@@ -37,10 +36,6 @@ impl Host for Stop {
     fn message_limits(&self) -> MessageLimits {
         MessageLimits::default()
     }
-
-    fn count_refused(&self, _: Reason) {}
-
-    fn count_rejected(&self, _: &str, _: &[RefusedItem]) {}
 }
 
 /// Awaits the next event, which must match.
@@ -65,7 +60,7 @@ async fn open_session(node: &Node, session: Option<SessionId>, stop: Arc<Stop>) 
     opened.await.unwrap()
 }
 
-fn ack_through(consumer: &mut Consumer, last_delivery_id: u64) {
+pub(crate) fn ack_through(consumer: &mut Consumer, last_delivery_id: u64) {
     let range = v1::SettleRange {
         first_delivery_id: 1,
         last_delivery_id,
@@ -80,7 +75,7 @@ async fn a_stop_releases_what_was_not_delivered_and_waits_for_the_other_acks() {
     let (node, stop) = (Node::start().await, Arc::<Stop>::default());
     node.publish(1).await;
     let mut consumer = open(&node, stop.clone()).await;
-    expect!(consumer, ConsumerEvent::Deliveries { .. });
+    expect!(consumer, ConsumerEvent::Deliveries(_));
     node.publish(2).await;
     stop.0.notify_one();
     expect!(consumer, ConsumerEvent::GoAway);
@@ -107,7 +102,7 @@ async fn a_stop_releases_nothing_of_a_session_that_has_moved_meanwhile() {
     .await;
 
     let mut new = open_session(&node, Some(old.session), Arc::default()).await;
-    expect!(new.consumer, ConsumerEvent::Deliveries { deliveries, .. } if deliveries.len() == 2);
+    expect!(new.consumer, ConsumerEvent::Deliveries(deliveries) if deliveries.len() == 2);
     let held = |state: &State| state.held(new.session);
     let before = node.broker.node.replica().with_state(held);
     expect!(old.consumer, ConsumerEvent::GoAway);
@@ -120,7 +115,7 @@ async fn a_resumed_session_that_is_closed_at_once_keeps_its_leases() {
     let node = Node::start().await;
     node.publish(2).await;
     let mut old = open_session(&node, None, Arc::default()).await;
-    expect!(old.consumer, ConsumerEvent::Deliveries { .. });
+    expect!(old.consumer, ConsumerEvent::Deliveries(_));
     let mut new = open_session(&node, Some(old.session), Arc::default()).await;
     new.consumer.close();
     expect!(new.consumer, ConsumerEvent::Ended(ConsumerEnd::Closed));
@@ -133,7 +128,7 @@ async fn a_settlement_waits_for_the_changes_of_credit_before_it() {
     let node = Node::start().await;
     node.publish(30).await;
     let mut consumer = open(&node, Arc::default()).await;
-    expect!(consumer, ConsumerEvent::Deliveries { deliveries, .. } if deliveries.len() == 10);
+    expect!(consumer, ConsumerEvent::Deliveries(deliveries) if deliveries.len() == 10);
     consumer.set_credit(5, None).unwrap();
     consumer.set_credit(1, None).unwrap();
     ack_through(&mut consumer, 10);

@@ -134,7 +134,7 @@ async fn who_looks_in_again_and_again_uses_the_queue() {
 #[tokio::test]
 async fn what_cannot_be_read_for_want_of_memory_goes_back_uncounted() {
     let node = Node::start().await;
-    node.publish(1).await;
+    node.publish_large([100_000]).await;
     let answer = || node.broker.admission().answer(soon());
     let others = [answer().await.unwrap(), answer().await.unwrap()];
     let deadline = Instant::now() + Duration::from_secs(3);

@@ -2,6 +2,7 @@
 //! done in `shop` leaves the twins as they are.
 
 mod access;
+mod connections;
 mod groups;
 mod http;
 mod letters;
@@ -40,6 +41,7 @@ async fn the_console_does_what_a_page_asks_and_nothing_else() {
     access::all(&shop).await;
     streams::all(&shop).await;
     schedules::all(&shop).await;
+    connections::all(&shop).await;
     for twin in shop.twins.list_queues().await.unwrap() {
         let stats = shop.twins.queue_stats(&twin.name).await.unwrap();
         let found = (stats.published, stats.ready, twin.paused);

@@ -13,6 +13,7 @@ mod contexts;
 mod dead_letters;
 mod deleting;
 mod dev;
+mod disconnect;
 mod gateway_ports;
 mod growing_files;
 mod keys;

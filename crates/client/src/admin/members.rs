@@ -1,5 +1,5 @@
 //! The cluster's members, and membership changes. Any node accepts them. Each change except a leadership transfer is retried
-//! until it is answered: a change that is already done returns OK.
+//! until it is answered: a change that is already done returns OK. Also the client connections of a node.
 
 use ticketrail_api::v1;
 
@@ -15,6 +15,25 @@ impl Client {
     /// The errors common to all calls: see [`Error`](crate::Error).
     pub async fn clients(&self) -> Result<v1::ListClientsResponse> {
         self.call(Repeat::Always, v1::ListClientsRequest {}).await
+    }
+
+    /// Closes one node's connections from `address`, which is `host:port` as [`clients`](Self::clients) shows it. The response lists
+    /// them, and is empty if the node has none. Only the node that answers closes any, so use a client with that node as its only
+    /// endpoint. The other client may connect again: to keep it out, revoke its login.
+    ///
+    /// # Errors
+    ///
+    /// `INVALID_FIELD`; `NOT_YET` if the node runs a release before 0.5.0; and the errors common to all calls: see [`Error`](crate::Error).
+    /// The call is not retried if its outcome is unknown.
+    pub async fn close_connection(
+        &self,
+        address: impl Into<String>,
+    ) -> Result<v1::CloseConnectionResponse> {
+        let request = v1::CloseConnectionRequest {
+            address: address.into(),
+        };
+        self.call_newer("closing a connection", Repeat::IfNothingDone, request)
+            .await
     }
 
     /// Adds a running node with an empty disk to the cluster as a learner, or updates the addresses of an existing member.

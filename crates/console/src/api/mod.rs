@@ -2,6 +2,7 @@
 
 mod bindings;
 mod cluster;
+mod connections;
 mod consumers;
 mod exchanges;
 mod headers;
@@ -70,6 +71,7 @@ pub(crate) fn routes(playgrounds: Playgrounds) -> Router {
         .merge(needs::routes())
         .merge(consumers::routes())
         .merge(cluster::routes())
+        .merge(connections::routes())
         .merge(users::routes())
         .merge(playground::routes(playgrounds))
         .route("/api/{*rest}", get(unknown).post(unknown))

@@ -7,9 +7,11 @@ use arc_swap::ArcSwapOption;
 use ticketrail_broker::{Broker, Caller, Credentials, Signature, Source, is_same_secret};
 use ticketrail_core::NodeId;
 use ticketrail_proto::error::Problem;
-use tokio::time::Instant;
+use tokio::sync::Notify;
+use tokio::time::{Instant, sleep};
 
 use super::authorization::Authorization;
+use crate::limits::REFUSAL_TIME;
 
 /// The metadata key under which a node sends its id when it calls another member's client port. Ignored without a node certificate.
 pub const AS_NODE: &str = "ticketrail-node";
@@ -55,6 +57,7 @@ pub struct Login {
     /// The client presented a node certificate.
     is_node: bool,
     last: ArcSwapOption<Last>,
+    replaced: Notify,
 }
 
 struct Last {
@@ -70,6 +73,7 @@ impl Login {
             source: Arc::new(source),
             is_node,
             last: ArcSwapOption::empty(),
+            replaced: Notify::new(),
         }
     }
 
@@ -132,7 +136,39 @@ impl Login {
             kind,
             caller: caller.clone(),
         })));
+        self.replaced.notify_waiters();
         Ok(caller)
+    }
+
+    /// Resolves when the secret of the last login is revoked, and forgets that login. First its calls get a moment for their refusals, and
+    /// the client for another login.
+    pub(crate) async fn revoked(&self) {
+        loop {
+            let replaced = self.replaced.notified();
+            let caller = self.last.load().as_ref().map(|last| last.caller.clone());
+            let Some(caller) = caller.filter(|caller| caller.key().is_some()) else {
+                replaced.await;
+                continue;
+            };
+            let is_over = async {
+                loop {
+                    caller.secret_revoked().await;
+                    sleep(REFUSAL_TIME).await;
+                    // Its user may have been enabled again.
+                    if !caller.is_up_to_date() {
+                        return;
+                    }
+                }
+            };
+            tokio::select! {
+                biased;
+                () = replaced => {}
+                () = is_over => {
+                    self.last.store(None);
+                    return caller.release_connection();
+                }
+            }
+        }
     }
 }
 

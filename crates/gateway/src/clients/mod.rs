@@ -1,6 +1,5 @@
 //! The clients connected to this node. Operators check this list before they stop the node, or to find a misbehaving client.
 
-mod destinations;
 mod plain;
 
 use std::collections::BTreeMap;
@@ -8,16 +7,14 @@ use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use ticketrail_broker::namespace_or_default;
-use ticketrail_proto::v1::PublishItem;
+use ticketrail_broker::{MessageCounts, Usage};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
-pub(crate) use destinations::Destination;
-use destinations::Destinations;
 pub(crate) use plain::PlainCall;
 use plain::PlainClients;
 
-use crate::limits::{CONSUMERS_TOLD_MAX, PROGRAM_CHARS_MAX};
+use crate::limits::PROGRAM_CHARS_MAX;
 use crate::tls::Protection;
 
 /// The connections that are open, by the order in which they came.
@@ -25,6 +22,7 @@ use crate::tls::Protection;
 pub struct Clients {
     open: Mutex<BTreeMap<u64, Arc<Client>>>,
     came: AtomicU64,
+    messages: Mutex<BTreeMap<&'static str, Arc<MessageCounts>>>,
     /// The clients without TLS that a TLS policy refuses, or would refuse.
     pub(crate) plain: PlainClients,
 }
@@ -34,17 +32,18 @@ pub struct Clients {
 pub struct Client {
     /// The name of the protocol that it speaks.
     pub protocol: &'static str,
-    /// The client's address, as this machine sees it.
+    /// The client's address, as this machine or a listed load balancer sees it.
     pub(crate) address: SocketAddr,
     /// When the client connected.
     pub(crate) since: Instant,
+    /// An operator cancels this to close the connection.
+    pub(crate) close: CancellationToken,
     calls: AtomicU64,
     publishes: AtomicBool,
     program: OnceLock<Mutex<String>>,
     user: Mutex<String>,
-    destinations: Mutex<Destinations>,
-    /// The namespaces and queues that it has polled, the newest last.
-    polled: Mutex<Vec<(String, String)>>,
+    /// The broker fills this.
+    pub(crate) usage: Arc<Usage>,
     protection: OnceLock<Protection>,
     as_plain: Mutex<AsPlain>,
 }
@@ -75,12 +74,12 @@ impl Clients {
             protocol,
             address,
             since: Instant::now(),
+            close: CancellationToken::new(),
             calls: AtomicU64::new(0),
             publishes: AtomicBool::new(false),
             program: OnceLock::new(),
             user: Mutex::default(),
-            destinations: Mutex::default(),
-            polled: Mutex::default(),
+            usage: Arc::new(Usage::new(self.messages_of(protocol))),
             protection: OnceLock::new(),
             as_plain: Mutex::default(),
         });
@@ -116,6 +115,12 @@ impl Clients {
     /// The number of open plaintext connections that have made a call and that a TLS policy could refuse.
     pub fn plain_count(&self) -> u32 {
         self.plain.connection_count()
+    }
+
+    /// The counts of the messages of a protocol's clients.
+    pub(crate) fn messages_of(&self, protocol: &'static str) -> Arc<MessageCounts> {
+        let mut all = self.messages.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::clone(all.entry(protocol).or_default())
     }
 
     /// The number of open connections that speak a protocol.
@@ -192,49 +197,6 @@ impl Client {
     pub fn rename(&self, program: &str) {
         let known = self.program.get_or_init(Mutex::default);
         *known.lock().unwrap_or_else(PoisonError::into_inner) = shortened(program);
-    }
-
-    /// Records a batch of messages sent to a namespace whose name is already validated.
-    pub fn sends(&self, namespace: &str, items: &[PublishItem]) {
-        // Mark the client as a publisher here too, since the batch may come from a transaction rather than a publish call.
-        self.publishes.store(true, Ordering::Relaxed);
-        let namespace = namespace_or_default(namespace);
-        self.lock().note(namespace, items, Instant::now());
-    }
-
-    /// Like [`Self::sends`], for messages that all go to one queue.
-    pub fn sends_to(&self, namespace: &str, queue: &str, messages: usize) {
-        let namespace = namespace_or_default(namespace);
-        self.lock()
-            .note_run(namespace, ("", queue), messages, Instant::now());
-    }
-
-    /// Records that the client receives from a queue, for a protocol whose consumers have no session.
-    pub fn polls(&self, namespace: &str, queue: &str) {
-        let mut polled = self.polled();
-        if !polled
-            .iter()
-            .any(|known| known.0 == namespace && known.1 == queue)
-        {
-            if polled.len() == CONSUMERS_TOLD_MAX {
-                polled.remove(0);
-            }
-            polled.push((namespace.to_owned(), queue.to_owned()));
-        }
-    }
-
-    pub(crate) fn polled(&self) -> MutexGuard<'_, Vec<(String, String)>> {
-        self.polled.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// The queues and exchanges that the client published to, most recent first.
-    pub(crate) fn destinations(&self) -> Vec<Destination> {
-        self.lock().0.clone()
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Destinations> {
-        let locked = self.destinations.lock();
-        locked.unwrap_or_else(PoisonError::into_inner)
     }
 
     /// How many calls and streams the client has begun.

@@ -2,32 +2,63 @@
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::sync::Arc;
 
-use ticketrail_broker::{Caller, QueueName};
+use ticketrail_broker::{AuthorizedBroker, Caller, Destination, QueueName};
 use ticketrail_core::State;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
+use tokio::time::Instant;
 
 use super::Gateway;
-use crate::clients::Destination;
+use crate::clients::Client;
 use crate::limits;
 
 impl Gateway {
     /// For an administrator: the clients of this node, the oldest connection first, each with what it consumes and publishes to.
     pub async fn list_clients(&self, caller: &Caller) -> Result<v1::ListClientsResponse, Problem> {
         caller.require_admin().await?;
-        Ok(list(self))
+        let open = self.clients.open();
+        Ok(v1::ListClientsResponse {
+            node_id: self.node_id.0,
+            clients: describe(self, &open),
+            client_count: u32::try_from(open.len()).unwrap_or(u32::MAX),
+            plain_clients: self.clients.plain.list(),
+        })
+    }
+
+    /// For an administrator: closes this node's connections from `address`, after recording that in the audit log.
+    pub async fn close_connection(
+        &self,
+        broker: &AuthorizedBroker,
+        address: &str,
+        deadline: Instant,
+    ) -> Result<v1::CloseConnectionResponse, Problem> {
+        broker.caller().require_admin().await?;
+        let address: SocketAddr = address.parse().map_err(|_| {
+            let why = "an IP address and a port, as `ticketrail cluster clients` shows them, such as 10.0.0.7:51234";
+            Problem::invalid_field("address", why)
+        })?;
+        let mut found = self.clients.open();
+        found.retain(|client| client.address == address);
+        let closed = describe(self, &found);
+        if let Some(client) = closed.first() {
+            let detail = format!("{} on node {}", client.protocol, self.node_id);
+            let act = (broker.caller()).act_in_cluster("CloseConnection", &client.address, detail);
+            broker.note(act, deadline).await?;
+        }
+        found.iter().for_each(|client| client.close.cancel());
+        let node_id = self.node_id.0;
+        Ok(v1::CloseConnectionResponse { node_id, closed })
     }
 }
 
-fn list(gateway: &Gateway) -> v1::ListClientsResponse {
-    let open = gateway.clients.open();
+fn describe(gateway: &Gateway, clients: &[Arc<Client>]) -> Vec<v1::Client> {
     let mut consumers = gateway
         .broker
         .replica()
         .with_state(|state| consumers_of(gateway, state));
-    let client_count = u32::try_from(open.len()).unwrap_or(u32::MAX);
-    let clients = open.into_iter().take(limits::CLIENTS_TOLD_MAX);
+    let clients = clients.iter().take(limits::CLIENTS_TOLD_MAX);
     let mut places_left = limits::DESTINATIONS_TOLD_MAX;
     let mut destinations = |mut all: Vec<Destination>| {
         all.truncate(places_left);
@@ -39,21 +70,16 @@ fn list(gateway: &Gateway) -> v1::ListClientsResponse {
         connected_for: client.since.elapsed().try_into().ok(),
         program: client.program(),
         calls: client.call_count(),
-        publishes: client.publishes(),
+        publishes: client.publishes() || !client.usage.destinations().is_empty(),
         consumers: consumers
             .remove(&client.address)
-            .unwrap_or_else(|| client.polled().iter().map(poller).collect()),
-        destinations: destinations(client.destinations()),
+            .unwrap_or_else(|| client.usage.polled().iter().map(poller).collect()),
+        destinations: destinations(client.usage.destinations()),
         encrypted: client.is_encrypted(),
         user: client.user(),
         protocol: client.protocol.to_owned(),
     });
-    v1::ListClientsResponse {
-        node_id: gateway.node_id.0,
-        clients: clients.collect(),
-        client_count,
-        plain_clients: gateway.clients.plain.list(),
-    }
+    clients.collect()
 }
 
 fn destination(destination: Destination) -> v1::ClientDestination {

@@ -4,8 +4,7 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use ticketrail_broker::{Host, MessageLimits};
-use ticketrail_core::outcome::RefusedItem;
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::error::Problem;
 
 use super::Gateway;
 
@@ -30,16 +29,5 @@ impl Host for Gateway {
 
     fn message_limits(&self) -> MessageLimits {
         self.limits
-    }
-
-    fn count_refused(&self, reason: Reason) {
-        self.calls.refused(reason);
-    }
-
-    fn count_rejected(&self, namespace: &str, items: &[RefusedItem]) {
-        for item in items {
-            self.calls.refused(Problem::from(&item.rejection).reason());
-        }
-        self.calls.full_queues.count(namespace, items);
     }
 }

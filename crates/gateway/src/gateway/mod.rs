@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use ticketrail_broker::{Admission, Broker, MessageLimits};
+use ticketrail_broker::{Admission, Broker, MessageCounts, MessageLimits};
 use ticketrail_core::NodeId;
 use tokio::sync::{Semaphore, watch};
 
@@ -22,7 +22,6 @@ use crate::clients::Clients;
 use crate::cluster::{ClusterControl, PortAddress};
 use crate::limits;
 use crate::metrics::Calls;
-use crate::spans::Spans;
 use crate::tls::Encryption;
 pub use cluster::WorkerReports;
 pub use gate::{Admitted, Call, Route};
@@ -43,8 +42,6 @@ pub struct GatewayParts {
     pub node_id: NodeId,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
-    /// Exports spans of messages to a trace collector.
-    pub spans: Spans,
     /// The methods of all protocols, for the metrics.
     pub methods: Vec<String>,
     /// The protocol and the address of each port for clients.
@@ -69,8 +66,6 @@ pub struct Gateway {
     pub node_id: NodeId,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
-    /// Exports spans of messages to a trace collector.
-    pub spans: Spans,
     /// The counters of client calls.
     pub calls: Arc<Calls>,
     /// Whether this node has lost its quorum.
@@ -97,7 +92,6 @@ impl Gateway {
             cluster_id: parts.cluster_id,
             node_id: parts.node_id,
             limits: parts.limits,
-            spans: parts.spans,
             calls: Arc::new(Calls::new(parts.methods)),
             quorum_loss: QuorumLoss::default(),
             stopping: Stopping::default(),
@@ -122,6 +116,14 @@ impl Gateway {
         let protocols = self.listeners.iter().map(|(protocol, _)| *protocol);
         protocols
             .map(|name| (name, self.clients.count_of(name)))
+            .collect()
+    }
+
+    /// The counts of the messages of each protocol that has a port.
+    pub fn message_counts(&self) -> BTreeMap<&'static str, Arc<MessageCounts>> {
+        let protocols = self.listeners.iter().map(|(protocol, _)| *protocol);
+        protocols
+            .map(|name| (name, self.clients.messages_of(name)))
             .collect()
     }
 

@@ -8,19 +8,37 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::{MaybeDone, maybe_done};
-use ticketrail_broker::{PublishBudget, WhenWoken};
+use ticketrail_broker::{Admission, PublishBudget, WhenWoken};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::files::ClientFile;
-use super::tcp_watch::TcpWatch;
-use super::{ListenerConfig, Opening};
+use super::tcp_watch::{TcpWatch, queued_bytes};
+use super::{ListenerConfig, Opening, SlowReaders};
 use crate::clients::{Client, OpenClient};
+use crate::runtime::{Notices, Stall};
 use crate::{limits, metrics};
 
 type End = Pin<Box<dyn Future<Output = ()> + Send + Sync>>;
+
+pub(super) static NOTICES: Notices = Notices::new("a connection is closed");
+
+/// Where a connection comes from.
+#[derive(Clone, Copy)]
+pub(super) struct Remote {
+    pub(super) address: SocketAddr,
+    /// It comes through a listed load balancer.
+    pub(super) is_proxied: bool,
+}
+
+impl Remote {
+    /// A proxied connection has crossed a network that this node cannot see, whatever its header says.
+    pub(super) fn is_loopback(self) -> bool {
+        !self.is_proxied && self.address.ip().is_loopback()
+    }
+}
 
 /// A connection that ends when `kill` is cancelled, or when the other side's machine is gone.
 pub(super) struct Guarded {
@@ -28,13 +46,17 @@ pub(super) struct Guarded {
     _file: Option<ClientFile>,
     stream: TcpStream,
     killed: WhenWoken<WaitForCancellationFutureOwned>,
-    revoked: Option<WhenWoken<MaybeDone<End>>>,
+    other_ends: Vec<WhenWoken<MaybeDone<End>>>,
+    unread: Stall,
+    /// What was in the kernel's send buffer at the last look.
+    queued_bytes: usize,
+    admission: Option<Arc<Admission>>,
     watch: TcpWatch,
-    pub(super) from: SocketAddr,
+    pub(super) from: Remote,
     pub(super) to: Option<SocketAddr>,
     pub(super) publish: PublishBudget,
     pub(super) client: Option<Arc<Client>>,
-    pub(super) tls_scheme: &'static str,
+    pub(super) opening: Opening,
     pub(super) anonymous_names: Option<Arc<[String]>>,
     _slot: OwnedSemaphorePermit,
     _counted: metrics::OpenConnection,
@@ -45,7 +67,7 @@ impl Guarded {
     /// `None` if the connection has ended already.
     pub(super) fn new(
         stream: TcpStream,
-        from: SocketAddr,
+        mut from: Remote,
         opening: Opening,
         config: &ListenerConfig,
         slot: OwnedSemaphorePermit,
@@ -55,25 +77,31 @@ impl Guarded {
             .set_nodelay(true)
             .and_then(|()| TcpWatch::start(&stream, limits::MACHINE_SILENCE_MAX));
         let watch = watch
-            .inspect_err(|error| tracing::debug!(%from, %error, "a connection ended at once"))
+            .inspect_err(
+                |error| tracing::debug!(from = %from.address, %error, "a connection ended at once"),
+            )
             .ok()?;
         // A dual-stack socket reports an IPv4 address in IPv6 form.
         let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
-        let (from, to) = (canonical(from), stream.local_addr().ok().map(canonical));
+        let to = stream.local_addr().ok().map(canonical);
+        from.address = canonical(from.address);
         let rules = config.clients.as_ref();
-        let listed = rules.map(|rules| rules.list.connected(opening.protocol, from));
+        let listed = rules.map(|rules| rules.list.connected(opening.protocol, from.address));
         let (client, connected) = listed.unzip();
         Some(Self {
             _file: rules.map(|rules| rules.files.register(stream.as_raw_fd(), kill.clone())),
             stream,
             killed: WhenWoken::new(kill.cancelled_owned()),
-            revoked: None,
+            other_ends: Vec::new(),
+            unread: Stall::default(),
+            queued_bytes: 0,
+            admission: rules.map(|rules| Arc::clone(&rules.admission)),
             watch,
             from,
             to,
             publish: config.publish_budget(),
             client,
-            tls_scheme: opening.tls_scheme,
+            opening,
             anonymous_names: rules
                 .filter(|_| opening.always_logs_in)
                 .map(|rules| Arc::clone(&rules.anonymous_names)),
@@ -90,7 +118,13 @@ impl Guarded {
     /// Waits for the first byte, and leaves it to be read. `None` if the connection ends without one.
     pub(super) async fn first_byte(&mut self) -> Option<u8> {
         let mut byte = [0];
+        let close = self
+            .client
+            .as_ref()
+            .map(|client| client.close.clone())
+            .unwrap_or_default();
         tokio::select! {
+            () = close.cancelled() => None,
             peeked = self.stream.peek(&mut byte) => matches!(peeked, Ok(1)).then_some(byte[0]),
             () = &mut self.killed => None,
         }
@@ -99,7 +133,7 @@ impl Guarded {
     /// Ends the connection when this future resolves, too.
     pub(super) fn also_ends_with(&mut self, end: impl Future<Output = ()> + Send + Sync + 'static) {
         let end: End = Box::pin(end);
-        self.revoked = Some(WhenWoken::new(maybe_done(end)));
+        self.other_ends.push(WhenWoken::new(maybe_done(end)));
     }
 
     /// Checks for the connection's end when a write blocks. Reads check that, too, but a blocked writer may never read again.
@@ -108,18 +142,51 @@ impl Guarded {
         cx: &mut Context<'_>,
         written: Poll<io::Result<usize>>,
     ) -> Poll<io::Result<usize>> {
-        if written.is_pending() {
-            self.check(cx)?;
+        match written {
+            Poll::Ready(Ok(bytes)) => self.unread.note_progress(bytes),
+            Poll::Ready(Err(_)) => {}
+            Poll::Pending => {
+                self.check(cx)?;
+                self.check_reader(cx)?;
+            }
         }
         written
     }
 
+    /// Fails if the client has not read for too long.
+    fn check_reader(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
+        let (max, holds_answers) = match self.opening.slow_readers {
+            SlowReaders::Unwatched => return Ok(()),
+            SlowReaders::OfAnswers => (Some(limits::SLOW_READER_MAX), true),
+            SlowReaders::OfOutput => (Some(limits::SLOW_READER_MAX), false),
+            SlowReaders::OfOutputWhileBusy => (None, false),
+        };
+        // The kernel takes the next write only when a third of its buffer is free, which may be megabytes later.
+        if self.unread.is_due() {
+            let before = std::mem::replace(&mut self.queued_bytes, queued_bytes(&self.stream));
+            self.unread
+                .note_progress(before.saturating_sub(self.queued_bytes));
+        }
+        let memory = self.admission.as_ref().map(|admission| &admission.memory);
+        let is_short = || {
+            memory.is_some_and(|it| it.output.is_full() || holds_answers && it.answers.is_short())
+        };
+        if self.unread.poll_overdue(cx, max, &is_short).is_pending() {
+            return Ok(());
+        }
+        if self.unread.is_for_shortage() {
+            NOTICES.once(&format!(
+                "a client of {} at {} read nothing while other clients needed its memory; lower its prefetch, or raise `limits.memory_bytes_max`",
+                self.opening.protocol,
+                self.from.address.ip()
+            ));
+        }
+        Err(io::ErrorKind::TimedOut.into())
+    }
+
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if Pin::new(&mut self.killed).poll(cx).is_ready()
-            || self
-                .revoked
-                .as_mut()
-                .is_some_and(|end| Pin::new(end).poll(cx).is_ready())
+            || (self.other_ends.iter_mut()).any(|end| Pin::new(end).poll(cx).is_ready())
         {
             return Err(io::ErrorKind::ConnectionAborted.into());
         }

@@ -5,6 +5,7 @@ mod admin_socket;
 pub mod files;
 mod guarded;
 mod opening;
+mod proxy;
 mod tcp_watch;
 mod turn_away;
 
@@ -14,11 +15,12 @@ use std::sync::Arc;
 use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::{Admission, Bound, ClientInfo, PublishBudget};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use self::files::{ClientFiles, ListenerKind};
-use self::guarded::Guarded;
+use self::guarded::{Guarded, Remote};
 use self::turn_away::turn_away;
 use crate::access::Login;
 use crate::clients::{Client, Clients};
@@ -27,7 +29,8 @@ use crate::metrics::Connections;
 use crate::tls::{Encryption, Protection};
 
 pub use admin_socket::AdminSocket;
-pub use opening::{Accepted, Opening, PIPELINE_FIRST_BYTE};
+pub use opening::{Accepted, Dismissal, Opening, PIPELINE_FIRST_BYTE, SlowReaders};
+pub use proxy::Proxies;
 pub use ticketrail_tls::ClientProtocol;
 
 /// The connections of a port, each ready for its protocol. Dropping this closes the port.
@@ -37,7 +40,7 @@ pub type Incoming = BoxStream<'static, Accepted>;
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Connection {
-    /// The remote address, as this machine sees it; `None` on the admin socket.
+    /// The remote address, as this machine or a listed load balancer sees it; `None` on the admin socket.
     pub from: Option<SocketAddr>,
     /// The socket's own address, likewise.
     pub to: Option<SocketAddr>,
@@ -52,6 +55,14 @@ pub struct Connection {
 }
 
 impl Connection {
+    /// Resolves when an operator closes this connection.
+    pub async fn closed_by_operator(&self) {
+        match &self.client {
+            Some(client) => client.close.cancelled().await,
+            None => std::future::pending().await,
+        }
+    }
+
     /// What the lists of workers show of this connection's client. It is empty on the admin socket.
     pub fn client_info(&self) -> ClientInfo {
         let info = self.client.as_ref().map(|client| ClientInfo {
@@ -116,60 +127,120 @@ impl Acceptor {
         })
     }
 
-    /// The admitted connections of one port.
-    pub fn accept(self: &Arc<Self>, listener: TcpListener, opening: Opening) -> Incoming {
-        let port = (Arc::clone(self), listener);
-        let guarded = stream::unfold(port, move |(acceptor, listener)| async move {
-            let guarded = acceptor.next_of(&listener, opening).await;
-            Some((guarded, (acceptor, listener)))
-        });
+    /// The admitted connections of one port. Those from `proxies` begin with a PROXY header.
+    pub fn accept(
+        self: &Arc<Self>,
+        listener: TcpListener,
+        opening: Opening,
+        proxies: Proxies,
+    ) -> Incoming {
+        let port = OpenPort {
+            acceptor: Arc::clone(self),
+            listener,
+            opening,
+            proxies,
+            headers: JoinSet::new(),
+        };
+        let guarded = stream::unfold(port, |mut port| async { Some((port.next().await, port)) });
         opening::open_all(guarded.boxed(), &self.config, opening)
     }
 
-    async fn next_of(&self, listener: &TcpListener, opening: Opening) -> Guarded {
-        loop {
-            match listener.accept().await {
-                Ok((stream, from)) => {
-                    if let Some(guarded) = self.guard(stream, from, opening) {
-                        return guarded;
-                    }
-                }
-                Err(error) => {
-                    // The usual cause is a lack of file descriptors, so pause: an immediate retry would only spin.
-                    tracing::warn!(%error, "a connection cannot be accepted");
-                    tokio::time::sleep(limits::ACCEPT_PAUSE).await;
-                }
-            }
-        }
-    }
-
-    fn guard(&self, stream: TcpStream, from: SocketAddr, opening: Opening) -> Option<Guarded> {
+    /// Takes a slot for a connection, or refuses it.
+    fn admit(
+        &self,
+        stream: TcpStream,
+        from: Remote,
+        opening: Opening,
+    ) -> Option<(TcpStream, OwnedSemaphorePermit)> {
         let config = &self.config;
         let (open, ..) = config.counts.counts();
         if !config.kind.may_stay(open) {
             let (limit, advice) = (files::limit(), files::ADVICE);
             tracing::warn!(limit, of = ?config.kind, "too few open files, so a connection is refused: {advice}");
             let why = format!("this node has too few open files; use another node, or {advice}");
-            turn_away(stream, &why, opening, config, &self.turned_away_for_files);
+            turn_away(
+                stream,
+                from,
+                &why,
+                opening,
+                config,
+                &self.turned_away_for_files,
+            );
             return None;
         }
-        let Ok(permit) = Arc::clone(&self.slots).try_acquire_owned() else {
+        let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() else {
             let (max, setting) = (config.connections_max, Bound::Connections.setting());
-            tracing::debug!(%from, max, "too many connections, one is refused");
+            tracing::debug!(from = %from.address, max, "too many connections, one is refused");
             let why = format!(
                 "this node has {max} connections, its limit (`{setting}`); close some, or use another node"
             );
-            turn_away(stream, &why, opening, config, &self.turned_away);
+            turn_away(stream, from, &why, opening, config, &self.turned_away);
             return None;
         };
-        Guarded::new(
+        Some((stream, slot))
+    }
+}
+
+struct OpenPort {
+    acceptor: Arc<Acceptor>,
+    listener: TcpListener,
+    opening: Opening,
+    proxies: Proxies,
+    /// Connections whose PROXY header is still arriving. Each holds its slot.
+    headers: JoinSet<Option<Guarded>>,
+}
+
+impl OpenPort {
+    async fn next(&mut self) -> Guarded {
+        loop {
+            let guarded = tokio::select! {
+                accepted = self.listener.accept() => match accepted {
+                    Ok((stream, from)) => self.guard(stream, from),
+                    Err(error) => {
+                        // The usual cause is a lack of file descriptors, so pause: an immediate retry would only spin.
+                        tracing::warn!(%error, "a connection cannot be accepted");
+                        tokio::time::sleep(limits::ACCEPT_PAUSE).await;
+                        None
+                    }
+                },
+                Some(read) = self.headers.join_next() => read.ok().flatten(),
+            };
+            if let Some(guarded) = guarded {
+                return guarded;
+            }
+        }
+    }
+
+    /// Returns `None` if the connection is refused, or must first send its header.
+    fn guard(&mut self, stream: TcpStream, address: SocketAddr) -> Option<Guarded> {
+        let (acceptor, opening) = (Arc::clone(&self.acceptor), self.opening);
+        let is_proxied = self.proxies.contains(address.ip());
+        let (mut stream, slot) = acceptor.admit(
             stream,
-            from,
+            Remote {
+                address,
+                is_proxied,
+            },
             opening,
-            config,
-            permit,
-            self.kill.child_token(),
-        )
+        )?;
+        let guard = move |stream, address| {
+            let (from, kill) = (
+                Remote {
+                    address,
+                    is_proxied,
+                },
+                acceptor.kill.child_token(),
+            );
+            Guarded::new(stream, from, opening, &acceptor.config, slot, kill)
+        };
+        if !is_proxied {
+            return guard(stream, address);
+        }
+        self.headers.spawn(async move {
+            let client = proxy::client_of(&mut stream, address, opening.protocol).await?;
+            guard(stream, client)
+        });
+        None
     }
 }
 
@@ -217,7 +288,10 @@ mod tests {
     async fn connect(acceptor: &Arc<Acceptor>, opening: Opening) -> (TcpStream, Incoming) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let client = TcpStream::connect(listener.local_addr().unwrap()).await;
-        (client.unwrap(), acceptor.accept(listener, opening))
+        (
+            client.unwrap(),
+            acceptor.accept(listener, opening, Proxies::default()),
+        )
     }
 
     async fn pair(kill: &CancellationToken) -> (TcpStream, Accepted) {
@@ -274,6 +348,36 @@ mod tests {
         tokio::time::pause();
         let read = tokio::time::timeout(Duration::from_secs(60), accepted.read_u8());
         assert!(read.await.is_err());
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn while_memory_is_short_a_slow_reader_stays_and_a_stalled_one_is_closed() {
+        let acceptor = with_one_slot(&CancellationToken::new());
+        let admission = &acceptor.config.clients.as_ref().unwrap().admission;
+        let _all = admission.memory.answers.try_take(usize::MAX).unwrap();
+        let opening = Opening {
+            slow_readers: SlowReaders::OfAnswers,
+            ..Opening::new("test")
+        };
+        let (mut client, mut port) = connect(&acceptor, opening).await;
+        let mut accepted = port.next().await.unwrap();
+        let mut endless = tokio::io::repeat(0);
+        let mut writing = std::pin::pin!(tokio::io::copy(&mut endless, &mut accepted));
+        // The kernel takes no write meanwhile, since less than a third of its buffer is read.
+        let reading = async {
+            let mut pace = tokio::time::interval(limits::STALL_MAX / 12);
+            for _ in 0..18 {
+                pace.tick().await;
+                client.read_exact(&mut vec![0; 64 << 10]).await.unwrap();
+            }
+        };
+        tokio::select! {
+            written = &mut writing => panic!("{written:?}"),
+            () = reading => {}
+        }
+        let closed = tokio::time::timeout(limits::SLOW_READER_MAX / 2, writing).await;
+        assert_eq!(closed.unwrap().unwrap_err().kind(), io::ErrorKind::TimedOut);
     }
 
     #[tokio::test]

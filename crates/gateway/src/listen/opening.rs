@@ -22,6 +22,7 @@ use tokio_util::either::Either;
 
 use super::files::ListenerKind;
 use super::guarded::Guarded;
+use super::proxy::StrayHeader;
 use super::{Connection, Incoming, ListenerConfig};
 use crate::access::Login;
 use crate::limits;
@@ -30,8 +31,6 @@ use crate::tls::{Encryption, Party, Protection};
 
 /// The first byte of a plaintext pipeline connection between nodes. No other connection to a peer port starts with it.
 pub const PIPELINE_FIRST_BYTE: u8 = b'T';
-/// How long a connection stays open after its certificate was refused, so that the error can be sent.
-const REFUSAL_TIME: Duration = Duration::from_secs(1);
 
 /// How the connections of a protocol begin. The client must speak first, since its first byte says whether it uses TLS.
 #[derive(Clone, Copy, Debug)]
@@ -50,6 +49,34 @@ pub struct Opening {
     pub greeting_wait: Duration,
     /// Encodes the reason for a client that is turned away.
     pub goodbye: fn(&str) -> Vec<u8>,
+    /// When a client that does not read is closed.
+    pub slow_readers: SlowReaders,
+    /// Who ends a connection for an operator, or for a revoked login.
+    pub dismissal: Dismissal,
+}
+
+/// Which memory a client holds while it does not read. It is closed after seconds if that memory is short.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SlowReaders {
+    /// The protocol has its own flow control, and its own rule.
+    Unwatched,
+    /// That of answers or of output buffers. It is also closed after [`limits::SLOW_READER_MAX`].
+    OfAnswers,
+    /// Only that of output buffers, with the same time.
+    OfOutput,
+    /// Only that of output buffers. Otherwise it stays for ever: such clients read nothing while they work on a message.
+    OfOutputWhileBusy,
+}
+
+/// How a connection ends when an operator closes it, or when the secret of its login is revoked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Dismissal {
+    /// Reads fail, as on a broken network.
+    Silent,
+    /// The same, but a revoked login only stops counting as its user's, since the connection may carry the calls of others.
+    Multiplexed,
+    /// The protocol watches its caller and [`Connection::closed_by_operator`], tells its client why, and closes.
+    Announced,
 }
 
 impl Opening {
@@ -63,6 +90,8 @@ impl Opening {
             greeting_bytes: 0,
             greeting_wait: limits::HANDSHAKE_WAIT_MAX,
             goodbye: |_| Vec::new(),
+            slow_readers: SlowReaders::Unwatched,
+            dismissal: Dismissal::Silent,
         }
     }
 
@@ -78,6 +107,8 @@ impl Opening {
 pub struct Accepted {
     stream: Either<Stream<Guarded>, Cancellable<UnixStream>>,
     greeting: Option<Greeting>,
+    /// `None` once the first bytes are known to be no PROXY header.
+    stray_header: Option<StrayHeader>,
     connection: Arc<Connection>,
     is_pipeline: bool,
     _admin_slot: Option<OwnedSemaphorePermit>,
@@ -138,7 +169,7 @@ async fn open(
             Instant::now() + opening.greeting_wait,
         ),
     };
-    let from = guarded.from;
+    let from = guarded.from.address;
     let party = match kind {
         ListenerKind::Peer => Party::Node,
         ListenerKind::Client | ListenerKind::Scraper => Party::Client,
@@ -167,7 +198,9 @@ async fn open(
 
     let protection = match kind {
         ListenerKind::Scraper => Protection::Exempt,
-        ListenerKind::Client | ListenerKind::Peer => encryption.without_tls(party, from.ip()),
+        ListenerKind::Client | ListenerKind::Peer => {
+            encryption.without_tls(party, guarded.from.is_loopback())
+        }
     };
     if protection == Protection::Exposed {
         guarded.also_ends_with(encryption.end_of_exposed(party).cancelled_owned());
@@ -188,7 +221,23 @@ async fn open(
 async fn needs_a_new_handshake(outdated: impl Future<Output = ()>, connection: Arc<Connection>) {
     tokio::select! {
         () = outdated => {}
-        () = connection.login.source().refused_for_its_certificate() => sleep(REFUSAL_TIME).await,
+        () = connection.login.source().refused_for_its_certificate() => sleep(limits::REFUSAL_TIME).await,
+    }
+}
+
+async fn dismissed(connection: Arc<Connection>, dismissal: Dismissal) {
+    let revoked = async {
+        loop {
+            connection.login.revoked().await;
+            if dismissal != Dismissal::Multiplexed {
+                return;
+            }
+        }
+    };
+    tokio::select! {
+        biased;
+        () = connection.closed_by_operator() => {}
+        () = revoked => {}
     }
 }
 
@@ -207,21 +256,23 @@ async fn handshake(
 }
 
 fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertificate>) -> Login {
-    let host = guarded.from.ip();
+    let from = guarded.from;
     // A loopback connection is `Exposed`, and so not private, if the settings say that a proxy forwards to loopback.
     let is_private = match protection {
         Protection::Tls => true,
-        Protection::Exempt => host.is_loopback(),
+        Protection::Exempt => from.is_loopback(),
         Protection::Exposed => false,
     };
-    let own = guarded.socket().local_addr();
-    let is_here = host.is_loopback() || own.is_ok_and(|own| own.ip().to_canonical() == host);
+    let is_own_address = guarded.to.is_some_and(|to| to.ip() == from.address.ip());
+    let is_here = from.is_loopback() || is_own_address && !from.is_proxied;
     let protocol = guarded.client.as_ref().map(|client| client.protocol);
-    let source = Source::network(guarded.from, is_private)
+    let usage = guarded.client.as_ref().map(|it| Arc::clone(&it.usage));
+    let source = Source::network(from.address, is_private)
         .with_protocol(protocol.filter(|name| *name != "grpc"))
         .on_this_machine(is_here)
-        .with_tls_scheme(guarded.tls_scheme)
-        .with_anonymous_names(guarded.anonymous_names.clone());
+        .with_tls_scheme(guarded.opening.tls_scheme)
+        .with_anonymous_names(guarded.anonymous_names.clone())
+        .with_usage(usage.unwrap_or_default());
     match shown {
         Some(shown) => Login::new(source.with_certificate(shown.names), shown.is_node),
         None => Login::new(source, false),
@@ -230,27 +281,34 @@ fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertifica
 
 impl Accepted {
     fn new(
-        stream: Stream<Guarded>,
+        mut stream: Stream<Guarded>,
         protection: Protection,
         shown: Option<ShownCertificate>,
         greeting: Option<Greeting>,
     ) -> Self {
         let guarded = stream.get_ref();
-        let connection = Connection {
-            from: Some(guarded.from),
+        let dismissal = guarded.opening.dismissal;
+        let connection = Arc::new(Connection {
+            from: Some(guarded.from.address),
             to: guarded.to,
             publish: guarded.publish.clone(),
             client: guarded.client.clone(),
             protection,
             login: login(guarded, protection, shown),
-        };
+        });
         if let Some(client) = &connection.client {
             client.opened(protection);
+            if dismissal != Dismissal::Announced {
+                stream
+                    .get_mut()
+                    .also_ends_with(dismissed(Arc::clone(&connection), dismissal));
+            }
         }
         Self {
             stream: Either::Left(stream),
             greeting,
-            connection: Arc::new(connection),
+            stray_header: connection.client.as_ref().map(|_| StrayHeader::default()),
+            connection,
             is_pipeline: false,
             _admin_slot: None,
         }
@@ -265,6 +323,7 @@ impl Accepted {
         Self {
             stream: Either::Right(stream),
             greeting: None,
+            stray_header: None,
             connection: Arc::new(connection),
             is_pipeline: false,
             _admin_slot: Some(slot),
@@ -277,12 +336,28 @@ impl Accepted {
     }
 
     /// Whether the client has closed its side, even if that lies behind bytes which are not read yet.
-    pub fn is_closed_by_client(&self) -> bool {
+    pub(crate) fn is_closed_by_client(&self) -> bool {
         let Either::Left(stream) = &self.stream else {
             return false;
         };
         let ready = stream.get_ref().socket().ready(Interest::READABLE);
         matches!(ready.now_or_never(), Some(Ok(ready)) if ready.is_read_closed())
+    }
+
+    fn refuse_stray_header(&mut self, read: &[u8]) -> io::Result<()> {
+        match (
+            self.stray_header.as_mut().and_then(|it| it.is_in(read)),
+            &self.stream,
+        ) {
+            (None, _) => {}
+            (Some(true), Either::Left(stream)) => {
+                let Guarded { from, opening, .. } = stream.get_ref();
+                StrayHeader::report(from.address.ip(), opening.protocol, from.is_proxied);
+                return Err(io::ErrorKind::InvalidData.into());
+            }
+            (Some(_), _) => self.stray_header = None,
+        }
+        Ok(())
     }
 
     /// The socket, if this is a pipeline of another node.
@@ -307,6 +382,10 @@ impl AsyncRead for Accepted {
         }
         let before = buf.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
+        if let Err(error) = self.refuse_stray_header(&buf.filled()[before..]) {
+            buf.set_filled(before);
+            return Poll::Ready(Err(error));
+        }
         if let Some(greeting) = &mut self.greeting {
             greeting.bytes_left = greeting
                 .bytes_left

@@ -4,6 +4,7 @@
 //! `TCP_USER_TIMEOUT` would detect that too, but it also ends a connection whose remote side answers that its window is full.
 
 use std::io;
+use std::os::fd::AsRawFd as _;
 use std::pin::Pin;
 use std::task::{Context, Waker};
 use std::time::Duration;
@@ -63,11 +64,17 @@ impl TcpWatch {
     }
 }
 
+/// The bytes in the kernel's send buffer that the remote machine has not acknowledged; 0 if the system does not tell.
+pub(super) fn queued_bytes(stream: &TcpStream) -> usize {
+    let mut bytes: libc::c_int = 0;
+    // SAFETY: the socket is open, and this request writes one `int`.
+    unsafe { libc::ioctl(stream.as_raw_fd(), libc::TIOCOUTQ, &raw mut bytes) };
+    bytes.try_into().unwrap_or(0)
+}
+
 /// How long the remote machine has been silent, if more than one attempt went unanswered.
 #[cfg(target_os = "linux")]
 fn unanswered_for(stream: &TcpStream) -> Option<Duration> {
-    use std::os::fd::AsRawFd as _;
-
     // SAFETY: `tcp_info` is plain numbers, for which zeroes are valid.
     let mut info: libc::tcp_info = unsafe { std::mem::zeroed() };
     let mut length = libc::socklen_t::try_from(size_of::<libc::tcp_info>()).ok()?;

@@ -9,14 +9,16 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 
-use super::{ListenerConfig, Opening};
+use super::guarded::Remote;
+use super::{ListenerConfig, Opening, proxy};
 use crate::limits;
 use crate::tls::Party;
 
 /// Refuses a connection for which there is no room, with a reason that its client can show, and gives the client
 /// a moment to read it.
 pub(super) fn turn_away(
-    stream: TcpStream,
+    mut stream: TcpStream,
+    from: Remote,
     why: &str,
     opening: Opening,
     config: &ListenerConfig,
@@ -34,6 +36,10 @@ pub(super) fn turn_away(
     let certificates = config.encryption.certificates(Party::Client).cloned();
     tokio::spawn(async move {
         let said = async {
+            if from.is_proxied {
+                let client = proxy::client_of(&mut stream, from.address, opening.protocol).await;
+                client.ok_or(io::ErrorKind::InvalidData)?;
+            }
             let mut stream = opened(stream, certificates, opening.alpn).await?;
             stream.write_all(&farewell).await?;
             stream.shutdown().await?;

@@ -5,9 +5,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use ticketrail_proto::error::{Problem, Reason};
 
-use super::full_queues::FullQueues;
-use super::transactions::TransactionCounts;
-
 /// The number of status codes. All protocols count calls by the codes of [`Reason::code`], 0 to 16.
 const CODES: usize = 17;
 const OK: usize = 0;
@@ -23,10 +20,6 @@ pub struct Calls {
     /// The number of refusals for each reason, in the order of [`Reason::ALL`].
     refusals: Vec<AtomicU64>,
     dropped: AtomicU64,
-    /// Messages that a full queue refused.
-    pub full_queues: FullQueues,
-    /// Transactions, by their result.
-    pub transactions: TransactionCounts,
 }
 
 #[derive(Debug, Default)]
@@ -51,8 +44,6 @@ impl Calls {
             methods: names.into_iter().map(method).collect(),
             refusals: Reason::ALL.iter().map(|_| AtomicU64::new(0)).collect(),
             dropped: AtomicU64::new(0),
-            full_queues: FullQueues::default(),
-            transactions: TransactionCounts::default(),
         }
     }
 
@@ -69,8 +60,7 @@ impl Calls {
         }
     }
 
-    /// Counts a refusal. Do not call this for the final status of a call, which its [`OpenCall`] counts.
-    pub fn refused(&self, reason: Reason) {
+    fn refused(&self, reason: Reason) {
         // The discriminant is a valid index, since `Reason::ALL` lists the variants in declaration order.
         if let Some(count) = self.refusals.get(reason as usize) {
             count.fetch_add(1, Ordering::Relaxed);

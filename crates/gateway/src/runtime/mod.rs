@@ -4,8 +4,10 @@ mod cancellable;
 mod log_throttle;
 mod notices;
 mod patience;
+mod stall;
 
 pub use cancellable::Cancellable;
 pub use log_throttle::{LogThrottle, LogThrottles};
 pub use notices::Notices;
 pub use patience::patiently_for;
+pub use stall::Stall;

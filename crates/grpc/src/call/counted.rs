@@ -4,7 +4,7 @@
 //! from the budgets (the message's *share*); only then does the message reach the decoder. If the budget is used up, a unary call is
 //! refused at once, while a stream is left unread, so that HTTP/2's flow control holds its client back. The stream windows
 //! ([`crate::limits::STREAM_WINDOW_BYTES`]) bound the unread bytes. An incomplete message holds its share for at most
-//! [`crate::limits::CALL_TIME_MAX`]; then its stream times out, as a call would.
+//! [`crate::limits::CALL_TIME_MAX`]; then its stream times out, as a call would. One that stalls while the budget is short ends sooner.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -16,6 +16,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use http_body::Frame;
 use ticketrail_broker::{Admission, CallBudgets, CallKind, MessageShare, PublishBudget};
+use ticketrail_gateway::connection::stalled;
+use ticketrail_gateway::runtime::Stall;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
 use tokio::time::{Instant, Sleep, sleep};
@@ -86,6 +88,7 @@ pub(crate) fn count(
         shares: shares.clone(),
         left: 0,
         whole_by: None,
+        stall: Stall::default(),
         header: Vec::with_capacity(HEADER_BYTES),
         chunk: Bytes::new(),
         taking: None,
@@ -102,6 +105,7 @@ struct Counted {
     left: usize,
     /// The deadline for the rest of the current message; set only while waiting for it.
     whole_by: Option<Pin<Box<Sleep>>>,
+    stall: Stall,
     /// The bytes of a header that are here already and were not handed on.
     header: Vec<u8>,
     /// Bytes that were received but not yet passed on.
@@ -118,8 +122,10 @@ impl Counted {
             let body = self.left.min(self.chunk.len() - at);
             at += body;
             self.left -= body;
+            self.stall.note_progress(body);
             if self.left == 0 {
                 self.whole_by = None;
+                self.stall.end();
             }
             let rest = &self.chunk[at..];
             let Some(length) = length_of(rest) else { break };
@@ -167,6 +173,13 @@ impl Counted {
     fn poll_deadline<T>(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<T, Status>>> {
         if self.left == 0 {
             return Poll::Pending;
+        }
+        if self
+            .stall
+            .poll_overdue(cx, None, &|| self.budgets.is_short())
+            .is_ready()
+        {
+            return Poll::Ready(Some(Err(stalled(&self.stall).into_status())));
         }
         let limit = limits::CALL_TIME_MAX;
         let whole_by = self.whole_by.get_or_insert_with(|| Box::pin(sleep(limit)));
@@ -373,8 +386,17 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_message_whose_rest_does_not_come_ends_its_stream_and_holds_nothing() {
-        for kind in [CallKind::PublishStream, CallKind::Consume] {
-            let admission = admission(200);
+        for (kind, budget, patience) in [
+            (CallKind::PublishStream, 2_000, limits::CALL_TIME_MAX),
+            (CallKind::Consume, 2_000, limits::CALL_TIME_MAX),
+            // It holds nearly all of this budget.
+            (
+                CallKind::PublishStream,
+                200,
+                std::time::Duration::from_secs(3),
+            ),
+        ] {
+            let admission = admission(budget);
             let begun = Bytes::from([message(40), message(100)[..60].to_vec()].concat());
             let inner = Chunks(stream::iter([begun]).chain(stream::pending()));
             let (mut body, shares) = count(Some(kind), Body::new(inner), &admission, None, 1_000);
@@ -382,7 +404,7 @@ mod tests {
             let began = Instant::now();
             let status = next(&mut body).await.unwrap().unwrap_err();
             assert_eq!(reason_of(&status), Some(Reason::DeadlinePassed));
-            assert_eq!(began.elapsed(), limits::CALL_TIME_MAX);
+            assert_eq!(began.elapsed(), patience);
             drop((body, shares));
             let used = (admission.publish.used(), admission.reserved.used());
             assert_eq!(used, (0, 0), "{kind:?}");

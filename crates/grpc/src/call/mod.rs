@@ -16,7 +16,6 @@ use futures::future::BoxFuture;
 use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Share};
 use ticketrail_core::NodeId;
 use ticketrail_gateway::access::{AS_NODE, Need, Presented};
-use ticketrail_gateway::clients::Client;
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Call, Gateway, Route};
@@ -90,11 +89,6 @@ pub(crate) fn slot(gateway: &Gateway, bound: Bound) -> Result<Option<Share>, Pro
 /// The connection of a call.
 pub(crate) fn connection_of<T>(request: &tonic::Request<T>) -> Result<&Arc<Connection>, Problem> {
     request.extensions().get().ok_or_else(no_caller)
-}
-
-/// What is known of the client of a call; `None` on the admin socket.
-pub(crate) fn client_of<T>(request: &tonic::Request<T>) -> Option<Arc<Client>> {
-    connection_of(request).ok()?.client.clone()
 }
 
 /// The error for a request without a connection or a user. That is a bug: the server and the layer always add both.
@@ -285,6 +279,12 @@ where
                 let load = if is_quiet { QUIET } else { BUSY };
                 answer.headers_mut().insert(LEADER, load);
             }
+            if let Some(AnswerShare(share)) = answer.extensions_mut().remove()
+                && share.amount() > limits::ANSWER_PIECE_BYTES
+            {
+                let budget = gateway.admission().memory.answers.clone();
+                answer = answer.map(|body| in_pieces(body, share, budget));
+            }
             Ok(finish(call, answer))
         })
     }
@@ -294,14 +294,9 @@ fn at_once<E>(call: OpenCall, answer: Response<Body>) -> Answering<E> {
     Box::pin(async move { Ok(finish(call, answer)) })
 }
 
-/// Keeps the call counted, and the memory share of a large answer held, until the answer is written.
+/// Keeps the call counted until the answer is written.
 fn finish(call: OpenCall, answer: Response<Body>) -> Response<Body> {
-    let (mut parts, mut body) = answer.into_parts();
-    if let Some(AnswerShare(share)) = parts.extensions.remove()
-        && share.amount() > limits::ANSWER_PIECE_BYTES
-    {
-        body = in_pieces(body, share);
-    }
+    let (parts, body) = answer.into_parts();
     let body = metrics::watch(call, &parts.headers, body);
     Response::from_parts(parts, body)
 }

@@ -106,6 +106,7 @@ fn line(call: &str) -> Option<Need> {
         | "ClusterService/RemoveNode"
         | "ClusterService/TransferLeadership"
         | "ClusterService/SetTlsPolicy"
+        | "ClusterService/CloseConnection"
         | "TopologyService/DeleteNamespace"
         | "TopologyService/SetQuota"
         | "UserService/CreateUser"

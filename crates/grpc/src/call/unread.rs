@@ -3,15 +3,16 @@
 //! HTTP/2 would buffer a whole message, outside of every memory budget. Given pieces, it takes only what the client's window allows.
 //! The rest stays here and keeps its memory share, until the client reads on or times out.
 
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
 use http_body::Frame;
-use ticketrail_broker::Share;
+use ticketrail_broker::{Budget, Share};
+use ticketrail_gateway::runtime::Stall;
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 use tonic::body::Body;
 
@@ -23,8 +24,7 @@ struct Unread {
     body: Body,
     /// What is left of the last frame of the body.
     frame: Bytes,
-    /// When HTTP/2 last took a piece of the answer.
-    taken_at: Instant,
+    stall: Stall,
     _share: Arc<Share>,
 }
 
@@ -37,36 +37,34 @@ struct Pieces {
     watch: AbortHandle,
 }
 
-/// Splits an answer into pieces. The share is released after the last piece, or when none is read for [`limits::SLOW_READER_MAX`].
-pub(super) fn in_pieces(body: Body, share: Arc<Share>) -> Body {
+/// Splits an answer into pieces. The share is released after the last piece, or when none is read for [`limits::SLOW_READER_MAX`], or for
+/// seconds while its `budget` is short.
+pub(super) fn in_pieces(body: Body, share: Arc<Share>, budget: Budget) -> Body {
     let unread = Unread {
         body,
         frame: Bytes::new(),
-        taken_at: Instant::now(),
+        stall: Stall::default(),
         _share: share,
     };
     let left = Arc::new(Mutex::new(Some(unread)));
-    let watch = tokio::spawn(watch(Arc::downgrade(&left))).abort_handle();
+    let watch = tokio::spawn(watch(Arc::downgrade(&left), budget)).abort_handle();
     Body::new(Pieces { left, watch })
 }
 
 /// Discards an answer that the client does not read; otherwise it would stay in memory as long as the connection.
-async fn watch(left: Weak<Left>) {
-    while let Some(stuck_at) = left.upgrade().and_then(|left| stuck_at(&left)) {
-        sleep_until(stuck_at).await;
-    }
-}
-
-/// Returns when the answer is to be discarded; `None` if it already is.
-fn stuck_at(left: &Left) -> Option<Instant> {
-    let mut left = lock(left);
-    let stuck_at = left.as_ref()?.taken_at + limits::SLOW_READER_MAX;
-    if Instant::now() < stuck_at {
-        return Some(stuck_at);
-    }
-    tracing::info!("a client is not reading its response, which is discarded");
-    *left = None;
-    None
+async fn watch(left: Weak<Left>, budget: Budget) {
+    poll_fn(|cx| {
+        if let Some(left) = left.upgrade()
+            && let mut left = lock(&left)
+            && let Some(Unread { stall, .. }) = left.as_mut()
+        {
+            ready!(stall.poll_overdue(cx, Some(limits::SLOW_READER_MAX), &|| budget.is_short()));
+            tracing::info!("a client is not reading its response, which is discarded");
+            *left = None;
+        }
+        Poll::Ready(())
+    })
+    .await;
 }
 
 fn lock(left: &Left) -> MutexGuard<'_, Option<Unread>> {
@@ -85,7 +83,7 @@ impl http_body::Body for Pieces {
         let Some(unread) = left.as_mut() else {
             return Poll::Ready(Some(Err(deadline_passed().into_status())));
         };
-        unread.taken_at = Instant::now();
+        unread.stall.end();
         if unread.frame.is_empty() {
             match ready!(Pin::new(&mut unread.body).poll_frame(cx)) {
                 Some(Ok(frame)) => match frame.into_data() {
@@ -112,6 +110,7 @@ impl Drop for Pieces {
 mod tests {
     use http_body_util::BodyExt;
     use ticketrail_broker::{Admission, AdmissionConfig, Bound};
+    use tokio::time::Instant;
 
     use super::*;
 
@@ -122,7 +121,11 @@ mod tests {
         let admission = Admission::new(AdmissionConfig::default());
         let share = admission.answer(Instant::now()).await.unwrap();
         let whole = "x".repeat(PIECES * limits::ANSWER_PIECE_BYTES);
-        let body = in_pieces(Body::new(whole), Arc::new(share));
+        let body = in_pieces(
+            Body::new(whole),
+            Arc::new(share),
+            admission.memory.answers.clone(),
+        );
         let used = move || admission.level(Bound::AnswerBytes).unwrap().used;
         (body, used)
     }

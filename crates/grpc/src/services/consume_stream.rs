@@ -3,12 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_broker::{
-    AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Step, delivery_ids_of,
-};
+use ticketrail_broker::{AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Step};
 use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::spans::{Delivered, Settling};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::public::duration_to_proto;
 use ticketrail_proto::v1::consume_request::Frame as Request;
@@ -37,16 +34,14 @@ pub(super) async fn serve(
         let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
             return Err(first_frame_missing());
         };
-        let auto_ack = open.auto_ack;
-        let opened = broker.consumer(open, client, gateway.clone()).await?;
-        Ok((opened, auto_ack))
+        broker.consumer(open, client, gateway.clone()).await
     };
     let opened = tokio::select! {
         opened = open => opened,
         () = gateway.stopping.drains() => Err(gateway.shutting_down()),
         () = outbox.gone() => return,
     };
-    let (opened, auto_ack) = match opened {
+    let opened = match opened {
         Ok(opened) => opened,
         Err(problem) => return outbox.end(Err(problem)).await,
     };
@@ -60,16 +55,13 @@ pub(super) async fn serve(
         session_grace: Some(duration_to_proto(grace)),
         prefetch: opened.prefetch,
         resumed: opened.resumed,
-        queue: opened.queue.clone(),
+        queue: opened.queue,
     })));
     let mut stream = Stream {
         consumer: opened.consumer,
-        queue: opened.queue,
         gateway,
         frames,
         shares,
-        auto_ack,
-        traced: Delivered::default(),
     };
     match stream.run(&mut outbox).await {
         Ok(()) => outbox.end(Ok(())).await,
@@ -93,10 +85,6 @@ struct Stream {
     gateway: Arc<Gateway>,
     frames: Streaming<v1::ConsumeRequest>,
     shares: MessageShares,
-    queue: String,
-    auto_ack: bool,
-    /// The deliveries reported to the trace collector, whose settlements will be reported too.
-    traced: Delivered,
 }
 
 impl Stream {
@@ -116,15 +104,7 @@ impl Stream {
 
     fn write(&mut self, event: ConsumerEvent, outbox: &mut Out) -> Checked<()> {
         let response = match event {
-            ConsumerEvent::Deliveries {
-                deliveries,
-                settled_elsewhere,
-            } => {
-                self.traced.forget(&settled_elsewhere);
-                let traced = self.gateway.spans.deliver(&self.queue, &deliveries);
-                if !self.auto_ack {
-                    self.traced.add(traced);
-                }
+            ConsumerEvent::Deliveries(deliveries) => {
                 Response::Deliveries(v1::ConsumeDeliveries { deliveries })
             }
             ConsumerEvent::Settled(answer) => {
@@ -146,14 +126,11 @@ impl Stream {
             ConsumerEvent::LeasesLost {
                 delivery_ids,
                 revoked,
-            } => {
-                self.traced.forget(&delivery_ids);
-                Response::LeaseLost(v1::ConsumeLeaseLost {
-                    delivery_ids,
-                    reason: v1::LeaseLostReason::Expired as i32,
-                    revoked,
-                })
-            }
+            } => Response::LeaseLost(v1::ConsumeLeaseLost {
+                delivery_ids,
+                reason: v1::LeaseLostReason::Expired as i32,
+                revoked,
+            }),
             ConsumerEvent::CancelRequested { delivery_id } => {
                 let delivery_ids = vec![delivery_id];
                 Response::CancelRequested(v1::ConsumeCancelRequested { delivery_ids })
@@ -182,21 +159,17 @@ impl Stream {
 
     /// Handles a client frame (`None`: end of input), batching settlements that have already arrived. Returns whether the input is still open.
     fn take(&mut self, first: Option<v1::ConsumeRequest>) -> Checked<bool> {
-        let (mut next, mut settling) = (Some(first), Settling::default());
+        let mut next = Some(first);
         while let Some(Some(request)) = &next
             && let Some(Request::Settlement(settlement)) = &request.frame
         {
             let (ranges, items) = (&settlement.ranges, &settlement.items);
-            for range in ranges {
-                self.traced
-                    .settle(delivery_ids_of(range), range.kind, &mut settling);
-            }
             next = match self.consumer.settle(ranges, items, self.shares.next()) {
                 true => frame_at_hand(&mut self.frames).transpose()?,
                 false => None,
             };
         }
-        self.consumer.flush_with(|result| settling.done(result));
+        self.consumer.flush();
         match next {
             None => Ok(true),
             Some(Some(request)) => self.control(request.frame).map(|()| true),
@@ -216,8 +189,7 @@ impl Stream {
                 .set_credit(credit.prefetch, credit.prefetch_bytes)
                 .map_err(|problem| problem.inside("credit")),
             Some(Request::Drain(drain)) => {
-                let settled_elsewhere = self.consumer.drain(drain.release_unsettled);
-                self.traced.forget(&settled_elsewhere);
+                self.consumer.drain(drain.release_unsettled);
                 Ok(())
             }
             Some(Request::Open(_)) => Err(first_frame_missing()),

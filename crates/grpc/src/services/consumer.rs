@@ -28,13 +28,16 @@ impl ConsumerService for Consumer {
     ) -> Answer<Self::ConsumeStream> {
         let (client, shares) = (client_info(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
-        let slot = slot(&self.0, Bound::Consumers)?;
+        let slots = (
+            slot(&self.0, Bound::Consumers)?,
+            slot(&self.0, Bound::GrpcConsumers)?,
+        );
         let (outbox, frames) = Outbox::new();
         let gateway = self.0.clone();
         let serve = consume_stream::serve(gateway, broker, client, request, shares, outbox);
         self.0.streams.spawn(async move {
             serve.await;
-            drop(slot);
+            drop(slots);
         });
         Ok(Response::new(frames))
     }
@@ -45,8 +48,6 @@ impl ConsumerService for Consumer {
         let asked = ReceiveRequest::new(&request, client)?;
         let _slot = slot(&self.0, Bound::LongPolls)?;
         let received = broker.receive(asked, deadline).await?;
-        // These deliveries are settled by receipt, perhaps on another node, so their spans are not kept for the settlement.
-        let _ = self.0.spans.deliver(&request.queue, &received.deliveries);
         let answer = v1::ReceiveResponse {
             deliveries: received.deliveries,
             receive_attempt_id: request.receive_attempt_id,

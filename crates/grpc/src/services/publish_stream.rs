@@ -1,7 +1,5 @@
 //! Serves one `PublishStream`: passes the client's frames to a [`Publisher`], and sends the publisher's events back as frames.
 
-use std::collections::VecDeque;
-use std::mem;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -9,8 +7,6 @@ use ticketrail_broker::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
 use ticketrail_broker::{AuthorizedBroker, Published, Publisher, PublisherEvent, Step, Trace};
 use ticketrail_core::Rejection;
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::clients::Client;
-use ticketrail_gateway::spans::Publishing;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::publish_stream_request::Frame as Request;
@@ -26,7 +22,6 @@ use crate::limits;
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
     broker: AuthorizedBroker,
-    client: Option<Arc<Client>>,
     trace: Trace,
     mut frames: Streaming<v1::PublishStreamRequest>,
     shares: MessageShares,
@@ -37,15 +32,14 @@ pub(super) async fn serve(
             return Err(first_frame_missing());
         };
         let waiting = Some(shares.waiting());
-        let publisher = broker.publisher(&open, waiting, gateway.clone()).await?;
-        Ok((publisher, open.namespace))
+        broker.publisher(&open, waiting, gateway.clone()).await
     };
     let opened = tokio::select! {
         opened = open => opened,
         () = gateway.stopping.drains() => Err(gateway.shutting_down()),
         () = outbox.gone() => return,
     };
-    let (publisher, namespace) = match opened {
+    let publisher = match opened {
         Ok(opened) => opened,
         Err(problem) => return outbox.end(Err(problem)).await,
     };
@@ -61,11 +55,8 @@ pub(super) async fn serve(
     let stream = Stream {
         publisher,
         gateway,
-        client,
         shares,
         trace,
-        namespace,
-        traced: VecDeque::new(),
     };
     // `run` consumes the stream, so its memory budget is released before `end` waits for the client to read the last frames.
     if let Ok(end) = stream.run(frames, &mut outbox).await {
@@ -80,12 +71,8 @@ fn frame(frame: Response) -> v1::PublishStreamResponse {
 struct Stream {
     publisher: Publisher,
     gateway: Arc<Gateway>,
-    client: Option<Arc<Client>>,
     shares: MessageShares,
     trace: Trace,
-    namespace: String,
-    /// For each batch with unanswered messages: their number and their spans.
-    traced: VecDeque<(usize, Publishing)>,
 }
 
 impl Stream {
@@ -104,18 +91,13 @@ impl Stream {
                     PublisherEvent::Decided(sequences, published) => {
                         self.confirm(sequences, published)
                     }
-                    PublisherEvent::Refused(refused) => self.refuse(refused),
+                    PublisherEvent::Refused(refused) => refuse(refused),
                     PublisherEvent::Paused(pause) => Response::Flow(convert::paused(pause)),
                     PublisherEvent::Resumed => Response::Flow(convert::resumed()),
                     PublisherEvent::GoAway => Response::GoAway(v1::GoAway {
                         addresses: self.gateway.elsewhere(),
                     }),
-                    PublisherEvent::Ended(end) => {
-                        if let (Err(problem), Some((_, spans))) = (&end, self.traced.pop_front()) {
-                            spans.done(Err(problem));
-                        }
-                        return Ok(end);
-                    }
+                    PublisherEvent::Ended(end) => return Ok(end),
                 })),
             }
         }
@@ -129,15 +111,8 @@ impl Stream {
                 None => Problem::invalid_field("frame", "`batch`"),
             }));
         };
-        let (first, count, items) = (batch.first_sequence, batch.items.len(), batch.items);
-        if let Some(client) = &self.client {
-            client.sends(&self.namespace, &items);
-        }
-        let mut spans = self.gateway.spans.publishing(&items, &self.trace);
-        if self.publisher.send(first, items, &self.trace, share).await {
-            spans.handed_over();
-            self.traced.push_back((count, spans));
-        }
+        let (first, items) = (batch.first_sequence, batch.items);
+        self.publisher.send(first, items, &self.trace, share).await;
     }
 
     /// Puts a confirm into one frame with any others that are ready.
@@ -149,32 +124,17 @@ impl Stream {
             let Some((sequences, published)) = next else {
                 break;
             };
-            self.end_spans(&sequences, Ok(&published));
             let refusal = |rejection: &Rejection| self.publisher.refusal(rejection);
             convert::confirm(sequences, &published, refusal, &mut confirm);
         }
         Response::Confirm(confirm)
     }
+}
 
-    fn refuse(&mut self, refused: Vec<(Range<u64>, Problem)>) -> Response {
-        let mut confirm = v1::PublishConfirm::default();
-        for (sequences, problem) in refused {
-            self.end_spans(&sequences, Err(&problem));
-            convert::refuse(sequences, &problem, &mut confirm);
-        }
-        Response::Confirm(confirm)
+fn refuse(refused: Vec<(Range<u64>, Problem)>) -> Response {
+    let mut confirm = v1::PublishConfirm::default();
+    for (sequences, problem) in refused {
+        convert::refuse(sequences, &problem, &mut confirm);
     }
-
-    /// Records the spans of the oldest unanswered messages.
-    fn end_spans(&mut self, sequences: &Range<u64>, result: Result<&Published, &Problem>) {
-        let count = (sequences.end - sequences.start) as usize;
-        if let Some((unanswered, spans)) = self.traced.front_mut() {
-            let rest = spans.split_off(count);
-            mem::replace(spans, rest).done(result);
-            *unanswered -= count;
-            if *unanswered == 0 {
-                self.traced.pop_front();
-            }
-        }
-    }
+    Response::Confirm(confirm)
 }

@@ -10,7 +10,7 @@ use tonic::{Request, Response, Streaming};
 
 use super::{Answer, publish_stream};
 use crate::call::stream::{Frames, Outbox};
-use crate::call::{MessageShares, admitted, client_of, slot};
+use crate::call::{MessageShares, admitted, slot};
 use crate::convert;
 
 /// `ticketrail.v1.PublisherService`.
@@ -19,23 +19,14 @@ pub(crate) struct Publisher(pub(crate) Arc<Gateway>);
 #[tonic::async_trait]
 impl PublisherService for Publisher {
     async fn publish(&self, request: Request<v1::PublishRequest>) -> Answer<v1::PublishResponse> {
-        let (client, trace) = (client_of(&request), convert::trace(&request));
+        let trace = convert::trace(&request);
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let namespace = Namespace::new(&request.namespace)?;
-        if let Some(client) = client {
-            client.sends(&request.namespace, &request.items);
-        }
-        let mut publishing = self.0.spans.publishing(&request.items, &trace);
         let (count, limits) = (request.items.len(), &self.0.limits);
         let (producer, id) = (request.producer.as_ref(), &request.request_id);
         let items = limits.messages(request.items, &trace);
         let batch = PublishBatch::in_namespace(namespace, producer, id, items, limits)?;
-        publishing.handed_over();
-        let published = broker.publish(batch, deadline).await;
-        publishing.done(published.as_ref());
-        let published = published?;
-        let full_queues = &self.0.calls.full_queues;
-        full_queues.count(&request.namespace, &published.refused);
+        let published = broker.publish(batch, deadline).await?;
         Ok(Response::new(v1::PublishResponse {
             results: convert::item_results(&published, count, |rejection| {
                 broker.refusal_for(&request.namespace, rejection)
@@ -51,12 +42,11 @@ impl PublisherService for Publisher {
         request: Request<Streaming<v1::PublishStreamRequest>>,
     ) -> Answer<Self::PublishStreamStream> {
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
-        let client = client_of(&request);
         let (request, _, broker) = admitted(&self.0, request)?;
         let slot = slot(&self.0, Bound::PublishStreams)?;
         let (outbox, frames) = Outbox::new();
         let gateway = self.0.clone();
-        let serve = publish_stream::serve(gateway, broker, client, trace, request, shares, outbox);
+        let serve = publish_stream::serve(gateway, broker, trace, request, shares, outbox);
         self.0.streams.spawn(async move {
             serve.await;
             drop(slot);

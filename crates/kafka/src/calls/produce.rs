@@ -184,9 +184,6 @@ impl Producing {
             }
             error
         })?;
-        if let Some(client) = &call.session.connection.client {
-            client.sends_to(call.namespace(), topic, sent.records as usize);
-        }
         Ok(ProducedPartition {
             index: batch.index,
             log_append_time_ms: sent.append_time_ms.unwrap_or(-1),

@@ -4,6 +4,7 @@
 //! A restore raises the leader epoch. A consumer then asks where its own epoch ended, and goes back there if it had read further.
 
 use std::cmp::Ordering;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use ticketrail_broker::{Fetch, FetchFrom, OffsetQuery, Problem};
@@ -41,7 +42,7 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
     });
     let wait_max = if is_outdated {
         Duration::ZERO
-    } else if call.session.kept().is_empty() {
+    } else if !call.session.is_large.load(Relaxed) {
         FETCH_WAIT_MAX
     } else {
         LARGE_FETCH_WAIT_MAX
@@ -81,15 +82,6 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
             },
         }
     });
-    if let Some(client) = &call.session.connection.client {
-        let read = topics.iter().filter(|topic| {
-            topic
-                .partitions
-                .iter()
-                .any(|it| it.error_code == Code::None)
-        });
-        read.for_each(|topic| client.polls(call.namespace(), &topic.name));
-    }
     Ok(FetchResponse {
         topics,
         ..Default::default()

@@ -8,7 +8,7 @@ use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::timeout_at;
 
-use super::input::{Frame, FrameShare};
+use super::input::Frame;
 use super::table::{Manner, Row, TABLE, apis};
 use super::{Close, Connection};
 use crate::addresses::Addresses;
@@ -18,7 +18,8 @@ use crate::error::{Error, Subject};
 use crate::limits::{FREE_ITEMS_MAX, ITEM_BYTES, ITEMS_MAX, SMALL_FRAME_BYTES_MAX, STRING_COPIES};
 use crate::login::with_client_settings;
 use crate::wire::{
-    Api, ApiVersionsRequest, Encode, Header, Malformed, ProduceRequest, Request, Writer,
+    Api, ApiVersionsRequest, Encode, Header, Malformed, OffsetCommitRequest, ProduceRequest,
+    Request, Writer,
 };
 
 impl Connection {
@@ -39,10 +40,6 @@ impl Connection {
             .begin(api.map_or("", |it| it.method));
         let api = supported(api, &header)?;
         if api.key == ProduceRequest::API.key {
-            let share = match share {
-                Some(FrameShare::Publish(share)) => Some(share),
-                _ => None,
-            };
             return self.produce(header, share, open).await;
         }
         self.answer_all().await?;
@@ -110,7 +107,7 @@ impl Connection {
         &mut self,
         row: &Row,
         header: &Header,
-        share: Option<FrameShare>,
+        share: Option<Share>,
         open: OpenCall,
     ) -> Result<(), Close> {
         let kind = match row.subject {
@@ -130,18 +127,21 @@ impl Connection {
         if row.manner != Manner::Anywhere {
             Addresses::note_arrived(gateway, call.origin());
         }
-        let port = &call.session.port;
-        let budget = if waits {
-            &port.waiting_requests
-        } else {
-            &port.large_requests
+        let admission = gateway.admission();
+        // Other calls may wait long for records, members or the memory of their answers. They must hold up no commit.
+        let budget = match waits {
+            true => &admission.memory.waiting_calls,
+            false if row.api.key == OffsetCommitRequest::API.key => &admission.reserved,
+            false => &admission.memory.large_calls,
         };
-        let (running, _, memory) = decode(&call, budget, &row.api, header.rest.len(), |max| {
+        let (running, _, decoded) = decode(&call, budget, &row.api, header.rest.len(), |max| {
             (row.start)(&call, header, max)
         })
         .await?;
 
-        self.session.kept().extend(memory);
+        self.session
+            .is_large
+            .store(decoded.is_some(), Ordering::Relaxed);
         drop(share);
         let problem = tokio::select! {
             biased;
@@ -156,7 +156,7 @@ impl Connection {
             () = gateway.quorum_loss.begins() => gateway.lost_quorum(),
             () = gateway.stopping.drains(), if waits => gateway.shutting_down(),
             () = self.input.ended(), if waits => {
-                self.output.abandon();
+                self.output.0.abandon();
                 return Ok(());
             }
         };

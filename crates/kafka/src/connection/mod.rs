@@ -5,29 +5,28 @@
 mod dispatch;
 mod greeting;
 mod input;
-mod output;
 mod oversized;
 mod pipeline;
 mod table;
 
+use std::io;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use ticketrail_broker::{CallKind, WhenWoken};
-use ticketrail_gateway::listen::{Accepted, Incoming, Opening};
+use ticketrail_gateway::connection::{self, Writer};
+use ticketrail_gateway::listen::{Accepted, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol};
-use tokio::time::timeout;
 
 use self::input::{Input, NoFrame};
-use self::output::Output;
 use self::pipeline::Pipeline;
 use crate::call::{Port, Session};
-use crate::limits::GOODBYE_WAIT_MAX;
 use crate::login::Login;
 use crate::settings::Settings;
 
-/// Topics and groups, for programs that were written for Kafka. Clones share their budgets.
+/// Topics and groups, for programs that were written for Kafka.
 #[derive(Clone, Debug)]
 pub struct Kafka(Arc<Port>);
 
@@ -42,6 +41,7 @@ impl Protocol for Kafka {
     fn opening(&self) -> Opening {
         Opening {
             greeting_bytes: size_of::<i32>(),
+            slow_readers: SlowReaders::OfAnswers,
             ..Opening::new("kafka")
         }
     }
@@ -70,6 +70,29 @@ impl Protocol for Kafka {
 /// The connection takes no further request. It still answers those that it has begun.
 struct Close;
 
+/// The requests of a client that has left are still served, without answers: with `acks=0` it does not wait.
+struct Output(Writer);
+
+impl Output {
+    fn push(&mut self, frame: Vec<Bytes>) {
+        if !self.0.is_abandoned() {
+            frame.into_iter().for_each(|part| self.0.push(part));
+        }
+    }
+
+    fn is_flushed(&self) -> bool {
+        self.0.is_flushed()
+    }
+
+    /// Fails if the client does not read. Cancel-safe.
+    async fn flush(&mut self) -> Result<(), Close> {
+        match self.0.flush().await {
+            Err(error) if error.kind() == io::ErrorKind::TimedOut => Err(Close),
+            _ => Ok(()),
+        }
+    }
+}
+
 struct Connection {
     session: Arc<Session>,
     input: Input,
@@ -85,10 +108,10 @@ struct Connection {
 
 impl Connection {
     fn new(session: Session, accepted: Accepted) -> Self {
-        let (reading, writing) = tokio::io::split(accepted);
+        let (reader, writer) = connection::split(accepted, session.gateway.admission());
         Self {
-            input: Input::new(reading, &session),
-            output: Output::new(writing),
+            input: Input::new(reader, &session),
+            output: Output(writer),
             pipeline: Pipeline::new(&session.gateway),
             session: Arc::new(session),
             login: Login::default(),
@@ -103,12 +126,7 @@ impl Connection {
         let whole_life = async {
             let _: Result<(), Close> = self.take_all().await;
             let _: Result<(), Close> = self.answer_all().await;
-            // Closing with unread input resets the connection, and the client could lose the last answers.
-            let goodbye = async {
-                self.output.shutdown().await;
-                self.input.discard().await;
-            };
-            let _ = timeout(GOODBYE_WAIT_MAX, goodbye).await;
+            connection::close(&mut self.input.reader, &mut self.output.0).await;
         };
         tokio::select! {
             biased;
@@ -141,6 +159,12 @@ impl Connection {
     /// Waits until all requests so far are answered, and the answers written.
     async fn answer_all(&mut self) -> Result<(), Close> {
         let mut result = Ok(());
+        if !self.output.is_flushed() {
+            self.session
+                .kept()
+                .drain(..)
+                .for_each(|share| self.output.0.keep(share));
+        }
         while !self.pipeline.is_empty() || !self.output.is_flushed() {
             result = result.and(tokio::select! {
                 biased;

@@ -6,15 +6,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use ticketrail_broker::{CallKind, MessageShare, Share, WhenWoken};
+use ticketrail_broker::{CallBudgets, CallKind, Share, WhenWoken};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::metrics::OpenCall;
 use tokio::time::timeout_at;
 
 use super::dispatch::decode;
-use super::output::Output;
 use super::table::refuse;
-use super::{Close, Connection};
+use super::{Close, Connection, Output};
 use crate::addresses::Addresses;
 use crate::call::NOTICES;
 use crate::calls::produce::Producing;
@@ -37,7 +36,6 @@ struct Pending {
     header: Header,
     bytes: usize,
     open: OpenCall,
-    _items: Option<Share>,
 }
 
 pub(super) struct Answer {
@@ -88,7 +86,6 @@ impl Pipeline {
             header,
             bytes,
             open,
-            _items,
         } = self.pending.pop_front().expect("a request is in flight");
         self.bytes -= bytes;
         let frame = |response: &dyn Encode| {
@@ -123,7 +120,7 @@ impl Connection {
     pub(super) async fn produce(
         &mut self,
         header: Header,
-        share: Option<MessageShare>,
+        arriving: Option<Share>,
         open: OpenCall,
     ) -> Result<(), Close> {
         let api = &ProduceRequest::API;
@@ -149,28 +146,28 @@ impl Connection {
             }
         };
         Addresses::note_arrived(call.gateway(), call.origin());
-        let budgets = share.is_none().then(|| self.input.publishes.clone());
+        let (admission, own) = (call.gateway().admission(), &call.session.connection.publish);
+        // This kind waits for its share.
+        let budgets = CallBudgets::new(admission, CallKind::PublishStream, Some(own));
         let prepared = async {
             let (request, items, items_share) =
-                decode(&call, &call.session.port.large_requests, api, 0, |max| {
+                decode(&call, &admission.memory.waiting_calls, api, 0, |max| {
                     header.request::<ProduceRequest>(max)
                 })
                 .await?;
             let bytes = header.rest.len() + items * ITEM_BYTES;
-            let share = match budgets {
-                Some(budgets) => timeout_at(call.deadline, budgets.take(bytes)).await.ok(),
-                None => share,
-            };
-            Ok((request, bytes, items_share, share.ok_or(Close)?))
+            let share = timeout_at(call.deadline, budgets.take(bytes)).await;
+            // From here on, the share of the publish covers the frame and its items.
+            drop((arriving, items_share));
+            Ok((request, bytes, share.map_err(|_| Close)?))
         };
-        let (request, bytes, _items, share) = self.while_answering(prepared).await?;
+        let (request, bytes, share) = self.while_answering(prepared).await?;
         self.pipeline.producing.start(call, request, share).await;
         self.pipeline.bytes += bytes;
         self.pipeline.pending.push_back(Pending {
             header,
             bytes,
             open,
-            _items,
         });
         Ok(())
     }

@@ -1,36 +1,35 @@
-//! The requests that a client has sent ahead, and the bounds on their memory.
-//!
-//! A large request is read only with a reservation, which it takes once enough of it has arrived. So a client that stalls holds up no
-//! small request of others.
+//! The requests that a client has sent ahead.
 
 use std::collections::VecDeque;
-use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
-use bytes::{BufMut as _, BytesMut};
-use futures::FutureExt;
-use futures::future::BoxFuture;
-use ticketrail_broker::{Budget, Share};
-use ticketrail_gateway::listen::Accepted;
-use tokio::io::AsyncReadExt as _;
-use tokio::time::{Sleep, sleep};
+use ticketrail_broker::{BufferShare, Share};
+use ticketrail_gateway::connection::{NoInput, Reader};
+use ticketrail_gateway::limits::CALL_TIME_MAX;
+use ticketrail_gateway::runtime::Stall;
+use ticketrail_proto::error::{Problem, Reason};
 
 use crate::error::Error;
-use crate::limits::{
-    BACKLOG_BYTES_MAX, READ_BYTES_MAX, READ_BYTES_MIN, REQUEST_WAIT_MAX, SMALL_REQUEST_BYTES_MAX,
-};
+use crate::limits::{BACKLOG_BYTES_MAX, SMALL_REQUEST_BYTES_MAX};
 use crate::wire::{Decoder, Request};
 
+/// The commands that store messages. Large ones cannot take the memory that large acknowledgements need.
+const PUSHES: [&[u8]; 5] = [b"lpush", b"rpush", b"lpushx", b"rpushx", b"xadd"];
+
 pub(super) struct Input {
-    buffer: BytesMut,
-    read_bytes: usize,
+    pub(super) reader: Reader,
     decoder: Decoder,
     requests: VecDeque<(Request, Option<Share>)>,
     backlog_bytes: usize,
-    budget: Budget,
-    /// Whether the client has passed the gate. Strangers get nothing of the budget.
+    counted: BufferShare,
+    /// Whether the node's input buffers were full at the last read. Reading and waiting must agree on that.
+    is_node_full: bool,
+    /// A blocked call needs its connection read, to notice that the client leaves.
+    pub(super) is_blocked: bool,
+    /// For how long a large request has waited for its memory.
+    reserving: Stall,
+    /// Whether the client has passed the gate. Strangers get no memory for a large request.
     is_permitted: bool,
-    large: Option<Large>,
     /// Why nothing more is read.
     pub(super) end: Option<End>,
 }
@@ -44,24 +43,18 @@ pub(super) enum End {
     Refused(Error),
 }
 
-/// A large request that is still arriving.
-struct Large {
-    taking: BoxFuture<'static, Share>,
-    share: Option<Share>,
-    deadline: Pin<Box<Sleep>>,
-}
-
 impl Input {
-    pub(super) fn new(request_bytes_max: usize, budget: Budget) -> Self {
+    pub(super) fn new(reader: Reader, request_bytes_max: usize, counted: BufferShare) -> Self {
         Self {
-            buffer: BytesMut::new(),
-            read_bytes: READ_BYTES_MIN,
+            reader,
             decoder: Decoder::new(request_bytes_max),
             requests: VecDeque::new(),
             backlog_bytes: 0,
-            budget,
+            counted,
+            is_node_full: false,
+            is_blocked: false,
+            reserving: Stall::default(),
             is_permitted: false,
-            large: None,
             end: None,
         }
     }
@@ -70,6 +63,7 @@ impl Input {
     pub(super) fn next(&mut self) -> Option<(Request, Option<Share>)> {
         let next = self.requests.pop_front()?;
         self.backlog_bytes -= next.0.bytes;
+        self.is_blocked = false;
         Some(next)
     }
 
@@ -79,6 +73,9 @@ impl Input {
 
     pub(super) fn is_full(&self) -> bool {
         self.backlog_bytes >= BACKLOG_BYTES_MAX
+            || self.backlog_bytes >= SMALL_REQUEST_BYTES_MAX
+                && self.is_node_full
+                && !self.is_blocked
     }
 
     pub(super) fn request_bytes_max(&self) -> usize {
@@ -98,81 +95,73 @@ impl Input {
     }
 
     /// Reads all that has arrived and fits.
-    pub(super) fn read(&mut self, stream: &mut Accepted, cx: &mut Context<'_>) {
+    pub(super) fn read(&mut self, cx: &mut Context<'_>) {
+        self.is_node_full = self.counted.all().is_full();
         if self.end.is_none()
-            && let Poll::Ready(end) = self.poll_end(stream, cx)
+            && let Poll::Ready(end) = self.poll_end(cx)
         {
-            (self.end, self.large) = (Some(end), None);
+            self.end = Some(end);
+            self.reader.forget_requests();
         }
+        self.counted.set(self.backlog_bytes);
     }
 
     /// Also pending, without a waker, while the connection must act before more is read.
-    fn poll_end(&mut self, stream: &mut Accepted, cx: &mut Context<'_>) -> Poll<End> {
+    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         while !self.is_full() {
-            match self.decoder.decode(&mut self.buffer) {
+            match self.decoder.decode(&mut self.reader.bytes) {
                 Err(error) => return Poll::Ready(End::Refused(error.into())),
                 Ok(Some(request)) => self.push(request),
-                Ok(None) => {
-                    if self.is_large()
-                        && let Err(error) = ready!(self.poll_reserved(cx))
-                    {
-                        return Poll::Ready(End::Refused(error));
+                Ok(None) => match ready!(self.poll_more(cx)) {
+                    Ok(_) => {}
+                    Err(NoInput::Left) => return Poll::Ready(End::Left),
+                    Err(NoInput::Stalled(why)) => {
+                        return Poll::Ready(End::Refused(Error::unsupported(why.message())));
                     }
-                    if !ready!(self.poll_more(stream, cx)) {
-                        return Poll::Ready(End::Left);
-                    }
-                }
+                },
             }
         }
         Poll::Pending
     }
 
+    fn poll_more(&mut self, cx: &mut Context<'_>) -> Poll<Result<usize, NoInput>> {
+        let taken = self.decoder.held_bytes();
+        if self.is_large() {
+            if !self.is_permitted {
+                return Poll::Pending;
+            }
+            let name = self.decoder.name();
+            let pushes =
+                name.is_none_or(|name| PUSHES.iter().any(|it| name.eq_ignore_ascii_case(it)));
+            let bytes = self.decoder.expected_bytes();
+            if self
+                .reader
+                .poll_reserve(cx, bytes, pushes, taken)
+                .is_pending()
+            {
+                // Requests behind blocked calls keep their memory for as long as those last.
+                ready!(
+                    self.reserving
+                        .poll_overdue(cx, Some(CALL_TIME_MAX), &|| false)
+                );
+                let why = "a large command found no room in this node's memory (`limits.memory_bytes_max`); send it again";
+                return Poll::Ready(Err(NoInput::Stalled(Problem::new(Reason::Overloaded, why))));
+            }
+            self.reserving.end();
+        }
+        self.reader.poll_read(cx, taken)
+    }
+
     fn push(&mut self, request: Request) {
-        let mut share = self.large.take().and_then(|large| large.share);
+        let mut share = self.reader.take_reservation();
         if let Some(share) = &mut share {
             share.shrink_to(request.bytes);
-            // The large buffer goes with the request.
-            self.buffer = BytesMut::from(&self.buffer[..]);
         }
         self.backlog_bytes += request.bytes;
         self.requests.push_back((request, share));
     }
 
     fn is_large(&self) -> bool {
-        self.decoder.held_bytes() + self.buffer.len() > SMALL_REQUEST_BYTES_MAX
-    }
-
-    fn poll_reserved(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Error>> {
-        if !self.is_permitted {
-            return Poll::Pending;
-        }
-        let large = self.large.get_or_insert_with(|| {
-            let (budget, bytes) = (self.budget.clone(), self.decoder.bytes_max());
-            Large {
-                taking: async move { budget.take(bytes).await }.boxed(),
-                share: None,
-                deadline: Box::pin(sleep(REQUEST_WAIT_MAX)),
-            }
-        });
-        if large.deadline.poll_unpin(cx).is_ready() {
-            return Poll::Ready(Err(Error::unsupported(format_args!(
-                "a large command did not arrive within {REQUEST_WAIT_MAX:?}; send it again"
-            ))));
-        }
-        if large.share.is_none() {
-            large.share = Some(ready!(large.taking.poll_unpin(cx)));
-        }
-        Poll::Ready(Ok(()))
-    }
-
-    /// Reads once; `false` at the end of the stream.
-    fn poll_more(&mut self, stream: &mut Accepted, cx: &mut Context<'_>) -> Poll<bool> {
-        if self.buffer.capacity() - self.buffer.len() < self.read_bytes / 2 {
-            self.buffer.reserve(self.read_bytes);
-        }
-        let room = &mut (&mut self.buffer).limit(READ_BYTES_MAX);
-        let read = ready!(pin!(stream.read_buf(room)).poll(cx)).unwrap_or(0);
-        self.read_bytes = (4 * read).clamp(READ_BYTES_MIN, READ_BYTES_MAX);
-        Poll::Ready(read > 0)
+        self.decoder.held_bytes() + self.reader.bytes.len() > SMALL_REQUEST_BYTES_MAX
     }
 }

@@ -155,6 +155,7 @@ impl Link {
                     create_namespace: self.creates_namespace,
                     turn: self.turn.as_ref(),
                     is_atomic,
+                    is_tentative: false,
                     is_wanted: Some(Arc::clone(&is_wanted)),
                 };
                 match self.perform_all(&kept, bytes, &terms).await {
@@ -192,14 +193,18 @@ impl Link {
         };
         let mut performed = None;
         if let Some(merged) = Merged::of(commands) {
-            let (broker, outcomes) = self.submit(kind, terms, &|| merged.operations()).await?;
+            let terms = Terms {
+                is_tentative: true,
+                ..terms.clone()
+            };
+            let (broker, outcomes) = self.submit(kind, &terms, &|| merged.operations()).await?;
             performed = merged.split(outcomes).map(|outcomes| (broker, outcomes));
         }
         let (broker, outcomes) = match performed {
             Some(performed) => performed,
             None => self.submit(kind, terms, &|| commands.concat()).await?,
         };
-        self.show_work(&broker, &all, &outcomes);
+        self.show_work(&broker, &outcomes);
         Ok(outcomes)
     }
 

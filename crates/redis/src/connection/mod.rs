@@ -7,7 +7,6 @@ mod blocking;
 mod input;
 mod link;
 mod merge;
-mod output;
 mod presence;
 mod searching;
 mod socket;
@@ -18,8 +17,8 @@ use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
-use ticketrail_broker::{Budget, WhenWoken};
-use ticketrail_gateway::listen::{Accepted, Incoming, Opening};
+use ticketrail_broker::WhenWoken;
+use ticketrail_gateway::listen::{Accepted, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol, Route};
 use ticketrail_proto::error::Reason;
 
@@ -30,18 +29,14 @@ use self::socket::Socket;
 use self::transaction::Transaction;
 use crate::commands::{COMMANDS, Change, Command, Control, Plan, hello_reply};
 use crate::error::Error;
-use crate::limits::BUDGET_BYTES;
 use crate::reply::Reply;
 use crate::session::{RedisSettings, Session};
 use crate::wire::Request;
 
-/// Lists and streams, for programs that were written for Redis. Clones share their budgets.
+/// Lists and streams, for programs that were written for Redis.
 #[derive(Clone, Debug)]
 pub struct Redis {
     settings: Arc<RedisSettings>,
-    large_requests: Budget,
-    transactions: Budget,
-    unread_replies: Budget,
     pulse: Arc<Pulse>,
 }
 
@@ -50,9 +45,6 @@ impl Redis {
     pub fn new(settings: RedisSettings) -> Self {
         Self {
             settings: Arc::new(settings),
-            large_requests: Budget::new(BUDGET_BYTES),
-            transactions: Budget::new(BUDGET_BYTES),
-            unread_replies: Budget::new(BUDGET_BYTES),
             pulse: Arc::default(),
         }
     }
@@ -65,6 +57,7 @@ impl Protocol for Redis {
             tls_scheme: "rediss",
             // Clients know these words as a reason to connect again.
             goodbye: |why| format!("-ERR max number of clients reached: {why}\r\n").into(),
+            slow_readers: SlowReaders::OfOutput,
             ..Opening::new("redis")
         }
     }
@@ -99,7 +92,6 @@ struct Connection {
     session: Session,
     batch: Batch,
     transaction: Option<Transaction>,
-    transactions: Budget,
 }
 
 impl Connection {
@@ -114,10 +106,9 @@ impl Connection {
                 Arc::clone(&presence),
             ),
             session: Session::new(Arc::clone(settings), id, connection.from),
-            socket: Socket::new(accepted, gateway, redis, presence),
+            socket: Socket::new(accepted, gateway, presence),
             batch: Batch::default(),
             transaction: None,
-            transactions: redis.transactions.clone(),
         }
     }
 
@@ -158,7 +149,7 @@ impl Connection {
         &mut self,
         found: Result<&'static Command, Error>,
         Request { words, .. }: Request,
-        pending: Pending,
+        mut pending: Pending,
     ) -> Result<(), Error> {
         let checked = found
             .clone()
@@ -179,6 +170,9 @@ impl Connection {
             && let Err(problem) = self.link.gateway.admit_work(Route::Quorum, None)
         {
             plan = Err(problem.into());
+        }
+        if pending.reservation.is_some() && matches!(plan, Ok(Plan::Wait(_) | Plan::After(..))) {
+            plan = self.hold(&mut pending).and(plan);
         }
         let reply = match plan {
             Ok(Plan::Control(control)) => return self.control(control, pending).boxed().await,

@@ -9,47 +9,37 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::WhenWoken;
 use ticketrail_gateway::Gateway;
-use ticketrail_gateway::limits::{LAST_FRAMES_MAX, request_bytes_max};
+use ticketrail_gateway::connection::{self, Writer};
+use ticketrail_gateway::limits::request_bytes_max;
 use ticketrail_gateway::listen::Accepted;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::time::timeout;
 
-use super::Redis;
 use super::input::{End, Input};
-use super::output::Output;
 use super::presence::Presence;
 use crate::entry::write_fields;
 use crate::error::Error;
-use crate::limits::{GOODBYE_PAUSE, GOODBYE_WAIT_MAX, READ_BYTES_MIN};
+use crate::limits::{OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX};
 use crate::reply::{Form, Messages, Reply};
 use crate::wire::{Encoder, Version};
 
 pub(super) struct Socket {
-    stream: Accepted,
     pub(super) input: Input,
-    output: Output,
+    writer: Writer,
     /// `None` once the node drains.
     drains: Option<WhenWoken<BoxFuture<'static, ()>>>,
-    is_broken: bool,
     presence: Arc<Presence>,
 }
 
 impl Socket {
-    pub(super) fn new(
-        stream: Accepted,
-        gateway: &Gateway,
-        redis: &Redis,
-        presence: Arc<Presence>,
-    ) -> Self {
+    pub(super) fn new(stream: Accepted, gateway: &Gateway, presence: Arc<Presence>) -> Self {
         let (limits, stopping) = (gateway.limits, gateway.stopping.clone());
         let bytes_max = request_bytes_max(limits.batch_bytes_max, limits.body_bytes_max);
         let drains = async move { stopping.drains().await }.boxed();
+        let admission = gateway.admission();
+        let (reader, writer) = connection::split(stream, admission);
         Self {
-            stream,
-            input: Input::new(bytes_max, redis.large_requests.clone()),
-            output: Output::new(redis.unread_replies.clone()),
+            input: Input::new(reader, bytes_max, admission.memory.input.share()),
+            writer,
             drains: Some(WhenWoken::new(drains)),
-            is_broken: false,
             presence,
         }
     }
@@ -57,7 +47,8 @@ impl Socket {
     /// Waits until the input has something to do. Fails if it never will.
     pub(super) async fn wait_for_input(&mut self) -> Result<(), Error> {
         let has_work = |input: &Input| input.has_requests() || input.needs_permission();
-        let is_ready = |it: &mut Self| has_work(&it.input) || it.input.end.is_some();
+        let is_ready =
+            |it: &mut Self, _: &mut Context<'_>| has_work(&it.input) || it.input.end.is_some();
         self.until(is_ready).await?;
         match &self.input.end {
             _ if has_work(&self.input) => return Ok(()),
@@ -69,7 +60,8 @@ impl Socket {
 
     /// Resolves when the node drains, and fails when the client can no longer be heard.
     pub(super) async fn input_ends(&mut self) -> Result<(), Error> {
-        self.until(|it| it.input.end.is_some() || it.input.is_full())
+        self.input.is_blocked = true;
+        self.until(|it, _| it.input.end.is_some() || it.input.is_full())
             .await?;
         self.check_present().await?;
         match self.input.end {
@@ -83,7 +75,7 @@ impl Socket {
 
     /// Fails if the client has left.
     pub(super) async fn check_present(&mut self) -> Result<(), Error> {
-        self.until(|_| true).await?;
+        self.until(|_, _| true).await?;
         match self.input.end {
             None | Some(End::Drained) => Ok(()),
             Some(End::Left | End::Refused(_)) => Err(Error::GONE),
@@ -117,11 +109,15 @@ impl Socket {
             return Err(Error::GONE);
         }
         // The pushes and acks that have arrived still run, although nobody reads their replies.
-        if self.is_broken {
+        if self.writer.is_abandoned() {
             return Ok(());
         }
         let written = self.write_all(reply, version).await;
-        if self.is_broken { Ok(()) } else { written }
+        if self.writer.is_abandoned() {
+            Ok(())
+        } else {
+            written
+        }
     }
 
     async fn write_all(
@@ -145,17 +141,7 @@ impl Socket {
 
     /// Writes the last replies, and closes.
     pub(super) async fn close(mut self) {
-        let (stream, output) = (&mut self.stream, &mut self.output);
-        let written = poll_fn(|cx| output.poll_write(stream, cx));
-        if self.is_broken || !matches!(timeout(LAST_FRAMES_MAX, written).await, Ok(Ok(()))) {
-            return;
-        }
-        // Closing with unread input resets the connection, and the client could lose the last replies.
-        let discard = async {
-            let (_, mut unread) = (stream.shutdown().await, vec![0; READ_BYTES_MIN]);
-            while let Ok(Ok(1..)) = timeout(GOODBYE_PAUSE, stream.read(&mut unread)).await {}
-        };
-        let _ = timeout(GOODBYE_WAIT_MAX, discard).await;
+        connection::close(&mut self.input.reader, &mut self.writer).await;
     }
 
     async fn write_messages(
@@ -177,6 +163,10 @@ impl Socket {
             (false, _) => shown.truncate(1),
         }
         for index in shown {
+            if !self.writer.has_node_room() {
+                self.until(|it, cx| it.writer.poll_node_room(cx).is_ready())
+                    .await?;
+            }
             let located = found.located()[index];
             let message = match located.body {
                 // A part of the reply is written, so an error can no longer take its place.
@@ -199,28 +189,32 @@ impl Socket {
     }
 
     fn encoder(&mut self, version: Version) -> Encoder<'_> {
-        let bytes = &mut self.output.bytes;
+        let bytes = &mut self.writer.bytes;
         Encoder { bytes, version }
     }
 
     async fn make_room(&mut self) -> Result<(), Error> {
-        if self.output.has_room() && !self.is_broken {
+        if self.writer.waiting_bytes() < OUTPUT_BYTES_MAX && !self.writer.is_abandoned() {
             return Ok(());
         }
-        let has_room = |it: &mut Self| {
+        self.until(|it, cx| match it.writer.waiting_bytes() {
+            ..OUTPUT_BYTES_MAX => true,
             // This client is stuck in a write of its own, and would never begin to read.
-            if it.input.is_full() || it.input.needs_permission() {
-                it.output.grow();
+            ..UNREAD_BYTES_MAX if it.input.is_full() || it.input.needs_permission() => {
+                it.writer.poll_node_room(cx).is_ready()
             }
-            it.output.has_room()
-        };
-        self.until(has_room).await
+            _ => false,
+        })
+        .await
     }
 
-    async fn until(&mut self, mut is_ready: impl FnMut(&mut Self) -> bool) -> Result<(), Error> {
+    async fn until(
+        &mut self,
+        mut is_ready: impl FnMut(&mut Self, &mut Context<'_>) -> bool,
+    ) -> Result<(), Error> {
         let poll = |cx: &mut Context<'_>| {
             self.exchange(cx);
-            match (self.is_broken, is_ready(self)) {
+            match (self.writer.is_abandoned(), is_ready(self, cx)) {
                 (true, _) => Poll::Ready(Err(Error::GONE)),
                 (false, true) => Poll::Ready(Ok(())),
                 (false, false) => Poll::Pending,
@@ -231,18 +225,18 @@ impl Socket {
 
     /// Writes and reads all that it can.
     fn exchange(&mut self, cx: &mut Context<'_>) {
-        if self.is_broken {
+        if self.writer.is_abandoned() {
             return;
         }
-        let written = self.output.poll_write(&mut self.stream, cx);
-        self.is_broken = matches!(written, Poll::Ready(Err(_)));
-        self.input.read(&mut self.stream, cx);
+        // A failure abandons the writer.
+        let _ = self.writer.poll_flush(cx);
+        self.input.read(cx);
         let has_left = match self.input.end {
             Some(End::Left) => true,
             None if !self.input.is_full() => false,
-            _ => self.stream.is_closed_by_client(),
+            _ => self.input.reader.is_closed_by_client(),
         };
-        if has_left || self.is_broken {
+        if has_left || self.writer.is_abandoned() {
             self.presence.note_left();
         }
         // A node that stops answers what it has read. Acknowledgements can go to any other node.

@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use ticketrail_broker::{Action, Load, Operation};
+use ticketrail_broker::{Action, Bound, Load, Operation};
 use ticketrail_proto::error::Reason;
 
 use super::Connection;
@@ -18,7 +18,7 @@ const PREVIOUS_ERRORS: Error = Error::fixed(
     Reason::TransactionRefused,
 );
 const NO_MEMORY: Error = Error::fixed(
-    "OOM the open transactions of this node take all the memory that they may; try again",
+    "OOM the open transactions and blocked calls of this node have their whole part of `limits.memory_bytes_max`; try again",
     Reason::Overloaded,
 );
 
@@ -168,8 +168,19 @@ impl Connection {
                 "a transaction may have up to {TRANSACTION_COMMANDS_MAX} commands and {bytes_max} bytes; split it"
             )));
         }
-        pending.reservation = Some(self.transactions.try_take(pending.bytes).ok_or(NO_MEMORY)?);
+        self.hold(pending)?;
         Ok(queued)
+    }
+
+    /// Moves a command to the memory for those that a client can keep waiting for ever.
+    pub(super) fn hold(&self, pending: &mut Pending) -> Result<(), Error> {
+        let admission = self.link.gateway.admission();
+        let Some(share) = admission.memory.held.try_take(pending.bytes) else {
+            admission.count_refusal(Bound::HeldBytes);
+            return Err(NO_MEMORY);
+        };
+        pending.reservation = Some(share);
+        Ok(())
     }
 
     /// Turns the searches into steps.

@@ -55,6 +55,19 @@ impl Decoder {
         self.request.bytes
     }
 
+    /// The first word of the unfinished request.
+    pub(crate) fn name(&self) -> Option<&Bytes> {
+        self.request.words.first()
+    }
+
+    /// The most that the unfinished request can take. That is known only once its last word has begun.
+    pub(crate) fn expected_bytes(&self) -> usize {
+        match (self.words_left, self.length) {
+            (1, Some(length)) => self.request.bytes + length,
+            _ => self.bytes_max,
+        }
+    }
+
     /// Takes the next request from `input`; `None` if more must arrive first.
     pub(crate) fn decode(&mut self, input: &mut BytesMut) -> Result<Option<Request>, WireError> {
         while self.words_left > 0 || self.request.words.is_empty() {

@@ -1,8 +1,9 @@
 //! Section `[amqp]`: the ports for RabbitMQ's clients and tools.
 
 use serde::Deserialize;
+use ticketrail_gateway::listen::Proxies;
 
-use super::validated::{ConfigError, addresses};
+use super::validated::{ConfigError, addresses, proxies};
 
 /// Section `[amqp]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -10,8 +11,13 @@ use super::validated::{ConfigError, addresses};
 pub struct RawAmqp {
     /// Addresses for AMQP 0-9-1: `host:port,...`. With `[tls]`, each also serves `amqps://` (default off).
     pub listen: Option<String>,
+    /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
+    pub proxy_protocol_from: Option<String>,
     /// Addresses for a part of RabbitMQ's HTTP API (default off).
     pub management_listen: Option<String>,
+    /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `management_listen` (default
+    /// none).
+    pub management_proxy_protocol_from: Option<String>,
     /// Ends a connection whose client has been silent for two of its heartbeats. Set it behind a proxy, which hides a dead machine (default `false`).
     pub enforce_heartbeats: Option<bool>,
 }
@@ -21,8 +27,12 @@ pub struct RawAmqp {
 pub struct AmqpConfig {
     /// Where AMQP is served, each as `host:port`.
     pub listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `listen`.
+    pub proxy_protocol_from: Proxies,
     /// Where RabbitMQ's HTTP API is served, each as `host:port`.
     pub management_listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `management_listen`.
+    pub management_proxy_protocol_from: Proxies,
     /// Whether missed heartbeats end a connection.
     pub enforce_heartbeats: bool,
 }
@@ -31,9 +41,17 @@ impl RawAmqp {
     pub(super) fn validate(self) -> Result<AmqpConfig, ConfigError> {
         Ok(AmqpConfig {
             listen: addresses("amqp.listen", self.listen.as_deref())?,
+            proxy_protocol_from: proxies(
+                "amqp.proxy_protocol_from",
+                self.proxy_protocol_from.as_deref(),
+            )?,
             management_listen: addresses(
                 "amqp.management_listen",
                 self.management_listen.as_deref(),
+            )?,
+            management_proxy_protocol_from: proxies(
+                "amqp.management_proxy_protocol_from",
+                self.management_proxy_protocol_from.as_deref(),
             )?,
             enforce_heartbeats: self.enforce_heartbeats.unwrap_or(false),
         })

@@ -6,9 +6,12 @@ use serde::Deserialize;
 use ticketrail_core::limits::{
     AGE_MS_MAX, AGE_MS_MIN, IDLE_EXPIRY_MS_MAX, IDLE_EXPIRY_MS_MIN, PARTITIONS_MAX,
 };
+use ticketrail_gateway::listen::Proxies;
 
 use super::setting::setting;
-use super::validated::{ConfigError, address, addresses, invalid, is_reachable, namespace};
+use super::validated::{
+    ConfigError, address, addresses, invalid, is_reachable, namespace, proxies,
+};
 use crate::limits;
 
 /// A retention without an end, as Kafka writes it.
@@ -20,6 +23,8 @@ const FOR_EVER: i64 = -1;
 pub struct RawKafka {
     /// Addresses for Kafka's clients: `host:port,...`. With `[tls]`, each also serves TLS (default off).
     pub listen: Option<String>,
+    /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
+    pub proxy_protocol_from: Option<String>,
     /// This node's address as clients are told it. Without it, a wildcard host is replaced by that of the node's address for gRPC,
     /// or by its peer host for clients in the nodes' subnet. Those also get the peer host instead of a loopback address (default the
     /// first of `listen`).
@@ -47,6 +52,8 @@ pub struct RawKafka {
 pub struct KafkaConfig {
     /// Where the protocol is served, each as `host:port`. An empty list leaves the port closed.
     pub listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `listen`.
+    pub proxy_protocol_from: Proxies,
     /// The `host:port` at which clients reach this node, if it is set.
     pub advertise: Option<String>,
     /// The `host:port` that leads to all nodes.
@@ -66,26 +73,14 @@ pub struct KafkaConfig {
 }
 
 impl RawKafka {
-    pub(super) fn or(self, other: Self) -> Self {
-        Self {
-            listen: self.listen.or(other.listen),
-            advertise: self.advertise.or(other.advertise),
-            shared_address: self.shared_address.or(other.shared_address),
-            namespace: self.namespace.or(other.namespace),
-            auto_create_topics: self.auto_create_topics.or(other.auto_create_topics),
-            default_partitions: self.default_partitions.or(other.default_partitions),
-            default_retention_ms: self.default_retention_ms.or(other.default_retention_ms),
-            initial_rebalance_delay_ms: self
-                .initial_rebalance_delay_ms
-                .or(other.initial_rebalance_delay_ms),
-            position_retention_ms: self.position_retention_ms.or(other.position_retention_ms),
-        }
-    }
-
     pub(super) fn validate(self) -> Result<KafkaConfig, ConfigError> {
         let kafka = self;
         Ok(KafkaConfig {
             listen: addresses("kafka.listen", kafka.listen.as_deref())?,
+            proxy_protocol_from: proxies(
+                "kafka.proxy_protocol_from",
+                kafka.proxy_protocol_from.as_deref(),
+            )?,
             advertise: for_clients("kafka.advertise", kafka.advertise)?,
             shared_address: for_clients("kafka.shared_address", kafka.shared_address)?,
             namespace: namespace("kafka.namespace", kafka.namespace.as_deref())?,

@@ -2,6 +2,7 @@
 //! ([`ServerConfig`]). Only the second one can start a node.
 
 mod amqp;
+mod flags;
 mod join_mode;
 mod kafka;
 mod mistake;
@@ -18,6 +19,7 @@ mod users;
 mod validated;
 
 pub use amqp::{AmqpConfig, RawAmqp};
+pub use flags::Flags;
 pub use join_mode::{Bootstrap, JoinMode};
 pub(crate) use join_mode::{member_text, members};
 pub use kafka::{KafkaConfig, RawKafka};

@@ -16,10 +16,10 @@ pub struct OverloadLimits {
     pub admission: AdmissionConfig,
 }
 
-/// The highest configurable number of streams of one kind. Each stream may hold a whole window of unread bytes in memory.
-fn streams_hard(memory_bytes_max: u64) -> u32 {
-    let windows = memory_bytes_max / limits::WINDOWS_PART / u64::from(limits::STREAM_WINDOW_BYTES);
-    u32::try_from(windows).unwrap_or(u32::MAX)
+/// How many streams of one kind fit into their part of the memory, if each may hold `bytes`.
+fn streams_hard(memory_bytes_max: u64, bytes: u32) -> u32 {
+    let streams = memory_bytes_max / limits::WINDOWS_PART / u64::from(bytes);
+    u32::try_from(streams).unwrap_or(u32::MAX)
 }
 
 /// Validates the configured limits and fills in the defaults. `request_bytes_max` is the size of the largest allowed request.
@@ -43,11 +43,11 @@ pub(super) fn overload_limits(
     let memory_bytes_max = setting!(limits.memory_bytes_max)
         .at_least(limits::MEMORY_BYTES_MIN)?
         .unwrap_or(memory_share.max(limits::MEMORY_BYTES_MIN));
-    let streams = |setting: Setting<u32>, default: u32| {
+    let streams = |setting: Setting<u32>, default: u32, bytes: u32| {
         count(&setting)?;
-        let (hard, window) = (streams_hard(memory_bytes_max), limits::STREAM_WINDOW_BYTES);
+        let hard = streams_hard(memory_bytes_max, bytes);
         let what = format!(
-            "at most {hard}: what clients may send unread, {window} bytes a stream, must fit \
+            "at most {hard}: the streams, at {bytes} bytes each, must fit \
              into one {}th of `limits.memory_bytes_max`",
             limits::WINDOWS_PART
         );
@@ -83,8 +83,14 @@ pub(super) fn overload_limits(
         publish_streams_max: streams(
             setting!(limits.publish_streams_max),
             default.publish_streams_max,
+            limits::STREAM_WINDOW_BYTES,
         )?,
-        consumers_max: streams(setting!(limits.consumers_max), default.consumers_max)?,
+        consumers_max: streams(
+            setting!(limits.consumers_max),
+            default.consumers_max,
+            limits::CONSUMER_BYTES,
+        )?,
+        grpc_consumers_max: streams_hard(memory_bytes_max, limits::STREAM_WINDOW_BYTES),
         backlog_bytes_per_second: setting!(limits.backlog_bytes_per_second)
             .at_least(limits::BACKLOG_RATE_MIN)?,
         long_polls_max: count(&setting!(limits.long_polls_max))?.unwrap_or(default.long_polls_max),
@@ -151,16 +157,19 @@ mod tests {
         for memory in [256 << 20, 1 << 30, 1 << 40] {
             let AdmissionConfig {
                 publish_streams_max,
-                consumers_max,
+                grpc_consumers_max,
                 ..
             } = of(memory, None).unwrap().admission;
-            let streams = u64::from(publish_streams_max) + u64::from(consumers_max);
+            let streams = u64::from(publish_streams_max) + u64::from(grpc_consumers_max);
             assert!(streams * u64::from(limits::STREAM_WINDOW_BYTES) <= memory / 4);
-            assert!(consumers_max >= 128, "{memory}");
+            assert!(grpc_consumers_max >= 128, "{memory}");
         }
-        assert!(of(1 << 30, Some(512)).is_ok());
-        let refused = of(1 << 30, Some(513)).unwrap_err().to_string();
+        // The default of a machine with 2 GiB.
+        let small = of((2 << 30) / 100 * 60, None).unwrap();
+        assert!(small.admission.consumers_max >= 10_000);
+        assert!(of(1 << 30, Some(16_384)).is_ok());
+        let refused = of(1 << 30, Some(16_385)).unwrap_err().to_string();
         assert!(refused.contains("limits.consumers_max"), "{refused}");
-        assert!(refused.contains("at most 512"), "{refused}");
+        assert!(refused.contains("at most 16384"), "{refused}");
     }
 }

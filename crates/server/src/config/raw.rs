@@ -6,8 +6,8 @@ use super::{
     ConfigError, RawAmqp, RawKafka, RawRedis, RawSnapshots, RawSqs, RawTls, RawTracing, RawUsers,
 };
 
-/// The configuration as someone wrote it: nothing is checked, everything may be missing. Flags fill
-/// one, a file another, and [`RawConfig::or`] lays them over each other.
+/// The configuration as someone wrote it: nothing is checked, everything may be missing. [`Flags::over_file`](super::Flags::over_file)
+/// makes one of flags and a file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawConfig {
@@ -15,6 +15,9 @@ pub struct RawConfig {
     pub node_id: Option<u64>,
     /// Address for clients, `host:port` (required).
     pub listen: Option<String>,
+    /// Load balancers that begin each connection to `listen` with a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer):
+    /// IP addresses and CIDR networks, separated by commas (default none).
+    pub proxy_protocol_from: Option<String>,
     /// Address for other nodes. Unless TLS is required, anyone who reaches it is trusted as a node (required).
     pub peer_listen: Option<String>,
     /// Data directory (required).
@@ -152,8 +155,8 @@ pub struct RawLimits {
     pub connection_bytes_max: Option<u32>,
     /// All other requests in flight (default 32 MiB; at least 6 MiB, the largest request).
     pub reserved_bytes_max: Option<u32>,
-    /// Resident memory at which publishes are refused. Responses may use an eighth of it (default 60 % of machine or cgroup
-    /// memory; at least 256 MiB).
+    /// Resident memory at which publishes are refused. [Clients' requests and answers](limits.md#memory-for-clients) may use
+    /// fixed parts of it (default 60 % of machine or cgroup memory; at least 256 MiB).
     pub memory_bytes_max: Option<u64>,
     /// Free disk space below which publishes are refused (default 512 MiB; at least 0 B).
     pub disk_free_bytes_min: Option<u64>,
@@ -165,7 +168,8 @@ pub struct RawLimits {
     pub connections_max: Option<u32>,
     /// Streaming publishers (default 8,192, memory permitting; at least 1, at most 512 per GiB of `memory_bytes_max`).
     pub publish_streams_max: Option<u32>,
-    /// Streaming consumers (default 16,384, memory permitting; at least 1, at most 512 per GiB of `memory_bytes_max`).
+    /// Streaming consumers of gRPC and AMQP. Those of gRPC may number 512 per GiB of `memory_bytes_max` (default 16,384, memory
+    /// permitting; at least 1, at most 16,384 per GiB of `memory_bytes_max`).
     pub consumers_max: Option<u32>,
     /// Calls that wait for messages (default 16,384; at least 1).
     pub long_polls_max: Option<u32>,
@@ -177,64 +181,25 @@ pub struct RawLimits {
 impl RawConfig {
     /// Reads a TOML file; a key that is not known is an error.
     pub fn read(path: &Path) -> Result<Self, ConfigError> {
-        let unreadable = |why: String| ConfigError::File {
-            path: path.to_owned(),
-            why,
-        };
-        let text = std::fs::File::open(path)
-            .and_then(|file| ticketrail_tls::text::read(file, crate::limits::SETTINGS_MIB_MAX))
-            .map_err(|e| unreadable(e.to_string()))?;
-        Self::parse(&text).map_err(unreadable)
+        read_file(path, Self::parse)
     }
 
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         toml::from_str(text).map_err(|error| super::mistake::in_settings(text, &error))
     }
+}
 
-    /// Merges the flags in `self` with a file. Flags win; settings that have no flag come from the file alone.
-    #[must_use]
-    pub fn over_file(self, file: Self) -> Self {
-        Self {
-            node_id: self.node_id.or(file.node_id),
-            listen: self.listen.or(file.listen),
-            peer_listen: self.peer_listen.or(file.peer_listen),
-            data_dir: self.data_dir.or(file.data_dir),
-            reflection: self.reflection.or(file.reflection),
-            bootstrap: self.bootstrap.or(file.bootstrap),
-            cluster_id: self.cluster_id.or(file.cluster_id),
-            join: self.join.or(file.join),
-            learner: self.learner.or(file.learner),
-            catch_up: self.catch_up.or(file.catch_up),
-            trust_disk: self.trust_disk.or(file.trust_disk),
-            accept_loss: self.accept_loss.or(file.accept_loss),
-            advertise: self.advertise.or(file.advertise),
-            peer_advertise: self.peer_advertise.or(file.peer_advertise),
-            election_timeout_ms: self.election_timeout_ms.or(file.election_timeout_ms),
-            worker_threads: self.worker_threads.or(file.worker_threads),
-            tls: self.tls.or(file.tls),
-            amqp: RawAmqp {
-                listen: self.amqp.listen.or(file.amqp.listen),
-                management_listen: self.amqp.management_listen.or(file.amqp.management_listen),
-                enforce_heartbeats: self
-                    .amqp
-                    .enforce_heartbeats
-                    .or(file.amqp.enforce_heartbeats),
-            },
-            redis: self.redis.or(file.redis),
-            sqs: self.sqs.or(file.sqs),
-            kafka: self.kafka.or(file.kafka),
-            log: RawLog {
-                format: self.log.format.or(file.log.format),
-                filter: self.log.filter.or(file.log.filter),
-            },
-            console: RawConsole {
-                listen: self.console.listen.or(file.console.listen),
-            },
-            metrics: RawMetrics {
-                listen: self.metrics.listen.or(file.metrics.listen),
-                ..file.metrics
-            },
-            ..file
-        }
-    }
+/// Reads a settings file once, since it may be a pipe, and names it in any error.
+pub(super) fn read_file(
+    path: &Path,
+    parse: impl FnOnce(&str) -> Result<RawConfig, String>,
+) -> Result<RawConfig, ConfigError> {
+    let unreadable = |why: String| ConfigError::File {
+        path: path.to_owned(),
+        why,
+    };
+    let text = std::fs::File::open(path)
+        .and_then(|file| ticketrail_tls::text::read(file, crate::limits::SETTINGS_MIB_MAX))
+        .map_err(|e| unreadable(e.to_string()))?;
+    parse(&text).map_err(unreadable)
 }

@@ -1,8 +1,9 @@
 //! Section `[redis]`: the port for Redis's clients.
 
 use serde::Deserialize;
+use ticketrail_gateway::listen::Proxies;
 
-use super::validated::{ConfigError, addresses, namespace};
+use super::validated::{ConfigError, addresses, namespace, proxies};
 
 /// Section `[redis]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -10,6 +11,8 @@ use super::validated::{ConfigError, addresses, namespace};
 pub struct RawRedis {
     /// Addresses for Redis's lists and streams: `host:port,...`. With `[tls]`, each also serves `rediss://` (default off).
     pub listen: Option<String>,
+    /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
+    pub proxy_protocol_from: Option<String>,
     /// The namespace of database 0. Any other database N is the namespace `dbN`. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
     /// Lets `FLUSHDB` and `FLUSHALL` delete the lists and streams that Redis's clients created (default `false`).
@@ -21,6 +24,8 @@ pub struct RawRedis {
 pub struct RedisConfig {
     /// Where the protocol is served, each as `host:port`. An empty list leaves the port closed.
     pub listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `listen`.
+    pub proxy_protocol_from: Proxies,
     /// The namespace of database 0. It need not exist.
     pub namespace: String,
     /// Whether `FLUSHDB` and `FLUSHALL` are allowed.
@@ -28,17 +33,13 @@ pub struct RedisConfig {
 }
 
 impl RawRedis {
-    pub(super) fn or(self, other: Self) -> Self {
-        Self {
-            listen: self.listen.or(other.listen),
-            namespace: self.namespace.or(other.namespace),
-            allow_flush: self.allow_flush.or(other.allow_flush),
-        }
-    }
-
     pub(super) fn validate(self) -> Result<RedisConfig, ConfigError> {
         Ok(RedisConfig {
             listen: addresses("redis.listen", self.listen.as_deref())?,
+            proxy_protocol_from: proxies(
+                "redis.proxy_protocol_from",
+                self.proxy_protocol_from.as_deref(),
+            )?,
             namespace: namespace("redis.namespace", self.namespace.as_deref())?,
             allow_flush: self.allow_flush.unwrap_or(false),
         })

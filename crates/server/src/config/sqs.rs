@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use ticketrail_broker::SigningKey;
+use ticketrail_gateway::listen::Proxies;
 
-use super::validated::{ConfigError, addresses, invalid, namespace};
+use super::validated::{ConfigError, addresses, invalid, namespace, proxies};
 use crate::limits::SETTINGS_MIB_MAX;
 
 /// Section `[sqs]`, not yet validated.
@@ -15,6 +16,8 @@ use crate::limits::SETTINGS_MIB_MAX;
 pub struct RawSqs {
     /// Addresses for SQS and SNS: `host:port,...`. With `[tls]`, each also serves `https://` (default off).
     pub listen: Option<String>,
+    /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
+    pub proxy_protocol_from: Option<String>,
     /// The namespace of requests whose access key names none. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
     /// The beginning of queue URLs, such as `https://sqs.example.com`, if a proxy changes the host or scheme (default as in the
@@ -32,6 +35,8 @@ pub struct RawSqs {
 pub struct SqsConfig {
     /// Where the protocol is served, each as `host:port`. An empty list leaves the port closed.
     pub listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `listen`.
+    pub proxy_protocol_from: Proxies,
     /// The namespace of requests whose access key names none. It need not exist.
     pub namespace: String,
     /// The beginning of queue URLs, without a `/` at its end.
@@ -43,22 +48,14 @@ pub struct SqsConfig {
 }
 
 impl RawSqs {
-    pub(super) fn or(self, other: Self) -> Self {
-        Self {
-            listen: self.listen.or(other.listen),
-            namespace: self.namespace.or(other.namespace),
-            url: self.url.or(other.url),
-            signing_key_file: self.signing_key_file.or(other.signing_key_file),
-            keep_encryption_attributes: self
-                .keep_encryption_attributes
-                .or(other.keep_encryption_attributes),
-        }
-    }
-
     pub(super) fn validate(self) -> Result<SqsConfig, ConfigError> {
         let key_file = self.signing_key_file.as_deref();
         Ok(SqsConfig {
             listen: addresses("sqs.listen", self.listen.as_deref())?,
+            proxy_protocol_from: proxies(
+                "sqs.proxy_protocol_from",
+                self.proxy_protocol_from.as_deref(),
+            )?,
             namespace: namespace("sqs.namespace", self.namespace.as_deref())?,
             url: self.url.as_deref().map(url).transpose()?,
             signing_key: key_file.map(signing_key).transpose()?,

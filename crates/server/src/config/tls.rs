@@ -7,7 +7,7 @@ use serde::Deserialize;
 use ticketrail_gateway::tls::TlsSettings;
 use ticketrail_tls::{Certificates, Error, KeyPair, NODE_NAME, Pem, Settings};
 
-use super::{ConfigError, RawConfig};
+use super::{ConfigError, Flags};
 
 /// Section `[tls]`, not yet validated.
 #[derive(Clone, Default, PartialEq, Eq, Deserialize)]
@@ -40,33 +40,13 @@ pub struct RawTls {
 pub struct TlsConfig {
     /// The certificates and the rules for plain connections.
     pub settings: TlsSettings,
-    /// The settings that cannot change while the process runs.
+    /// The settings at the start.
     fixed: RawTls,
-    /// The settings file, which supplies the settings that `fixed` does not set.
-    file: Option<PathBuf>,
+    /// The settings file and the flags that win over it. They are read again in the place of `fixed`.
+    file: Option<(PathBuf, Flags)>,
 }
 
 impl RawTls {
-    pub(super) fn or(self, other: Self) -> Self {
-        // A key belongs to its certificate: a key from the file must not be paired with a certificate from a flag.
-        let key = match self.certificate.is_some() {
-            true => self.key,
-            false => self.key.or(other.key),
-        };
-        Self {
-            certificate: self.certificate.or(other.certificate),
-            key,
-            ca: self.ca.or(other.ca),
-            client_ca: self.client_ca.or(other.client_ca),
-            node_certificate: self.node_certificate.or(other.node_certificate),
-            node_key: self.node_key.or(other.node_key),
-            node_name: self.node_name.or(other.node_name),
-            between_nodes: self.between_nodes.or(other.between_nodes),
-            require: self.require.or(other.require),
-            plain_loopback: self.plain_loopback.or(other.plain_loopback),
-        }
-    }
-
     /// Reads and checks the certificates, if any.
     pub(super) fn validate(self) -> Result<Option<TlsConfig>, ConfigError> {
         let texts = [
@@ -164,20 +144,20 @@ impl fmt::Debug for RawTls {
 
 impl TlsConfig {
     /// Lets the running node notice changes of `[tls]` in its settings file. `flags` win over the file, as at the start.
-    pub fn follow_file(&mut self, file: &Path, flags: RawTls) {
+    pub fn follow_file(&mut self, file: &Path, flags: Flags) {
         // Watch only regular files: a pipe cannot be read a second time.
         if file.is_file() {
-            (self.fixed, self.file) = (flags, Some(file.to_owned()));
+            self.file = Some((file.to_owned(), flags));
         }
     }
 
     /// Reads the settings file and the certificates again. Blocks.
     pub(crate) fn read_again(&self) -> Result<Settings, Error> {
-        let Some(file) = &self.file else {
+        let Some((file, flags)) = &self.file else {
             return self.fixed.read();
         };
-        let written = RawConfig::read(file).map_err(|error| Error::new(error.to_string()))?;
-        let written = self.fixed.clone().or(written.tls);
+        let written = flags.over_file(Some(file.as_path()));
+        let written = written.map_err(|error| Error::new(error.to_string()))?.tls;
         if written.certificate.is_none() {
             return Err(Error::new(format!(
                 "`{}` has no `tls.certificate` any more: copy it again if it is incomplete. Turning TLS off takes a restart",
@@ -195,6 +175,7 @@ mod tests {
     use ticketrail_tls::Ca;
 
     use super::*;
+    use crate::config::RawConfig;
 
     /// Returns a `[tls]` section with inline certificates and key, and one line from the middle of that private key.
     fn section() -> (String, String) {

@@ -7,9 +7,11 @@ use ticketrail_broker::{MessageLimits, Namespace};
 use ticketrail_core::NodeId;
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_gateway::cluster::is_address;
+use ticketrail_gateway::listen::Proxies;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 
 use super::amqp::AmqpConfig;
+use super::flags::Flags;
 use super::join_mode::{JoinMode, cluster_id};
 use super::kafka::KafkaConfig;
 use super::overload::{OverloadLimits, overload_limits};
@@ -34,12 +36,14 @@ pub struct ServerConfig {
     pub node: NodeId,
     /// Where clients are served, `host:port`.
     pub listen: String,
+    /// The load balancers that send a PROXY header to `listen`.
+    pub proxy_protocol_from: Proxies,
     /// Where other nodes are served, `host:port`.
     pub peer_listen: String,
     /// Folder of everything that this node keeps.
     pub data_dir: PathBuf,
     /// The settings file, and the flags that win over it. The node watches whether it could restart with them.
-    pub file: Option<(PathBuf, RawConfig)>,
+    pub file: Option<(PathBuf, Flags)>,
     /// Whether server reflection is on.
     pub reflection: bool,
     /// If the disk turns out to hold an older state than it once had, the node catches up from the others.
@@ -216,6 +220,10 @@ impl RawConfig {
         Ok(ServerConfig {
             node,
             listen,
+            proxy_protocol_from: proxies(
+                "proxy_protocol_from",
+                self.proxy_protocol_from.as_deref(),
+            )?,
             peer_listen,
             data_dir: self.data_dir.ok_or(ConfigError::Missing("data_dir"))?,
             file: None,
@@ -292,6 +300,13 @@ pub(super) fn addresses(
     let each = list.into_iter().flat_map(|list| list.split(','));
     each.map(|text| address(setting, text.trim().to_owned()))
         .collect()
+}
+
+/// The load balancers in a comma-separated list; none if the setting is missing.
+pub(super) fn proxies(setting: &'static str, list: Option<&str>) -> Result<Proxies, ConfigError> {
+    let must = "a comma-separated list of IP addresses and CIDR networks";
+    let parsed = list.unwrap_or_default().parse::<Proxies>();
+    parsed.map_err(|entry| invalid(setting, must, entry))
 }
 
 /// The name of a namespace, which need not exist; the default one if the setting is missing.
@@ -424,16 +439,6 @@ mod tests {
     }
 
     #[test]
-    fn flags_come_before_the_file() {
-        let flags = RawConfig {
-            listen: Some("x:1".to_owned()),
-            ..RawConfig::default()
-        };
-        let config = flags.over_file(parse(FULL)).validate().unwrap();
-        assert_eq!((config.listen.as_str(), config.node), ("x:1", NodeId(2)));
-    }
-
-    #[test]
     fn each_wrong_setting_is_named() {
         let change = |change: fn(&mut RawConfig)| {
             let mut written = parse(FULL);
@@ -548,6 +553,30 @@ mod tests {
             (
                 |w| w.sqs.namespace = Some(String::new()),
                 "`sqs.namespace` must be the name of a namespace",
+            ),
+            (
+                |w| w.proxy_protocol_from = Some("10.0.0.0/8,balancer".into()),
+                "`proxy_protocol_from` must be a comma-separated list of IP addresses and CIDR networks, not `balancer`",
+            ),
+            (
+                |w| w.amqp.proxy_protocol_from = Some("a".into()),
+                "`amqp.proxy_protocol_from` must be",
+            ),
+            (
+                |w| w.amqp.management_proxy_protocol_from = Some("a".into()),
+                "`amqp.management_proxy_protocol_from` must be",
+            ),
+            (
+                |w| w.redis.proxy_protocol_from = Some("a".into()),
+                "`redis.proxy_protocol_from` must be",
+            ),
+            (
+                |w| w.sqs.proxy_protocol_from = Some("a".into()),
+                "`sqs.proxy_protocol_from` must be",
+            ),
+            (
+                |w| w.kafka.proxy_protocol_from = Some("a".into()),
+                "`kafka.proxy_protocol_from` must be",
             ),
             (|w| w.learner = Some(true), "`join` is missing"),
             (

@@ -4,6 +4,8 @@ mod control_group;
 pub(crate) mod data_folder;
 pub(crate) mod panics;
 pub mod runtime;
+#[cfg(feature = "otlp")]
+pub(crate) mod spans;
 pub mod standard_error;
 
 use std::fs::{self, File};

@@ -1,17 +1,16 @@
 //! The listener: HTTP/1.1 with or without TLS, few connections, short requests.
 
-use std::convert::Infallible;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use futures::StreamExt;
-use http_body_util::combinators::UnsyncBoxBody;
-use http_body_util::{BodyExt, Full, StreamBody};
-use hyper::body::{Frame, Incoming};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use http_body_util::{BodyExt, StreamBody};
+use hyper::body::Frame;
 use hyper::header::{CONTENT_TYPE, HeaderValue, WWW_AUTHENTICATE};
-use hyper::service::service_fn;
-use hyper::{Method, Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper::{Method, Request, StatusCode};
+use ticketrail_gateway::Stopping;
+use ticketrail_gateway::http::{self, Handler, RequestBody, Response};
 use ticketrail_gateway::listen::files::ListenerKind;
 use ticketrail_gateway::listen::{Acceptor, ClientProtocol, Connection, ListenerConfig, Opening};
 use ticketrail_gateway::metrics::Connections;
@@ -19,15 +18,12 @@ use ticketrail_gateway::tls::Encryption;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 
 use super::{MetricSources, access, text};
 use crate::limits;
-
-type Body = UnsyncBoxBody<Bytes, Infallible>;
 
 /// The source of the metrics; set once the node has started.
 pub(crate) type Started = Arc<OnceLock<Arc<MetricSources>>>;
@@ -47,7 +43,6 @@ pub(crate) async fn serve(
     encryption: Encryption,
     stop: CancellationToken,
 ) {
-    let mut connections = JoinSet::new();
     let config = ListenerConfig {
         kind: ListenerKind::Scraper,
         connections_max: limits::SCRAPERS_MAX,
@@ -59,52 +54,55 @@ pub(crate) async fn serve(
         alpn: ClientProtocol::Http,
         greeting_bytes: limits::GREETING_BYTES,
         greeting_wait: limits::SCRAPER_WAIT_MAX,
-        ..Opening::new("metrics")
+        ..http::opening("metrics")
     };
-    let mut accepted = Acceptor::new(config, stop.clone()).accept(listener, opening);
-    loop {
-        tokio::select! {
-            Some(connection) = accepted.next() => {
-                let (started, scraper) = (Arc::clone(&started), Arc::clone(connection.connection()));
-                let service = service_fn(move |request| {
-                    answer(Arc::clone(&started), Arc::clone(&scraper), request)
-                });
-                let served = hyper::server::conn::http1::Builder::new()
-                    .timer(TokioTimer::new())
-                    .header_read_timeout(limits::SCRAPER_WAIT_MAX)
-                    .max_buf_size(limits::SCRAPER_BUFFER_BYTES)
-                    .serve_connection(TokioIo::new(connection), service);
-                connections.spawn(async move {
-                    if let Err(error) = served.await {
-                        tracing::debug!(%error, "a connection of the metrics listener broke");
-                    }
-                });
-            }
-            Some(_) = connections.join_next() => {}
-            () = stop.cancelled() => return,
-        }
+    let incoming =
+        Acceptor::new(config, stop.clone()).accept(listener, opening, Default::default());
+    let serving = http::serve(
+        incoming,
+        Stopping::default(),
+        limits::SCRAPER_BUFFER_BYTES,
+        |connection| {
+            let started = Arc::clone(&started);
+            Box::new(Scraper {
+                started,
+                connection,
+            })
+        },
+    );
+    stop.run_until_cancelled(serving).await;
+}
+
+struct Scraper {
+    started: Started,
+    connection: Arc<Connection>,
+}
+
+impl Handler for Scraper {
+    fn answer(&self, request: Request<RequestBody>) -> BoxFuture<'_, Response> {
+        answer(self, request).boxed()
     }
 }
 
-async fn answer(
-    started: Started,
-    scraper: Arc<Connection>,
-    request: Request<Incoming>,
-) -> Result<Response<Body>, Infallible> {
+async fn answer(scraper: &Scraper, request: Request<RequestBody>) -> Response {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
-        return Ok(plain(StatusCode::METHOD_NOT_ALLOWED, "GET it"));
+        return plain(StatusCode::METHOD_NOT_ALLOWED, "GET it");
     }
-    let Some(sources) = started.get().cloned() else {
-        return Ok(starting(request.uri().path()));
+    let Some(sources) = scraper.started.get().cloned() else {
+        return starting(request.uri().path());
     };
     let (request, _) = request.into_parts();
     if matches!(request.uri.path(), "/metrics" | "/targets")
-        && let Err(problem) =
-            access::check(&sources.node.broker, &scraper.login, &request.headers).await
+        && let Err(problem) = access::check(
+            &sources.node.broker,
+            &scraper.connection.login,
+            &request.headers,
+        )
+        .await
     {
-        return Ok(refused(&problem));
+        return refused(&problem);
     }
-    Ok(match request.uri.path() {
+    match request.uri.path() {
         "/metrics" => metrics(sources).await,
         "/targets" => targets(&sources).await,
         "/healthz" => healthz(&sources),
@@ -114,10 +112,10 @@ async fn answer(
             StatusCode::NOT_FOUND,
             "the paths are /metrics, /targets, /healthz and /readyz\n",
         ),
-    })
+    }
 }
 
-fn refused(problem: &Problem) -> Response<Body> {
+fn refused(problem: &Problem) -> Response {
     let status = match problem.reason() {
         Reason::NotLoggedIn => StatusCode::UNAUTHORIZED,
         Reason::NotAllowed => StatusCode::FORBIDDEN,
@@ -131,7 +129,7 @@ fn refused(problem: &Problem) -> Response<Body> {
     response
 }
 
-async fn metrics(sources: Arc<MetricSources>) -> Response<Body> {
+async fn metrics(sources: Arc<MetricSources>) -> Response {
     let (pieces, mut written) = mpsc::channel(limits::SCRAPE_PIECES_MAX);
     tokio::spawn(async move { sources.scrape(pieces).await });
     // The first chunk of the response arrives only after all metrics are gathered. If that takes too long, answer with an error.
@@ -148,7 +146,7 @@ async fn metrics(sources: Arc<MetricSources>) -> Response<Body> {
 }
 
 /// The response of a node that is still reading its disk or fetching its state.
-fn starting(path: &str) -> Response<Body> {
+fn starting(path: &str) -> Response {
     match path {
         "/healthz" => plain(StatusCode::OK, "ok: it starts\n"),
         _ => unavailable(
@@ -158,7 +156,7 @@ fn starting(path: &str) -> Response<Body> {
 }
 
 /// Lists the cluster's current nodes in the format of Prometheus' HTTP service discovery.
-async fn targets(sources: &MetricSources) -> Response<Body> {
+async fn targets(sources: &MetricSources) -> Response {
     let mut response = plain(StatusCode::OK, sources.targets.json(&sources.node).await);
     let kind = HeaderValue::from_static("application/json");
     response.headers_mut().insert(CONTENT_TYPE, kind);
@@ -166,7 +164,7 @@ async fn targets(sources: &MetricSources) -> Response<Body> {
 }
 
 /// Liveness: reports whether the process works, whatever the cluster does, since a restart would not help with that.
-fn healthz(sources: &MetricSources) -> Response<Body> {
+fn healthz(sources: &MetricSources) -> Response {
     let failure = sources.node.broker.replica().failure().borrow().clone();
     match failure {
         None => plain(StatusCode::OK, "ok\n"),
@@ -175,20 +173,19 @@ fn healthz(sources: &MetricSources) -> Response<Body> {
 }
 
 /// Readiness: reports whether this node serves clients.
-fn readyz(sources: &MetricSources) -> Response<Body> {
+fn readyz(sources: &MetricSources) -> Response {
     match sources.gateway.health().unhealthy {
         None => plain(StatusCode::OK, "ready\n"),
         Some(why) => unavailable(format!("not ready: {why}\n")),
     }
 }
 
-fn unavailable(text: impl Into<Bytes>) -> Response<Body> {
+fn unavailable(text: impl Into<Bytes>) -> Response {
     plain(StatusCode::SERVICE_UNAVAILABLE, text)
 }
 
-fn plain(status: StatusCode, text: impl Into<Bytes>) -> Response<Body> {
-    let mut response = Response::new(Full::new(text.into()).boxed_unsync());
-    *response.status_mut() = status;
+fn plain(status: StatusCode, text: impl Into<Bytes>) -> Response {
+    let mut response = http::response(status, text);
     let kind = HeaderValue::from_static("text/plain; charset=utf-8");
     response.headers_mut().insert(CONTENT_TYPE, kind);
     response

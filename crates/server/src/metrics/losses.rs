@@ -1,7 +1,7 @@
 //! Metrics for messages lost in the last 15 minutes. Only queues with losses get series; `metrics.queues_max` does not limit them.
 
+use ticketrail_broker::OTHERS;
 use ticketrail_broker::{Loss, Losses};
-use ticketrail_gateway::metrics::OTHERS;
 
 use super::names as n;
 use super::text::Text;

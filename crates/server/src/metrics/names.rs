@@ -253,6 +253,8 @@ metrics! {
         "Refused calls and messages.";
     TRANSACTIONS = Counter "ticketrail_transactions_total" ["result"]
         "Transactions `committed`, `duplicate`, `refused` or `failed`, excluding malformed requests.";
+    CLIENT_MESSAGES = Counter "ticketrail_client_messages_total" ["protocol", "result"]
+        "Messages of this node's clients that were `stored`, `refused` or `delivered`.";
     FULL_QUEUE_REFUSALS = Counter "ticketrail_full_queue_refusals_total" ["namespace", "queue"]
         "Messages refused because their queue was full.";
     QUOTA_REFUSALS = Counter "ticketrail_quota_refusals_total" ["namespace"]

@@ -147,7 +147,7 @@ fn bounds(admission: &Admission, text: &mut Text) {
 }
 
 fn clients(sources: &MetricSources, text: &mut Text) {
-    let calls = &sources.gateway.calls;
+    let (calls, totals) = (&sources.gateway.calls, sources.node.broker.totals());
     text.begin(&n::CALLS);
     for (method, _, ended) in calls.methods() {
         for (code, count) in (0..).zip(ended).filter(|(_, count)| *count > 0) {
@@ -158,11 +158,19 @@ fn clients(sources: &MetricSources, text: &mut Text) {
     let open = calls.methods().map(|(method, open, _)| (method, open));
     text.each(&n::CALLS_IN_FLIGHT, open);
     // Write all reasons from the start: a first refusal must be seen as a rise from 0.
-    let refusals = calls.refusals().map(|(why, count)| (why.as_str(), count));
+    let refusals = calls.refusals();
+    let refusals =
+        refusals.map(|(why, count)| (why.as_str(), count + totals.streamed_refusals(why)));
     text.each(&n::REFUSALS, refusals);
     text.one(&n::MISSING_QUEUE_DROPS, calls.dropped());
-    text.each(&n::TRANSACTIONS, calls.transactions.each());
-    let full = calls.full_queues.each();
+    text.each(&n::TRANSACTIONS, totals.transactions());
+    text.begin(&n::CLIENT_MESSAGES);
+    for (protocol, counts) in sources.gateway.message_counts() {
+        for (result, count) in counts.each() {
+            text.sample(&n::CLIENT_MESSAGES, &[protocol, result], count);
+        }
+    }
+    let full = totals.full_queues.each();
     text.begin(&n::FULL_QUEUE_REFUSALS);
     for ((namespace, queue), count) in &full {
         if let Some(queue) = queue {

@@ -3,10 +3,10 @@
 
 use std::time::{Duration, Instant};
 
+use ticketrail_broker::OTHERS;
 use ticketrail_broker::{Broker, QueueName, WorkerCounts};
 use ticketrail_core::view::QueueView;
 use ticketrail_core::{QueueId, State};
-use ticketrail_gateway::metrics::OTHERS;
 
 use super::deduplication::DeduplicationIds;
 use super::jobs::Jobs;

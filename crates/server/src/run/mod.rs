@@ -22,7 +22,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use futures::future::BoxFuture;
 use thiserror::Error;
 use ticketrail_broker::WallClockSource;
-use ticketrail_gateway::listen::files;
+use ticketrail_gateway::listen::{Proxies, files};
 use ticketrail_gateway::{Port, Protocol};
 use ticketrail_storage::disk::is_out_of_files;
 use ticketrail_storage::{Disk, OsDisk, StorageError};
@@ -106,20 +106,29 @@ impl Listeners {
     /// # Errors
     /// [`RunError::Listen`].
     pub async fn bind(config: &ServerConfig, protocol: impl Protocol) -> Result<Self, RunError> {
+        let mut port = Port::new(protocol, bind(&config.listen).await?);
+        port.proxies = config.proxy_protocol_from.clone();
         Ok(Self {
-            clients: vec![Port::new(protocol, bind(&config.listen).await?)],
+            clients: vec![port],
             peers: bind(&config.peer_listen).await?,
         })
     }
 
-    /// Binds one more port for clients, on which `protocol` is spoken.
+    /// Binds one more port for clients, on which `protocol` is spoken. Connections from `proxies` begin with a PROXY header.
     ///
     /// # Errors
     /// [`RunError::Listen`].
-    pub async fn add(&mut self, address: &str, protocol: impl Protocol) -> Result<(), RunError> {
+    pub async fn add(
+        &mut self,
+        address: &str,
+        proxies: &Proxies,
+        protocol: impl Protocol,
+    ) -> Result<(), RunError> {
         let listener = bind(address).await?;
         tracing::info!(address, protocol = protocol.opening().protocol, "listening");
-        self.clients.push(Port::new(protocol, listener));
+        let mut port = Port::new(protocol, listener);
+        port.proxies = proxies.clone();
+        self.clients.push(port);
         Ok(())
     }
 }

@@ -9,7 +9,6 @@ use ticketrail_gateway::cluster::PortAddress;
 use ticketrail_gateway::listen::files::{ClientFiles, ListenerKind};
 use ticketrail_gateway::listen::{Acceptor, AdminSocket, ClientRules, ListenerConfig};
 use ticketrail_gateway::metrics::Connections;
-use ticketrail_gateway::spans::Spans;
 use ticketrail_gateway::tls::Encryption;
 use ticketrail_gateway::{Gateway, GatewayParts, Port, Serving};
 use ticketrail_raft::{Folders, PeerAddress, Replica, ReplicaConfig};
@@ -28,6 +27,8 @@ use super::peer_progress::{self, ProgressKeeper};
 use super::shortage::watch_shortages;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
 use crate::config::{JoinMode, ServerConfig, is_reachable};
+#[cfg(feature = "otlp")]
+use crate::host::spans::Exporter;
 use crate::limits;
 use crate::metrics::{MetricSources, Started, on_the_port_of};
 use crate::node::{LastBackup, Node, OpennessFile, SharedNode};
@@ -46,6 +47,8 @@ pub(super) struct Running {
     stop_peers: CancellationToken,
     clients: Serving,
     peer_tasks: JoinSet<()>,
+    #[cfg(feature = "otlp")]
+    spans: Option<Arc<Exporter>>,
 }
 
 impl Running {
@@ -119,8 +122,10 @@ impl Running {
 
         let policy_file = PolicyFile::open(&config.data_dir, cluster_id, &encryption);
         let policy_file = policy_file.map_err(RunError::Start)?;
-        let spans = Spans::start(config.otlp_endpoint.as_deref(), me.node);
-        let spans = spans.map_err(RunError::Start)?;
+        #[cfg(feature = "otlp")]
+        let spans = (config.otlp_endpoint.as_deref())
+            .map(|endpoint| Exporter::start(endpoint, me.node).map_err(RunError::Start))
+            .transpose()?;
         let wall_clock = Arc::clone(&machine.wall_clock);
         let peers = Peers::new(
             me,
@@ -173,6 +178,10 @@ impl Running {
         let past = ProgressKeeper::start(&config.data_dir, cluster_id, broker.replica().clone());
         let past = past.map_err(|error| RunError::Start(error.to_string()))?;
         peers.serve(&broker);
+        #[cfg(feature = "otlp")]
+        if let Some(spans) = &spans {
+            broker.trace_with(spans.clone());
+        }
         let openness = OpennessFile::open(
             &config.data_dir,
             config.users.first_admin.is_some(),
@@ -197,7 +206,6 @@ impl Running {
             cluster_id,
             node_id: me.node,
             limits: config.limits,
-            spans,
             methods: Vec::from_iter(ports.iter().flat_map(|port| port.protocol.methods())),
             listeners: ports.iter().filter_map(listener).collect(),
             advertised: ports.iter().filter_map(advertised).collect(),
@@ -234,6 +242,8 @@ impl Running {
             stop_peers,
             clients,
             peer_tasks,
+            #[cfg(feature = "otlp")]
+            spans,
         };
         running.serve_peers(listeners.peers, Arc::clone(&sources.peers));
         running.watch(&config, files, policy_file, openness);
@@ -288,7 +298,11 @@ impl Running {
             encryption: self.node.encryption.clone(),
             clients: None,
         };
-        let connections = Acceptor::new(config, self.kill.clone()).accept(listener, peer::OPENING);
+        let connections = Acceptor::new(config, self.kill.clone()).accept(
+            listener,
+            peer::OPENING,
+            Default::default(),
+        );
         let endpoint = PeerEndpoint {
             peers: self.node.peers.clone(),
             broker: self.node.broker.clone(),
@@ -321,7 +335,10 @@ impl Running {
             tracing::info!("the others find out by themselves which connections ended here");
         }
         self.node.broker.shutdown().await;
-        self.gateway.spans.stop().await;
+        #[cfg(feature = "otlp")]
+        if let Some(spans) = &self.spans {
+            spans.stop().await;
+        }
         self.stop_peers.cancel();
         self.kill.cancel();
         self.clients.abort().await;
@@ -347,7 +364,10 @@ impl Running {
             tracing::warn!("raft did not end in time");
         }
         // Spans that are not exported within the timeout are dropped.
-        let _ = timeout(limits::ABORT_WAIT_MAX, self.gateway.spans.stop()).await;
+        #[cfg(feature = "otlp")]
+        if let Some(spans) = &self.spans {
+            let _ = timeout(limits::ABORT_WAIT_MAX, spans.stop()).await;
+        }
         self.node.peers.close();
         Err(RunError::Failed(reason))
     }

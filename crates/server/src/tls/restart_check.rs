@@ -10,13 +10,13 @@ use ticketrail_tls::Certificates;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
-use crate::config::{ConfigError, RawConfig, ServerConfig, TlsConfig};
+use crate::config::{ConfigError, Flags, ServerConfig, TlsConfig};
 use crate::{limits, tls};
 
 /// Checks periodically whether this node could restart with its current settings file and certificates.
 pub(crate) struct RestartCheck {
     /// The settings file, and the flags that win over it.
-    file: Option<(PathBuf, RawConfig)>,
+    file: Option<(PathBuf, Flags)>,
     running: Option<TlsConfig>,
     encryption: Encryption,
     /// When the files were read, and the result.
@@ -79,7 +79,7 @@ impl RestartCheck {
                 .transpose()
                 .map_err(ConfigError::Tls);
         };
-        let config = flags.clone().over_file(RawConfig::read(path)?).validate()?;
+        let config = flags.over_file(Some(path.as_path()))?.validate()?;
         Ok(config.tls.map(|tls| tls.settings.certificates))
     }
 }

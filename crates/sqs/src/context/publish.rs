@@ -26,9 +26,6 @@ impl Context<'_> {
                 0
             }));
         }
-        if let Some(client) = &self.connection.client {
-            client.sends(self.namespace, &pending);
-        }
         // The broker stores all or none, so what was refused only because of its neighbours goes again without them.
         while !pending.is_empty() {
             let published = self.publish_all(&pending).await?;
@@ -86,16 +83,7 @@ impl Context<'_> {
                 gateway.limits.body_bytes_max,
             )
         });
-        let mut spans = gateway.spans.publishing(items, &trace);
         let batch = PublishBatch::new(self.namespace, None, "", messages, &gateway.limits)?;
-        spans.handed_over();
-        let published = self.broker.publish(batch, self.deadline).await;
-        spans.done(published.as_ref());
-        let published = published?;
-        gateway
-            .calls
-            .full_queues
-            .count(self.namespace, &published.refused);
-        Ok(published)
+        Ok(self.broker.publish(batch, self.deadline).await?)
     }
 }

@@ -36,9 +36,6 @@ pub(crate) async fn receive(
     let attempt = id_of(params, "ReceiveRequestAttemptId")?;
     let asked = Asked::read(params)?;
     let queue = Queue::of(context, params, Right::Consume).await?;
-    if let Some(client) = &context.connection.client {
-        client.polls(context.namespace, &queue.name);
-    }
 
     let wait = wait
         .or_else(|| queue.number("ReceiveMessageWaitTimeSeconds"))
@@ -66,7 +63,6 @@ pub(crate) async fn receive(
         share,
         ..
     } = poll(context, &request, until, deadline).await?;
-    let _ = context.gateway.spans.deliver(&queue.name, &deliveries);
 
     // No lease lasts 0 s, so such a one is ended now. A repeated attempt finds its leases partly used, and begins them anew.
     let is_used = |delivery: &v1::Delivery| {

@@ -3,28 +3,28 @@
 use http::header::{CONTENT_TYPE, ORIGIN, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method};
-use hyper::body::Incoming;
-use ticketrail_broker::{CallKind, Credentials};
+use ticketrail_broker::{CallBudgets, CallKind, Credentials};
 use ticketrail_gateway::Call;
+use ticketrail_gateway::http::{NoBody, RequestBody, Response, read_body};
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::metrics::OpenCall;
+use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_proto::error::Reason;
 use tokio::time::{Instant, sleep};
 
 use super::operations::Service;
-use super::response::{self, Response};
-use super::{Peer, body};
+use super::{Peer, response};
 use crate::access::Login;
 use crate::context::{Context, DEFAULT_REGION, Operation};
 use crate::error::{Error, Kind, Result, quoted};
-use crate::limits::{OPERATION_TIME_MAX, PATIENCE};
+use crate::limits::{BODY_BYTES_MAX, MESSAGE_BYTES_MAX, OPERATION_TIME_MAX, PATIENCE};
 use crate::sns;
 use crate::wire::{Format, Params, Tree, Writer};
 
 /// The header in which a request in JSON names its action.
 const TARGET: &str = "x-amz-target";
 
-pub(super) async fn answer(peer: &Peer, request: http::Request<Incoming>) -> Response {
+pub(super) async fn answer(peer: &Peer, request: http::Request<RequestBody>) -> Response {
     let (gateway, (head, incoming)) = (&*peer.port.gateway, request.into_parts());
     if head.uri.path() == "/health"
         && head.uri.query().is_none()
@@ -85,7 +85,7 @@ struct Request<'a> {
 }
 
 impl Request<'_> {
-    async fn serve(&mut self, incoming: Incoming) -> Result<Writer> {
+    async fn serve(&mut self, incoming: RequestBody) -> Result<Writer> {
         let (peer, head) = (self.peer, self.head);
         let target = head
             .headers
@@ -94,11 +94,10 @@ impl Request<'_> {
         let named =
             target.map(|target| self.begin(target.strip_prefix("AmazonSQS.").unwrap_or(target)));
         // A form names its action in the body. Only those that publish are large.
-        let kind = named
-            .as_ref()
-            .and_then(|named| named.as_ref().ok())
-            .map_or(CallKind::Publish, |named| named.kind);
-        let (body, share) = body::read(peer, incoming, kind).await?;
+        let publishes = !matches!(&named, Some(Ok(named)) if named.kind != CallKind::Publish);
+        let admission = peer.port.gateway.admission();
+        let read = read_body(incoming, BODY_BYTES_MAX, publishes, admission).await;
+        let (body, arriving) = read.map_err(no_body)?;
         let named = named.transpose()?;
         let tree = match self.format {
             Format::Json => Tree::json(&body)?,
@@ -115,10 +114,10 @@ impl Request<'_> {
             }
         };
         let arrived = Instant::now();
-        let _share = match share {
-            None => body::share(peer, operation.kind, body.len()).await?,
-            taken => taken,
-        };
+        let budgets = CallBudgets::new(admission, operation.kind, Some(&peer.connection.publish));
+        let take = |_| std::future::ready(budgets.try_take(body.len()));
+        let _share = patiently_for(PATIENCE, take).await?;
+        drop(arriving);
         let stopping = &peer.port.gateway.stopping;
         let login = peer.signatures.check(&peer.port.gateway, head, &body);
         if matches!(login.credentials(), Credentials::None) && is_from_web_page(head) {
@@ -202,6 +201,18 @@ fn program(head: &Parts) -> &str {
 fn is_from_web_page(head: &Parts) -> bool {
     let site = head.headers.get("sec-fetch-site");
     head.headers.contains_key(ORIGIN) || site.is_some_and(|site| site != "none")
+}
+
+fn no_body(why: NoBody) -> Error {
+    match why {
+        NoBody::TooLarge => Error::invalid(format!(
+            "The request has more than {BODY_BYTES_MAX} bytes. Its messages must be shorter than {MESSAGE_BYTES_MAX} bytes."
+        )),
+        NoBody::Unreadable(why) => {
+            Error::invalid(format!("The body of the request cannot be read: {why}."))
+        }
+        NoBody::Late(problem) => Error::new(Kind::REQUEST_TIMEOUT, problem.message()),
+    }
 }
 
 fn no_action() -> Error {

@@ -1,16 +1,13 @@
 //! The HTTP around an answer.
 
-use bytes::Bytes;
 use http::header::{CONNECTION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
-use http_body_util::Full;
 use ticketrail_gateway::Gateway;
+use ticketrail_gateway::http::{Response, response};
 
 use super::operations::Service;
 use crate::error::{Error, Result};
 use crate::wire::{Format, Writer};
-
-pub(super) type Response = http::Response<Full<Bytes>>;
 
 pub(super) fn of(
     format: Format,
@@ -19,7 +16,7 @@ pub(super) fn of(
     request_id: &str,
 ) -> Response {
     let mut response = match result {
-        Ok(answer) => Response::new(answer.finish(request_id).into()),
+        Ok(answer) => response(StatusCode::OK, answer.finish(request_id)),
         Err(error) => refusal(format, service, &error, request_id),
     };
     let content_type = match format {
@@ -39,9 +36,7 @@ pub(super) fn health(gateway: &Gateway) -> Response {
         None => (StatusCode::OK, "ok\n"),
         Some(_) => (StatusCode::SERVICE_UNAVAILABLE, "unavailable\n"),
     };
-    let mut response = Response::new(text.into());
-    *response.status_mut() = status;
-    response
+    response(status, text)
 }
 
 /// Makes the client connect anew, so that a load balancer can choose another node.
@@ -53,10 +48,11 @@ pub(super) fn close(response: &mut Response) {
 
 fn refusal(format: Format, service: Service, error: &Error, request_id: &str) -> Response {
     let kind = error.kind();
-    let mut response =
-        Response::new(Writer::error(format, service.xmlns(), error, request_id).into());
-    *response.status_mut() =
-        StatusCode::from_u16(kind.status).expect("each kind has a status of HTTP");
+    let status = StatusCode::from_u16(kind.status).expect("each kind has a status of HTTP");
+    let mut response = response(
+        status,
+        Writer::error(format, service.xmlns(), error, request_id),
+    );
     if format == Format::Json {
         // SDKs give programs this code, so that those written for XML go on working.
         set(

@@ -1,5 +1,7 @@
 //! The arguments of `ticketrail cluster`, which inspects the cluster and changes its members.
 
+use std::net::SocketAddr;
+
 use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
@@ -36,6 +38,18 @@ pub(crate) enum Cluster {
         /// List only clients that publish to the queue or exchange with this name
         #[arg(long, value_name = "NAME", conflicts_with = "queue")]
         publishes_to: Option<String>,
+    },
+    /// Close a client's connection
+    ///
+    /// The client may connect again: to keep it out, revoke its login. An AMQP client's unacknowledged messages are requeued at once.
+    /// Other clients see a broken network.
+    #[command(after_help = "Example:\n  ticketrail cluster disconnect 10.0.0.7:51234")]
+    Disconnect {
+        /// The client's address, `host:port`, as `cluster clients` shows it
+        address: SocketAddr,
+        /// Ask only this node. Without it, every node closes its connections from that address
+        #[arg(long, value_name = "ID")]
+        node: Option<u64>,
     },
     /// Show each node's TLS status, the plaintext clients and the next step, or change the TLS policy
     Tls {

@@ -369,6 +369,7 @@ mod tests {
             "ticketrail health --wait --timeout 1m",
             "ticketrail cluster can-stop 2 --wait",
             "ticketrail cluster clients --queue orders",
+            "ticketrail cluster disconnect 10.0.0.7:51234 --node 2",
             "ticketrail init --nodes 10.0.0.1,10.0.0.2,10.0.0.3",
             "ticketrail init --nodes a,b:7410 --to settings --data-dir /data",
             "ticketrail backup --to b",

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use serde::Serialize;
 
 use super::ChosenPorts;
 
@@ -45,7 +46,8 @@ impl Dev {
 /// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
 /// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[console]` and `[metrics]`. --log-format and
 /// --log-level are `format` and `filter` in `[log]`.
-#[derive(Debug, Clone, Args)]
+// A node finds the setting of a field by its serialised name. A `bool` is left out unless it is set, so that the file decides.
+#[derive(Debug, Clone, Args, Serialize)]
 pub struct Serve {
     /// The id of this node, from 1. Never use an id again after its data is lost
     #[arg(long, env = "TICKETRAIL_NODE_ID", value_name = "N")]
@@ -53,11 +55,15 @@ pub struct Serve {
     /// The address to serve clients on
     #[arg(long, env = "TICKETRAIL_LISTEN", value_name = "ADDR")]
     pub listen: Option<String>,
+    /// The load balancers that send a PROXY header to --listen: IP addresses and CIDR networks, separated by commas [default: none]
+    #[arg(long, env = "TICKETRAIL_PROXY_PROTOCOL_FROM", value_name = "LIST")]
+    pub proxy_protocol_from: Option<String>,
     /// The address to serve other nodes on. Until TLS is required, anyone who can reach it is trusted as a node
     #[arg(long, env = "TICKETRAIL_PEER_LISTEN", value_name = "ADDR")]
     pub peer_listen: Option<String>,
     /// The directory for the log and the state
     #[arg(long, env = "TICKETRAIL_DATA_DIR", value_name = "DIR")]
+    #[serde(skip)]
     pub data_dir: Option<PathBuf>,
     /// The initial members: 1=peer-host:port@client-host:port,2=... Give each of them the same list. Only the very first start uses it
     #[arg(long, env = "TICKETRAIL_BOOTSTRAP", value_name = "LIST")]
@@ -73,9 +79,11 @@ pub struct Serve {
     pub join: Option<String>,
     /// Join as a learner, which replicates but never votes. Needs --join, or `join` in the file
     #[arg(long, env = "TICKETRAIL_LEARNER")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub learner: bool,
     /// If the disk was rolled back to an older state, fetch the missing data from the other nodes
     #[arg(long, env = "TICKETRAIL_CATCH_UP")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub catch_up: bool,
     /// Do not wait for unreachable voters to confirm that the disk is current. If the disk was rolled back, messages can be lost. With
     /// `=false`, wait for them forever [default: wait 30 s]
@@ -83,6 +91,7 @@ pub struct Serve {
     pub trust_disk: Option<bool>,
     /// Vote even though the disk is known to be rolled back. Data that only absent nodes have is lost
     #[arg(long, env = "TICKETRAIL_ACCEPT_LOSS")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub accept_loss: bool,
     /// The address at which clients reach this node [default: as in --bootstrap, else --listen]
     #[arg(long, env = "TICKETRAIL_ADVERTISE", value_name = "ADDR")]
@@ -104,6 +113,7 @@ pub struct Serve {
     pub worker_threads: Option<usize>,
     /// For testing only: the size of the log's segments
     #[arg(long, env = "TICKETRAIL_TEST_SEGMENT_BYTES", hide = true)]
+    #[serde(skip)]
     pub test_segment_bytes: Option<u64>,
     /// Whether clients may fetch the protos by gRPC reflection [default: true]
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
@@ -111,6 +121,7 @@ pub struct Serve {
     /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
     /// `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
+    #[serde(skip)]
     pub config: Option<PathBuf>,
     /// A PEM file with this node's certificate, which turns TLS on. The node notices when the file changes [default: off]
     #[arg(
@@ -138,19 +149,37 @@ pub struct Serve {
     pub tls_ca: Option<String>,
     /// Refuse plaintext connections, until `ticketrail cluster tls` sets a policy
     #[arg(long, env = "TICKETRAIL_TLS_REQUIRE")]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls_require: bool,
     /// The addresses to serve RabbitMQ's clients on (AMQP 0-9-1), separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_AMQP_LISTEN", value_name = "LIST")]
     pub amqp_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --amqp-listen [default: none]
+    #[arg(long, env = "TICKETRAIL_AMQP_PROXY_PROTOCOL_FROM", value_name = "LIST")]
+    pub amqp_proxy_protocol_from: Option<String>,
     /// The addresses to serve a part of RabbitMQ's HTTP API on [default: off]
     #[arg(long, env = "TICKETRAIL_AMQP_MANAGEMENT_LISTEN", value_name = "LIST")]
     pub amqp_management_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --amqp-management-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_AMQP_MANAGEMENT_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub amqp_management_proxy_protocol_from: Option<String>,
     /// End an AMQP connection whose client has been silent for two of its heartbeats
     #[arg(long, env = "TICKETRAIL_AMQP_ENFORCE_HEARTBEATS", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub amqp_enforce_heartbeats: Option<bool>,
     /// The addresses to serve Redis's lists and streams on, separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_REDIS_LISTEN", value_name = "LIST")]
     pub redis_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --redis-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_REDIS_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub redis_proxy_protocol_from: Option<String>,
     /// The namespace of Redis's database 0 [default: default]
     #[arg(long, env = "TICKETRAIL_REDIS_NAMESPACE", value_name = "NAME")]
     pub redis_namespace: Option<String>,
@@ -160,6 +189,9 @@ pub struct Serve {
     /// The addresses to serve the clients of Amazon SQS and SNS on, separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_SQS_LISTEN", value_name = "LIST")]
     pub sqs_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --sqs-listen [default: none]
+    #[arg(long, env = "TICKETRAIL_SQS_PROXY_PROTOCOL_FROM", value_name = "LIST")]
+    pub sqs_proxy_protocol_from: Option<String>,
     /// The namespace of SQS's requests whose access key names none [default: default]
     #[arg(long, env = "TICKETRAIL_SQS_NAMESPACE", value_name = "NAME")]
     pub sqs_namespace: Option<String>,
@@ -173,6 +205,7 @@ pub struct Serve {
         value_name = "FILE",
         hide_env_values = true
     )]
+    #[serde(skip)]
     pub sqs_signing_key_file: Option<PathBuf>,
     /// Accept SQS's attributes for encryption and return them, although nothing is encrypted on disk
     #[arg(long, env = "TICKETRAIL_SQS_KEEP_ENCRYPTION_ATTRIBUTES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
@@ -180,6 +213,13 @@ pub struct Serve {
     /// The addresses to serve Kafka's clients on, separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_KAFKA_LISTEN", value_name = "LIST")]
     pub kafka_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --kafka-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_KAFKA_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub kafka_proxy_protocol_from: Option<String>,
     /// This node's address as Kafka's clients are told it [default: the first of --kafka-listen]
     #[arg(long, env = "TICKETRAIL_KAFKA_ADVERTISE", value_name = "HOST:PORT")]
     pub kafka_advertise: Option<String>,
@@ -238,5 +278,6 @@ pub struct Serve {
         env = "TICKETRAIL_LOG",
         value_name = "FILTER"
     )]
+    #[serde(rename = "log_filter")]
     pub log: Option<String>,
 }

@@ -9,7 +9,8 @@ pub(crate) mod secret;
 use std::time::Duration;
 
 use serde_json::Value;
-use ticketrail_client::{Client, ClientOptions, Clock, Error};
+use ticketrail_client::{Client, Clock, Error};
+use ticketrail_views::overview;
 
 use crate::args::Global;
 use crate::contexts;
@@ -48,13 +49,7 @@ impl Context {
 
     /// A client of a single node. Its calls fail at once if the node is unreachable.
     pub(crate) fn client_of(&self, endpoint: &str, timeout: Duration) -> Result<Client, Error> {
-        let options = ClientOptions::new()
-            .tls_of(&self.client)
-            .login_of(&self.client);
-        let options = options.timeout(self.global.timeout.min(timeout));
-        options
-            .unreachable_max(Duration::ZERO)
-            .connect_lazy(endpoint)
+        overview::client_of(&self.client, endpoint, self.global.timeout.min(timeout))
     }
 
     /// Prints a verb's result: a sentence for people, or an object for programs.

@@ -2,6 +2,7 @@
 
 pub mod binding;
 pub mod change;
+pub mod client;
 pub mod consumer;
 pub mod dead_letter;
 pub mod exchange;

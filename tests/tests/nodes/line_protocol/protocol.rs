@@ -148,7 +148,7 @@ impl Session {
                 event = consumer.next() => event,
             };
             match event {
-                ConsumerEvent::Deliveries { deliveries, .. } => {
+                ConsumerEvent::Deliveries(deliveries) => {
                     for delivery in deliveries {
                         let body = delivery.message.unwrap_or_default().body;
                         let line =

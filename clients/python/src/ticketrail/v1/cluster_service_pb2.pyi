@@ -874,6 +874,48 @@ class ClientConsumer(google.protobuf.message.Message):
 global___ClientConsumer = ClientConsumer
 
 @typing.final
+class CloseConnectionRequest(google.protobuf.message.Message):
+    """Closes a connection of a client."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ADDRESS_FIELD_NUMBER: builtins.int
+    address: builtins.str
+    """The client's address, `host:port`, as ListClients shows it."""
+    def __init__(
+        self,
+        *,
+        address: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["address", b"address"]) -> None: ...
+
+global___CloseConnectionRequest = CloseConnectionRequest
+
+@typing.final
+class CloseConnectionResponse(google.protobuf.message.Message):
+    """The connections that a node has closed."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NODE_ID_FIELD_NUMBER: builtins.int
+    CLOSED_FIELD_NUMBER: builtins.int
+    node_id: builtins.int
+    """The node that answers."""
+    @property
+    def closed(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Client]:
+        """The connections that it closed. Empty if it has none from that address, which is no error."""
+
+    def __init__(
+        self,
+        *,
+        node_id: builtins.int = ...,
+        closed: collections.abc.Iterable[global___Client] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["closed", b"closed", "node_id", b"node_id"]) -> None: ...
+
+global___CloseConnectionResponse = CloseConnectionResponse
+
+@typing.final
 class AddNodeRequest(google.protobuf.message.Message):
     """Adds a learner."""
 

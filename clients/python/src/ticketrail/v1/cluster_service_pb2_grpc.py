@@ -30,6 +30,11 @@ class ClusterServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsResponse.FromString,
                 )
+        self.CloseConnection = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/CloseConnection',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.CloseConnectionRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.CloseConnectionResponse.FromString,
+                )
         self.AddNode = channel.unary_unary(
                 '/ticketrail.v1.ClusterService/AddNode',
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.AddNodeRequest.SerializeToString,
@@ -89,6 +94,21 @@ class ClusterServiceServicer(object):
     def ListClients(self, request, context):
         """Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
         connections.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def CloseConnection(self, request, context):
+        """Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+        permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+        is refused (INVALID_FIELD).
+
+        An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+        The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+        period, and SQS leases and Redis pending entries stay.
+
+        The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -181,6 +201,11 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.ListClients,
                     request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsResponse.SerializeToString,
+            ),
+            'CloseConnection': grpc.unary_unary_rpc_method_handler(
+                    servicer.CloseConnection,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.CloseConnectionRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.CloseConnectionResponse.SerializeToString,
             ),
             'AddNode': grpc.unary_unary_rpc_method_handler(
                     servicer.AddNode,
@@ -276,6 +301,23 @@ class ClusterService(object):
         return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/ListClients',
             ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsRequest.SerializeToString,
             ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def CloseConnection(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/CloseConnection',
+            ticketrail_dot_v1_dot_cluster__service__pb2.CloseConnectionRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.CloseConnectionResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -48,6 +48,21 @@ class ClusterServiceStub:
     connections.
     """
 
+    CloseConnection: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.CloseConnectionRequest,
+        ticketrail.v1.cluster_service_pb2.CloseConnectionResponse,
+    ]
+    """Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+    permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+    is refused (INVALID_FIELD).
+
+    An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+    The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+    period, and SQS leases and Redis pending entries stay.
+
+    The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
+    """
+
     AddNode: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.AddNodeRequest,
         ticketrail.v1.cluster_service_pb2.AddNodeResponse,
@@ -141,6 +156,21 @@ class ClusterServiceAsyncStub:
     ]
     """Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
     connections.
+    """
+
+    CloseConnection: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.CloseConnectionRequest,
+        ticketrail.v1.cluster_service_pb2.CloseConnectionResponse,
+    ]
+    """Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+    permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+    is refused (INVALID_FIELD).
+
+    An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+    The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+    period, and SQS leases and Redis pending entries stay.
+
+    The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
     """
 
     AddNode: grpc.aio.UnaryUnaryMultiCallable[
@@ -242,6 +272,23 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[ticketrail.v1.cluster_service_pb2.ListClientsResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.ListClientsResponse]]:
         """Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
         connections.
+        """
+
+    @abc.abstractmethod
+    def CloseConnection(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.CloseConnectionRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.CloseConnectionResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.CloseConnectionResponse]]:
+        """Closes the answering node's client connections from one address. Each node closes only its own connections. The call needs the
+        permission `admin`. It also needs a majority, because the audit entry `CloseConnection` is committed first. A malformed address
+        is refused (INVALID_FIELD).
+
+        An AMQP client receives `connection.close` with 320 CONNECTION_FORCED, and its unacknowledged messages are requeued at once.
+        The sockets of other protocols are closed as by a broken network: a gRPC consumer's messages return after its session's grace
+        period, and SQS leases and Redis pending entries stay.
+
+        The client may connect again. To keep it out, revoke its login. Since release 0.5.0.
         """
 
     @abc.abstractmethod

@@ -29,6 +29,7 @@ use super::pipeline::Pipeline;
 use super::publish::{Producer, Published};
 use super::targets::{OpenTo, StreamRights};
 use crate::broker::AuthorizedBroker;
+use crate::broker::reports::PendingPublish;
 use crate::input::batch::{BatchPart, MessageLimits};
 use crate::input::check;
 use crate::input::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
@@ -84,6 +85,7 @@ struct Unconfirmed {
     sequences: Range<u64>,
     bytes: u64,
     share: Option<MessageShare>,
+    report: PendingPublish,
     /// The error, if these messages were refused before they reached the log.
     refusal: Option<Problem>,
 }
@@ -318,13 +320,17 @@ impl Publisher {
         self.bytes += bytes;
         for part in parts {
             let (end, bytes) = (sequence + part.count() as u64, part.bytes());
+            let mut report = PendingPublish::default();
             let sent = match part {
                 BatchPart::Messages(messages) => {
+                    report =
+                        (self.pipeline.broker).begin_publish(&self.pipeline.namespace, &messages);
                     let in_sequence = self.sequence.check_open();
                     in_sequence.map(|()| self.pipeline.send(sequence, messages))
                 }
                 BatchPart::Wrong(problem) => {
                     self.sequence.leave_open(sequence);
+                    (self.pipeline.broker).report_refusal(&self.pipeline.namespace, &problem, 1);
                     Err(problem)
                 }
             };
@@ -332,6 +338,7 @@ impl Publisher {
                 sequences: sequence..end,
                 bytes,
                 share: None,
+                report,
                 refusal: sent.err(),
             });
             sequence = end;
@@ -361,27 +368,30 @@ impl Publisher {
 
     fn pop_refused(&mut self) -> Option<(Range<u64>, Problem)> {
         let problem = self.unconfirmed.front_mut()?.refusal.take()?;
-        let sequences = self.pop()?;
-        for _ in sequences.clone() {
-            self.host.count_refused(problem.reason());
-        }
+        let sequences = self.pop(Err(&problem))?;
+        let totals = self.pipeline.broker.broker().totals();
+        totals.count_streamed_refusal(problem.reason(), sequences.end - sequences.start);
         Some((sequences, problem))
     }
 
     /// Pairs `confirm` with the sequences of the oldest unconfirmed messages. On an error, ends the publisher at once and returns `None`.
     fn decide(&mut self, confirm: Result<Published, Problem>) -> Option<(Range<u64>, Published)> {
-        let sequences = self.pop()?;
+        let sequences = self.pop(confirm.as_ref())?;
         let failed = |problem| self.phase = Phase::Ended(Err(problem));
         let published = confirm.map_err(failed).ok()?;
-        if !published.refused.is_empty() {
-            self.host
-                .count_rejected(&self.pipeline.namespace, &published.refused);
+        for item in &published.refused {
+            let totals = self.pipeline.broker.broker().totals();
+            totals.count_streamed_refusal(Problem::from(&item.rejection).reason(), 1);
         }
         Some((sequences, published))
     }
 
-    fn pop(&mut self) -> Option<Range<u64>> {
+    fn pop(&mut self, outcome: Result<&Published, &Problem>) -> Option<Range<u64>> {
         let oldest = self.unconfirmed.pop_front()?;
+        let Pipeline {
+            broker, namespace, ..
+        } = &self.pipeline;
+        broker.report_publish(namespace, oldest.report, outcome.map(Published::decision));
         self.messages -= oldest.sequences.end - oldest.sequences.start;
         self.bytes -= oldest.bytes;
         Some(oldest.sequences)

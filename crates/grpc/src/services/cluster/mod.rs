@@ -41,6 +41,15 @@ impl ClusterService for Cluster {
         Ok(Response::new(self.0.list_clients(broker.caller()).await?))
     }
 
+    async fn close_connection(
+        &self,
+        request: Request<v1::CloseConnectionRequest>,
+    ) -> Answer<v1::CloseConnectionResponse> {
+        let (asked, deadline, broker) = admitted(&self.0, request)?;
+        let closing = self.0.close_connection(&broker, &asked.address, deadline);
+        Ok(Response::new(closing.await?))
+    }
+
     type WatchClusterStream = Watched;
 
     async fn watch_cluster(&self, request: Request<v1::WatchClusterRequest>) -> Answer<Watched> {

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use serde_json::{Value, json};
 use ticketrail_client::Error;
 use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
+use ticketrail_views::json;
 use ticketrail_views::text::units::{count_of, show_count};
 
 use crate::failure::Result;
 use crate::invocation::Context;
 use crate::show::consumer::is_other_protocol;
 use crate::show::user::ANONYMOUS;
-use crate::show::{self, about, duration, hex, name, only_if, or_dash};
+use crate::show::{self, about, name, only_if, or_dash};
 
 /// The timeout for querying one node.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -70,7 +70,7 @@ pub(super) async fn run(
     }
     if context.show.is_json() {
         for (node, client) in &rows {
-            let mut object = object(*node, client);
+            let mut object = json::client::json(*node, client);
             if has_tls {
                 object["encrypted"] = client.encrypted.into();
             }
@@ -166,41 +166,4 @@ fn destination(destination: &ClientDestination, namespace: &str) -> String {
         text = format!("{text} in {}", name(&destination.namespace));
     }
     format!("{text} ({} sent)", show_count(destination.messages))
-}
-
-fn object(node: u64, client: &Client) -> Value {
-    let connected_for = duration(client.connected_for.as_ref());
-    let consumers = client.consumers.iter().map(|one| {
-        json!({
-            "namespace": one.namespace,
-            "queue": one.queue,
-            "group": Some(&one.group).filter(|group| !group.is_empty()),
-            "session_id": hex(&one.session_id),
-            "prefetch": one.prefetch,
-            "messages": one.messages,
-            "active": one.active,
-        })
-    });
-    let destinations = client.destinations.iter().map(|one| {
-        let named = |name: &str| (!name.is_empty()).then(|| name.to_owned());
-        json!({
-            "namespace": one.namespace,
-            "queue": named(&one.queue),
-            "exchange": named(&one.exchange),
-            "messages": one.messages,
-            "idle_for_seconds": duration(one.idle_for.as_ref()).map(|time| time.as_secs_f64()),
-        })
-    });
-    json!({
-        "node_id": node,
-        "address": client.address,
-        "protocol": (!client.protocol.is_empty()).then_some(&client.protocol),
-        "user": (!client.user.is_empty()).then_some(&client.user),
-        "connected_for_seconds": connected_for.map(|time| time.as_secs_f64()),
-        "program": client.program,
-        "calls": client.calls,
-        "publishes": client.publishes,
-        "destinations": destinations.collect::<Vec<_>>(),
-        "consumers": consumers.collect::<Vec<_>>(),
-    })
 }

@@ -2,6 +2,7 @@
 
 mod can_stop;
 mod clients;
+mod disconnect;
 mod members;
 mod openness;
 mod restart_check;
@@ -29,6 +30,7 @@ pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
             queue,
             publishes_to,
         } => clients::run(context, queue.as_deref(), publishes_to.as_deref()).await,
+        Cluster::Disconnect { address, node } => disconnect::run(context, address, node).await,
         Cluster::Tls { change } => tls::run(context, change).await,
         Cluster::Add {
             node,

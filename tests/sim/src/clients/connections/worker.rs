@@ -8,9 +8,7 @@ use ticketrail_broker::{
     ClientInfo, Consumer, ConsumerEvent, ConsumerOptions, Host, MessageLimits, OpenedConsumer,
     Problem, Valid,
 };
-use ticketrail_core::outcome::RefusedItem;
 use ticketrail_core::{MessageId, QueueSettings, SessionId, SessionMode};
-use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1::{self, SettleKind};
 use tokio::time::{Instant, timeout_at};
 
@@ -166,7 +164,7 @@ impl Connection {
             let next_at = Instant::now() + self.gap();
             while let Ok(event) = timeout_at(next_at, consumer.next()).await {
                 match event {
-                    ConsumerEvent::Deliveries { deliveries, .. } => {
+                    ConsumerEvent::Deliveries(deliveries) => {
                         self.check(&deliveries, allowed);
                         allowed = allowed.saturating_sub(deliveries.len());
                         held.extend(deliveries.iter().map(|one| one.delivery_id));
@@ -238,8 +236,4 @@ impl Host for NeverStops {
     fn message_limits(&self) -> MessageLimits {
         MessageLimits::default()
     }
-
-    fn count_refused(&self, _: Reason) {}
-
-    fn count_rejected(&self, _: &str, _: &[RefusedItem]) {}
 }

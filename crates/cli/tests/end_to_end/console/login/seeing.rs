@@ -125,9 +125,16 @@ fn administrators_see_users_acts_and_refusals(admin: &Browser, alice: &Browser) 
         wanted.iter().any(|one| one["right"] == "operate"),
         "{refusals}"
     );
-    for path in ["users?user=ALI", "audit", "refusals?user=alice"] {
+    for path in [
+        "users?user=ALI",
+        "audit",
+        "refusals?user=alice",
+        "connections",
+    ] {
         assert_eq!(alice.get(path).code, 403, "{path}");
     }
+    let connection = json!({ "node": 1, "address": "127.0.0.1:1" });
+    assert_eq!(alice.post("connections/close", connection).code, 403);
 }
 
 async fn a_quota_is_shown_with_its_use(cluster: &Cluster, admin: &Browser<'_>) {

@@ -1,0 +1,196 @@
+//! The node's one server of HTTP/1.1, for every port that speaks it.
+
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
+
+use bytes::{Bytes, BytesMut};
+use futures::future::BoxFuture;
+use futures::{FutureExt, StreamExt};
+use http_body_util::combinators::UnsyncBoxBody;
+use http_body_util::{BodyExt, Full};
+use hyper::body::Body as _;
+use hyper::server::conn::http1;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use ticketrail_broker::{Admission, Budget, Share, WhenWoken};
+use ticketrail_proto::error::Problem;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout};
+
+pub use hyper::body::Incoming as RequestBody;
+
+use crate::connection::stalled;
+use crate::gateway::Stopping;
+use crate::limits::{
+    HTTP_BODY_BYTES_FREE, HTTP_BODY_BYTES_SKIPPED_MAX, HTTP_BODY_WAIT_MAX, HTTP_QUIET_MAX,
+};
+use crate::listen::{Accepted, Connection, Incoming, Opening, SlowReaders};
+use crate::runtime::Stall;
+
+/// An answer. Its body is sent as it is, so it may carry its share of a budget.
+pub type Response = http::Response<UnsyncBoxBody<Bytes, Infallible>>;
+
+/// Answers the requests of one connection.
+pub trait Handler: Send + Sync {
+    /// Must take less than [`crate::limits::CALL_TIME_MAX`].
+    fn answer(&self, request: http::Request<RequestBody>) -> BoxFuture<'_, Response>;
+}
+
+/// Why a request's body was not read.
+#[derive(Debug)]
+pub enum NoBody {
+    /// It exceeds its bound.
+    TooLarge,
+    /// It is malformed, or its connection broke.
+    Unreadable(String),
+    /// It did not arrive in time.
+    Late(Problem),
+}
+
+/// How the connections of a protocol on top of HTTP begin.
+pub const fn opening(protocol: &'static str) -> Opening {
+    Opening {
+        greeting_bytes: 1,
+        goodbye: |why| {
+            format!("HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\n\r\n{why}\n").into()
+        },
+        slow_readers: SlowReaders::OfAnswers,
+        ..Opening::new(protocol)
+    }
+}
+
+/// An answer whose body is at hand.
+pub fn response(status: http::StatusCode, body: impl Into<Bytes>) -> Response {
+    let mut response = Response::new(Full::new(body.into()).boxed_unsync());
+    *response.status_mut() = status;
+    response
+}
+
+/// Serves connections until `incoming` ends and all have ended. `head_bytes_max` bounds a request's line and headers.
+pub async fn serve(
+    mut incoming: Incoming,
+    stopping: Stopping,
+    head_bytes_max: usize,
+    handler_for: impl Fn(Arc<Connection>) -> Box<dyn Handler>,
+) {
+    let mut connections = JoinSet::new();
+    while let Some(accepted) = incoming.next().await {
+        while connections.try_join_next().is_some() {}
+        let handler = handler_for(Arc::clone(accepted.connection()));
+        connections.spawn(serve_connection(
+            accepted,
+            handler,
+            stopping.clone(),
+            head_bytes_max,
+        ));
+    }
+    drop(incoming);
+    while connections.join_next().await.is_some() {}
+}
+
+/// Boxed, so that only this crate compiles hyper's server.
+#[inline(never)]
+fn serve_connection(
+    accepted: Accepted,
+    handler: Box<dyn Handler>,
+    stopping: Stopping,
+    head_bytes_max: usize,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (handler, active_at) = (&*handler, &Mutex::new(Instant::now()));
+        let active_at = || active_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let service = service_fn(move |request| {
+            *active_at() = Instant::now();
+            handler.answer(request).map(move |response| {
+                *active_at() = Instant::now();
+                Ok::<_, Infallible>(response)
+            })
+        });
+        // The client is idle, sends a head too slowly, or leaves its answer unread. No request takes that long.
+        let falls_quiet = async {
+            loop {
+                let end = *active_at() + HTTP_QUIET_MAX;
+                if end <= Instant::now() {
+                    return;
+                }
+                sleep_until(end).await;
+            }
+        };
+        let served = http1::Builder::new()
+            .header_read_timeout(None)
+            .max_buf_size(head_bytes_max)
+            // Otherwise hyper may copy an answer into a buffer of its own, which no budget counts.
+            .writev(true)
+            .serve_connection(TokioIo::new(accepted), service);
+        let mut served = pin!(served);
+        tokio::select! {
+            biased;
+            _ = &mut served => return,
+            () = WhenWoken::new(falls_quiet) => return,
+            () = WhenWoken::new(stopping.drains()) => {}
+        }
+        // A request that has begun is answered. The stop cuts it off if that takes too long.
+        served.as_mut().graceful_shutdown();
+        let _ = served.await;
+    })
+}
+
+/// Reads a body of up to `bytes_max`. A large one waits for its memory like the requests of a [`crate::connection::Reader`], and comes with it.
+pub async fn read_body(
+    mut body: RequestBody,
+    bytes_max: usize,
+    publishes: bool,
+    admission: &Admission,
+) -> Result<(Bytes, Option<Share>), NoBody> {
+    let budget = admission.memory.arriving(publishes);
+    let reading = async {
+        let read = buffer(&mut body, bytes_max, budget).await;
+        if matches!(read, Err(NoBody::TooLarge))
+            && body.size_hint().lower() <= HTTP_BODY_BYTES_SKIPPED_MAX
+        {
+            // Most clients send all of a request before they read, and would see a broken connection in place of the error.
+            while let Some(Ok(_)) = body.frame().await {}
+        }
+        read
+    };
+    let read = timeout(HTTP_BODY_WAIT_MAX, reading).await;
+    read.unwrap_or_else(|_| Err(NoBody::Late(stalled(&Stall::default()))))
+}
+
+async fn buffer(
+    body: &mut RequestBody,
+    bytes_max: usize,
+    budget: &Budget,
+) -> Result<(Bytes, Option<Share>), NoBody> {
+    // A body in chunks does not tell its length, and counts as the largest.
+    let length = body.size_hint().exact().unwrap_or(bytes_max as u64);
+    let length = usize::try_from(length).ok().filter(|it| *it <= bytes_max);
+    let length = length.ok_or(NoBody::TooLarge)?;
+    let (mut bytes, mut share, mut stall) = (BytesMut::new(), None, Stall::default());
+    loop {
+        let next = poll_fn(|cx| match Pin::new(&mut *body).poll_frame(cx) {
+            Poll::Pending if share.is_some() => {
+                stall.poll_overdue(cx, None, &|| budget.is_short()).map(Err)
+            }
+            next => next.map(Ok),
+        });
+        let Some(frame) = next.await.map_err(|()| NoBody::Late(stalled(&stall)))? else {
+            return Ok((bytes.freeze(), share));
+        };
+        let frame = frame.map_err(|error| NoBody::Unreadable(error.to_string()))?;
+        let data = frame.into_data().unwrap_or_default();
+        let total = bytes.len() + data.len();
+        if total > length {
+            return Err(NoBody::TooLarge);
+        }
+        if total > HTTP_BODY_BYTES_FREE && share.is_none() {
+            share = Some(budget.take(length).await);
+            bytes.reserve(length - bytes.len());
+        }
+        stall.note_progress(data.len());
+        bytes.extend_from_slice(&data);
+    }
+}
