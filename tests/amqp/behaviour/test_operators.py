@@ -1,7 +1,7 @@
 """What operators see of AMQP clients: metrics, the lists of clients and workers, and the audit log."""
 
 import pytest
-from support import get, objects, refused, wait_for
+from support import PATIENCE_S, get, objects, refused, wait_for
 
 pytestmark = pytest.mark.differs
 
@@ -19,13 +19,25 @@ def mailer(connect, vhost):
 
 
 @pytest.mark.usefixtures("mailer")
-def test_the_list_of_clients_shows_protocol_program_and_work(cli, vhost):
+def test_the_list_of_clients_shows_the_connections_name_and_the_prefetch(cli, vhost):
     (client,) = objects(cli, "cluster", "clients", "--queue", vhost)
-    assert (client["protocol"], client["user"]) == ("amqp", "anonymous")
     assert client["program"].startswith("mailer Pika")
-    assert [(one["queue"], one["messages"]) for one in client["destinations"]] == [(vhost, 1)]
     assert [(one["prefetch"], one["messages"]) for one in client["consumers"]] == [(7, 1)]
     assert {"PROTOCOL", "amqp", "grpc"} <= set(cli("cluster", "clients").stdout.split())
+
+
+def test_a_client_that_an_operator_disconnects_is_told_so_and_gives_back_its_messages(connect, channel, cli, vhost):
+    worker = connect().channel()
+    worker.queue_declare(vhost)
+    worker.basic_publish("", vhost, b"held")
+    deliveries = worker.consume(vhost, inactivity_timeout=PATIENCE_S)
+    assert next(deliveries)[2] == b"held"
+    (client,) = objects(cli, "cluster", "clients", "--queue", vhost)
+    cli("cluster", "disconnect", client["address"])
+    with refused(320):
+        next(deliveries)
+    delivery, _, body = get(channel, vhost)
+    assert (body, delivery.redelivered) == (b"held", True)
 
 
 def test_every_node_lists_a_worker_until_it_cancels(mailer, cluster, cli, vhost):
@@ -50,16 +62,12 @@ def test_a_program_that_polls_is_a_worker(channel, cli):
     assert (worker["protocol"], worker["kind"], worker["in_flight"]) == ("amqp", "receive", 1)
 
 
-def test_connections_and_calls_are_counted(mailer, node):
-    gauges = ['client_connections{protocol="amqp"}', 'calls_in_flight{method="amqp/basic.publish"}']
-    while_open = {series: node.metric(series) for series in gauges}
+def test_a_failed_call_is_counted_with_its_code(channel, node):
     not_found = 'calls_total{method="amqp/queue.declare",code="NotFound"}'
     before = node.metric(not_found)
     with refused(404):
-        mailer.queue_declare("missing", passive=True)
+        channel.queue_declare("missing", passive=True)
     assert node.metric(not_found) == before + 1
-    mailer.connection.close()
-    wait_for(lambda: all(node.metric(series) < while_open[series] for series in gauges))
 
 
 @pytest.mark.parametrize(("exchange", "series"), [("", "missing_queue_drops_total"), ("amq.topic", "unroutable_total")])

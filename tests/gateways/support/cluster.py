@@ -81,6 +81,7 @@ class Node(Server):
         self.kafka_address = f"{HOST}:{self.kafka_port}"
         self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
+        self.metrics_token = ""
         self.flags = [
             f"--node-id={node_id}",
             f"--data-dir={self.data}",
@@ -144,7 +145,8 @@ class Node(Server):
 
     def _page(self, path: str) -> tuple[int, str]:
         with contextlib.closing(http.client.HTTPConnection(self.metrics_address, timeout=PATIENCE_S)) as connection:
-            connection.request("GET", path)
+            login = {"Authorization": f"Bearer {self.metrics_token}"} if self.metrics_token else {}
+            connection.request("GET", path, headers=login)
             response = connection.getresponse()
             return response.status, response.read().decode()
 

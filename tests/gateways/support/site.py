@@ -12,11 +12,12 @@ PASSWORD = "correct horse battery"
 
 
 class Site:
-    """One node with a certificate. It treats plain connections on loopback like those from another host."""
+    """One node with a certificate. By default it treats plain connections on loopback like those from another host."""
 
-    def __init__(self, folder: Path, config: str = "", **ports: Any) -> None:
+    def __init__(self, folder: Path, config: str = "", plain_loopback: bool = False, **ports: Any) -> None:
         self.folder, self.ca = folder, folder / "ticketrail-ca.pem"
-        tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\nplain_loopback = false\n"
+        tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\n"
+        tls += f"plain_loopback = {str(plain_loopback).lower()}\n"
         self.cluster = Cluster(folder, 1, f"{config}\n{tls}", **ports)
         (self.node,) = self.cluster.nodes
         self.cluster.cli("certificate", "create", "--nodes", self.node.host)
@@ -35,7 +36,7 @@ class Site:
     def become_admin(self) -> None:
         token = self.cli("user", "create", "ops")
         self.cli("user", "allow", "ops", "admin")
-        self.env["TICKETRAIL_TOKEN"] = token
+        self.env["TICKETRAIL_TOKEN"] = self.node.metrics_token = token
 
     def require_login(self) -> None:
         self.become_admin()

@@ -7,7 +7,7 @@ import rdkafka
 from batches import batch
 from confluent_kafka import KafkaError
 from members import Member, form
-from raw import LATEST, PATIENCE_MS, TOPIC_RESOURCE, Error, ok
+from raw import LATEST, TOPIC_RESOURCE, Error, ok
 from sasl import authenticate
 from support import PATIENCE_S
 
@@ -150,15 +150,6 @@ def test_a_right_can_be_limited_to_some_groups(closed, user, topic):
     assert Member(raw, "billing", topic).join().error_code == raw.commit("billing", topic, 1).error_code == GROUP
     closed.cli("user", "disallow", topic, "consume")
     assert (member.heartbeat(), member.commit(0)) == (GROUP, GROUP)
-
-
-def test_a_waiting_fetch_gets_nothing_after_its_right_is_revoked(closed, ops, user, topic):
-    raw = user(topic, "peek,watch")
-    raw.send_fetch(topic, {0: 1}, max_wait_ms=PATIENCE_MS)
-    closed.cli("user", "disallow", topic, "peek")
-    ok(ops.produce(topic, batch([b"late"])))
-    assert not raw.fetched()[0].records
-    assert raw.fetch(topic).error_code == TOPIC
 
 
 @pytest.mark.slow

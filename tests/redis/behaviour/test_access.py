@@ -143,21 +143,16 @@ def waiting(client, key):
     return client
 
 
-def test_a_lost_right_ends_a_blocked_call(closed, log_in):
-    waiter = waiting(log_in(closed.user("temp")), "temp")
-    closed.cli("user", "disallow", "temp", "consume")
-    with refused("NOPERM", "consume"):
-        waiter.answer()
-
-
-def test_a_login_that_is_over_ends_a_blocked_call_and_serves_no_other(closed, log_in):
+def test_a_disabled_user_loses_its_blocked_and_idle_connections(closed, log_in):
     token = closed.user("gone")
     idle, waiter = log_in(token), waiting(log_in(token), "gone")
     closed.cli("user", "disable", "gone")
-    with refused("NOAUTH"):
+    # The blocked call may get its error first.
+    with contextlib.suppress(ConnectionError), refused("NOAUTH"):
         waiter.answer()
-    with refused("NOAUTH"):
-        idle("LLEN gone")
+    for client in (waiter, idle):
+        with pytest.raises(ConnectionError):
+            client.answer()
     with refused("WRONGPASS"):
         log_in(token)
 

@@ -9,30 +9,11 @@ from support import objects, wait_for
 pytestmark = [pytest.mark.differs, pytest.mark.parametrize("protocol", [2])]
 
 
-def test_the_list_of_clients_shows_protocol_program_and_work(r, cli, namespace):
-    r.pipeline("CLIENT SETNAME mailer", "CLIENT SETINFO LIB-NAME redis-py", f"LPUSH {namespace} a b")
-    (client,) = objects(cli, "cluster", "clients", "--publishes-to", namespace)
-    assert (client["protocol"], client["user"]) == ("redis", "anonymous")
-    assert client["program"].startswith("mailer")
-    assert [(one["queue"], one["messages"]) for one in client["destinations"]] == [(namespace, 2)]
-
-
 def test_a_client_that_waits_is_a_worker(r, block, cli):
     r.pipeline("LPUSH jobs a", "RPOP jobs")
     block("BRPOP jobs 0")
     (queue,) = objects(cli, "queue", "show", "jobs")
     assert {worker["protocol"] for worker in queue["workers"]["consumers"]} == {"redis"}
-
-
-def test_connections_and_calls_are_counted(r, block, node):
-    gauges = ['client_connections{protocol="redis"}', 'calls_in_flight{method="redis/blpop"}']
-    pushes = 'calls_total{method="redis/lpush",code="Ok"}'
-    waiter, before = block("BLPOP other 0"), node.metric(pushes)
-    while_open = {series: node.metric(series) for series in gauges}
-    r("LPUSH jobs a")
-    waiter.leave()
-    wait_for(lambda: node.metric(pushes) == before + 1)
-    wait_for(lambda: all(node.metric(series) < while_open[series] for series in gauges))
 
 
 def test_other_commands_are_unknown_and_the_log_names_the_page_once(new_cluster, protocol):

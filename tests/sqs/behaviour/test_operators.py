@@ -1,6 +1,5 @@
 """What operators see of programs for SQS: metrics, the lists of clients, workers and leases, and the audit log."""
 
-import boto3
 import pytest
 from aws import Http, refused
 from support import objects, wait_for
@@ -9,21 +8,6 @@ from support import objects, wait_for
 @pytest.fixture
 def protocol():
     return "json"
-
-
-def test_the_list_of_clients_shows_protocol_program_and_work(create, http, cli):
-    queue = create("listed")
-    http.json("SendMessage", {"QueueUrl": queue.url, "MessageBody": "a"}, {"User-Agent": "mailer/1.0"})
-    (client,) = objects(cli, "cluster", "clients", "--publishes-to", "listed")
-    assert (client["protocol"], client["user"]) == ("sqs", "anonymous")
-    assert client["program"].startswith("mailer")
-    assert [(one["queue"], one["messages"]) for one in client["destinations"]] == [("listed", 1)]
-
-
-def test_the_list_of_clients_shows_who_polls_a_queue(create, cli):
-    create("polled").receive()
-    (client,) = objects(cli, "cluster", "clients", "--queue", "polled")
-    assert (client["protocol"], client["program"]) == ("sqs", f"Boto3/{boto3.__version__}")
 
 
 def test_a_program_that_polls_is_a_worker_and_holds_leases(queue, cli):
@@ -36,19 +20,12 @@ def test_a_program_that_polls_is_a_worker_and_holds_leases(queue, cli):
     assert queue.counts() == (1, 0, 0)
 
 
-def test_connections_and_calls_are_counted(queue, sqs, poll, node):
-    sent = 'calls_total{method="sqs/SendMessage",code="Ok"}'
+def test_a_failed_call_is_counted_with_its_code(sqs, node):
     missed = 'calls_total{method="sqs/GetQueueUrl",code="NotFound"}'
-    connections = 'client_connections{protocol="sqs"}'
-    waiter = poll(queue)
-    before = {series: node.metric(series) for series in (sent, missed, connections)}
-    queue.send()
+    before = node.metric(missed)
     with refused("NonExistentQueue"):
         sqs.get_queue_url(QueueName="nothing")
-    waiter.answer()
-    waiter.close()
-    wait_for(lambda: all(node.metric(series) == before[series] + 1 for series in (sent, missed)))
-    wait_for(lambda: node.metric(connections) < before[connections])
+    wait_for(lambda: node.metric(missed) == before + 1)
 
 
 def test_unknown_actions_make_no_series(http, node):

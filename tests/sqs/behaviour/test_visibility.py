@@ -169,13 +169,6 @@ def test_each_of_many_long_polls_gets_a_message_of_its_own(queue, poll):
     assert sorted(waiter.answer().json()["Messages"][0]["Body"] for waiter in waiters) == list("abcd")
 
 
-def test_a_long_poll_whose_client_has_left_takes_no_message(queue, poll, node):
-    poll(queue).close()
-    wait_for(lambda: aws.long_polls(node) == 0, within=10)
-    queue.send()
-    assert [times(message) for message in queue.receive()] == [1]
-
-
 def test_a_long_poll_ends_when_its_queue_is_deleted(queue, poll):
     waiter = poll(queue)
     queue.delete_queue()

@@ -1,51 +1,24 @@
-"""The story of `kill -9` that every protocol passes. `../planted/run` shows that it catches an early answer."""
+"""The story of `kill -9`. `../gateways/planted/run` shows that it catches an early answer."""
 
 import contextlib
 import itertools
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import ClassVar, Protocol
 
-from support.cluster import Cluster, Node
+from adapters import Access, Client
+from support import Cluster, Node, wait_for
 from support.threads import Threads
-from support.waiting import wait_for
 
 UNCOMMITTED = "sent without a majority"
 CLUSTERS_MAX = 5
 
 
-class Client(Protocol):
-    """A real client of one queue. Each call waits for its answer."""
-
-    errors: ClassVar[tuple[type[Exception], ...]]
-    """What it raises for a refusal or a broken connection."""
-
-    def __init__(self, node: Node, queue: str) -> None: ...
-
-    @staticmethod
-    def create(node: Node) -> str:
-        """Returns the name of a new queue that this node serves."""
-
-    def publish(self, body: str) -> None:
-        """Sends it once."""
-
-    def take(self) -> str:
-        """The next message. Without `finish` it soon comes back."""
-
-    def finish(self) -> None:
-        """Acknowledges, deletes or commits the message that was taken."""
-
-    def remaining(self) -> list[str]: ...
-
-    def close(self) -> None: ...
-
-
-def check_kills(new_cluster: Callable[..., Cluster], client: type[Client]) -> None:
+def test_all_that_was_answered_survives_kills(protocol: type[Client], new_cluster: Callable[..., Cluster]) -> None:
     # A leader refuses calls a second after it lost its majority, and a busy machine can hold up the test for that long.
     # Such a run is checked like any other, but could not have caught an early answer.
     for _ in range(CLUSTERS_MAX):
         with contextlib.closing(new_cluster(3)) as cluster:
-            story = Story(cluster, client)
+            story = Story(cluster, protocol)
             was_in_time = story.lose_the_majority_and_then_the_leader()
             story.kill_the_leader_and_then_all_under_load()
             story.read_back()
@@ -57,7 +30,7 @@ def check_kills(new_cluster: Callable[..., Cluster], client: type[Client]) -> No
 class Story:
     def __init__(self, cluster: Cluster, client: type[Client]) -> None:
         self.cluster, self.client = cluster, client
-        self.queue = client.create(cluster.leader())
+        self.queue = client.create(Access(cluster.leader()))
         self.bodies = map(str, itertools.count())
         self.confirmed: set[str] = set()
         self.finished: set[str] = set()
@@ -118,8 +91,8 @@ class Story:
         assert not back, f"finished, but back: {sorted(back)}"
         assert len(remaining) == len(set(remaining)), f"sent once, but stored twice: {remaining}"
 
-    def _at(self, node: Node) -> contextlib.closing[Client]:
-        return contextlib.closing(self.client(node, self.queue))
+    def _at(self, node: Node) -> Client:
+        return self.client(Access(node), self.queue)
 
     def _publish(self, client: Client, body: str) -> None:
         client.publish(body)

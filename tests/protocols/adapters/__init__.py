@@ -1,0 +1,12 @@
+"""One adapter for each protocol. A new protocol joins all tests of the table through `PROTOCOLS`."""
+
+from adapters.amqp import Amqp
+from adapters.client import Access, Client, new_name
+from adapters.grpc import Grpc
+from adapters.kafka import Kafka
+from adapters.redis import Redis
+from adapters.sqs import Sqs
+
+PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka]
+
+__all__ = ["PROTOCOLS", "Access", "Client", "new_name"]

@@ -1,0 +1,49 @@
+"""The list of clients says who does what, and an operator can close each connection."""
+
+from adapters import Access
+from relay import Relay
+from support import objects, wait_for
+
+
+def listed(cluster, *options):
+    return objects(cluster.cli, "cluster", "clients", *options)
+
+
+def test_it_shows_a_publisher_with_its_destination(protocol, cluster, node, queue, relay, relayed):
+    relayed.publish("a")
+    relayed.publish("b")
+    (link,) = relay.links
+    (shown,) = [one for one in listed(cluster, "--publishes-to", queue) if one["address"] == link.address]
+    assert (shown["protocol"], shown["user"], shown["node_id"]) == (protocol.name, "anonymous", node.id)
+    assert protocol.program in shown["program"]
+    assert [(one["queue"], one["messages"]) for one in shown["destinations"]] == [(queue, 2)]
+    assert shown["consumers"] == []
+
+
+def test_it_shows_a_worker_with_its_queue(protocol, cluster, queue, client, relay, relayed):
+    client.publish("job")
+    assert relayed.receive() == ["job"]
+    (link,) = relay.links
+    (shown,) = [one for one in listed(cluster) if one["address"] == link.address]
+    assert (shown["protocol"], shown["destinations"]) == (protocol.name, [])
+    assert [one["queue"] for one in shown["consumers"]] == [queue]
+    assert link.address in [one["address"] for one in listed(cluster, "--queue", queue)]
+
+
+def test_an_operator_closes_one_connection(protocol, cluster, node, queue, client, relay, relayed):
+    client.publish("job")
+    assert relayed.take() == "job"
+    with Relay(protocol.port_of(node)) as spared, type(relayed)(Access(node, spared.port), queue) as bystander:
+        bystander.publish("before")
+        (link,) = relay.links
+        cluster.cli("cluster", "disconnect", link.address)
+        wait_for(lambda: link.is_closed)
+        bystander.publish("after")
+        assert [one.is_closed for one in spared.links] == [False]
+
+    wait_for(lambda: link.address not in [one["address"] for one in listed(cluster)])
+    with cluster.client() as observer:
+        wait_for(lambda: observer.stats(queue).in_flight == 0)
+    assert sorted(client.remaining()) == ["after", "before", "job"]
+    entries = [one for one in objects(cluster.cli, "audit") if one["action"] == "CloseConnection"]
+    assert sum(link.address in str(entry) for entry in entries) == 1, entries

@@ -1,0 +1,162 @@
+"""All memory for clients is a part of the node's limit. Whoever holds some without progress must yield it."""
+
+import contextlib
+import functools
+import resource
+import time
+
+import pytest
+from adapters import PROTOCOLS, Access
+from stalls import BACKLOG, LARGE, Readers, Senders
+from steps import round_trip
+from support import Cluster, wait_for
+from support.fixtures import ports
+from support.threads import Threads
+
+MIB = 1 << 20
+# Each bound is the node's limit divided by its number.
+PARTS = {
+    "arriving_publish_bytes": 8,
+    "arriving_call_bytes": 16,
+    "large_call_bytes": 16,
+    "waiting_call_bytes": 16,
+    "held_bytes": 8,
+    "input_bytes": 16,
+    "output_bytes": 8,
+    "answer_bytes": 8,
+}
+LIMIT_BYTES = 256 * MIB
+# So many large messages do not fit into any bound of that limit.
+TOO_MANY = 40
+STALL_MAX_S = 60
+STALLS = pytest.mark.parametrize("stalled", [Senders, Readers], ids=["senders", "readers"])
+
+
+def limit(size):
+    return f"limits.memory_bytes_max = {size}\n"
+
+
+def used(node):
+    return sum(node.metric(f'bound_used{{bound="{bound}"}}') for bound in (*PARTS, "publish_bytes"))
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory, pytestconfig):
+    with Cluster(tmp_path_factory.mktemp("small"), 1, limit(LIMIT_BYTES), **ports(pytestconfig)) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def node(cluster):
+    return cluster.leader()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def many_open_files():
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+
+
+def test_each_bound_is_a_part_of_the_limit(new_cluster):
+    (node,) = new_cluster(config=limit(2048 * MIB)).nodes
+    shown = {bound: node.metric(f'bound_max{{bound="{bound}"}}') for bound in PARTS}
+    assert shown == {bound: 2048 * MIB // part for bound, part in PARTS.items()}
+    assert all(f'ticketrail_bound_used{{bound="{bound}"}}' in node.metrics() for bound in PARTS)
+
+
+@STALLS
+def test_the_memory_of_a_stalled_client_is_counted_until_it_leaves(protocol, cluster, node, stalled):
+    with stalled(protocol, cluster) as client:
+        client.wait_until_stalled()
+        wait_for(lambda: used(node) >= len(LARGE) / 2)
+    wait_for(lambda: used(node) < len(LARGE) / 2)
+
+
+@STALLS
+def test_stalled_clients_are_closed_when_others_wait_for_their_memory(protocol, new_cluster, stalled):
+    # What earlier tests have stored would take most of this limit.
+    cluster = new_cluster(config=limit(LIMIT_BYTES))
+    (node,) = cluster.nodes
+    held_by_each = len(BACKLOG) if stalled is Readers and protocol.answers_in_one_piece else 1
+    with stalled(protocol, cluster, TOO_MANY // held_by_each) as crowd:
+        crowd.wait_until_connected()
+        if not protocol.is_multiplexed:
+            wait_for(lambda: crowd.closed(cluster), within=STALL_MAX_S / 3)
+        round_trip(protocol, Access(node), LARGE)
+    wait_for(lambda: used(node) < len(LARGE) / 2)
+
+
+@pytest.mark.parametrize("protocol", [one for one in PROTOCOLS if one.answers_in_one_piece], ids=lambda one: one.name)
+def test_a_small_answer_does_not_wait_behind_stalled_readers(protocol, new_cluster):
+    cluster = new_cluster(config=limit(LIMIT_BYTES))
+    (node,) = cluster.nodes
+    with Readers(protocol, cluster, TOO_MANY) as crowd:
+        crowd.wait_until_connected()
+        wait_for(lambda: node.metric('bound_used{bound="answer_bytes"}') > LIMIT_BYTES / PARTS["answer_bytes"] * 0.8)
+        round_trip(protocol, Access(node), "small")
+        assert sum(link.is_stalled for link in crowd.relay.links) < TOO_MANY * 0.8, "it has waited for its turn"
+
+
+@pytest.mark.slow
+def test_otherwise_they_are_closed_after_a_minute(new_cluster):
+    cluster, closed_after_s = new_cluster(), {}
+    with contextlib.ExitStack() as opened:
+        protocols = [one for one in PROTOCOLS if not one.is_multiplexed]
+        clients = {(one.name, kind): kind(one, cluster) for one in protocols for kind in (Senders, Readers)}
+        spared = {(one.name, Readers) for one in PROTOCOLS if one.may_pause_reading_for_ever}
+        began = time.monotonic()
+        # Those that are spared stall first, so they would be closed first.
+        for key in sorted(clients, key=lambda key: key not in spared):
+            opened.enter_context(clients[key]).wait_until_stalled()
+
+        def are_closed():
+            for key, client in clients.items():
+                if key not in closed_after_s and client.closed(cluster):
+                    closed_after_s[key] = time.monotonic() - began
+            return closed_after_s.keys() >= clients.keys() - spared
+
+        with contextlib.suppress(AssertionError):
+            wait_for(are_closed, within=2 * STALL_MAX_S)
+        assert closed_after_s.keys() == clients.keys() - spared
+        # A body of HTTP has half of that time.
+        assert min(closed_after_s.values()) >= STALL_MAX_S / 2 - 1, closed_after_s
+        for key in spared:
+            clients[key].relay.resume()
+            assert len(clients[key].calls[0].result()) == len(BACKLOG)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_a_small_node_serves_good_clients_beside_stalled_ones_on_all_ports(new_cluster):
+    cap_bytes, each = 512 * MIB, 60
+    cluster = new_cluster(config=limit(cap_bytes * 60 // 100))
+    (node,) = cluster.nodes
+    crowds = [kind(protocol, cluster, each) for protocol in PROTOCOLS for kind in (Senders, Readers)]
+    served = dict.fromkeys(PROTOCOLS, 0)
+
+    def serve(client):
+        client.publish("job")
+        assert client.take() == "job"
+        client.finish()
+        served[type(client)] += 1
+
+    def wait_until_all_are_served():
+        before = dict(served)
+        threads.until(lambda: all(served[protocol] >= before[protocol] + 10 for protocol in PROTOCOLS))
+
+    with contextlib.ExitStack() as opened:
+        good = [opened.enter_context(one(Access(node), one.create(Access(node)))) for one in PROTOCOLS]
+        for crowd in crowds:
+            opened.enter_context(crowd)
+        with Threads() as threads:
+            for client in good:
+                threads.repeat(functools.partial(serve, client))
+            for crowd in crowds:
+                crowd.wait_until_connected()
+            wait_until_all_are_served()
+            # The node has begun to serve each crowd, too.
+            threads.until(lambda: all(any(link.is_stalled for link in crowd.relay.links) for crowd in crowds))
+            wait_until_all_are_served()
+        print(f"peak: {node.peak_bytes() // MIB} MiB")
+        assert node.peak_bytes() < cap_bytes
+    wait_for(lambda: used(node) < len(LARGE))
