@@ -364,6 +364,11 @@ impl Asking {
         let list = with!(ListConsumersRequest { queue: &self.name });
         let listed = self.clients.consumer.list_consumers(list).await;
         self.expect(1, "consumers", listed);
+        let close = with!(CloseConnectionRequest {
+            address: "127.0.0.1:1"
+        });
+        let closed = self.clients.cluster.close_connection(close).await;
+        self.expect(1, "closing a connection", closed);
     }
 
     async fn single_messages(&mut self) {
