@@ -3,10 +3,13 @@
 import contextlib
 from concurrent.futures import Future, ThreadPoolExecutor
 
+import grpc
 from adapters import Access, Client, new_name
 from adapters.client import BATCH_MAX
 from relay import Relay
-from support import Cluster, Node, objects, wait_for
+from support import PATIENCE_S, Cluster, Node, wait_for
+from ticketrail.v1.cluster_service_pb2 import ListClientsRequest
+from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 
 LARGE = "x" * 1_000_000
 BACKLOG = [f"{number}{LARGE}" for number in range(BATCH_MAX)]
@@ -39,10 +42,13 @@ class Stalled(contextlib.AbstractContextManager["Stalled"]):
         """Only for so few that the node has memory for all."""
         wait_for(lambda: sum(link.is_stalled for link in self.relay.links) == len(self.queues))
 
-    def closed(self, cluster: Cluster) -> int:
+    def closed(self) -> int:
         """How many have stalled, and are no longer connected. One that does not read cannot notice that itself."""
         stalled = {link.address for link in self.relay.links if link.is_stalled}
-        return len(stalled - {client["address"] for client in objects(cluster.cli, "cluster", "clients")})
+        # The command line waits only 2 s, and a debug build may need longer to encode the large answers.
+        with grpc.insecure_channel(self.access.node.endpoint.removeprefix("http://")) as channel:
+            listed = ClusterServiceStub(channel).ListClients(ListClientsRequest(), timeout=PATIENCE_S)
+        return len(stalled - {client.address for client in listed.clients})
 
     def _run(self, queue: str) -> object:
         with self.protocol(self.access, queue) as client:

@@ -81,7 +81,7 @@ def test_stalled_clients_are_closed_when_others_wait_for_their_memory(protocol, 
     with stalled(protocol, cluster, TOO_MANY // held_by_each) as crowd:
         crowd.wait_until_connected()
         if not protocol.is_multiplexed:
-            wait_for(lambda: crowd.closed(cluster), within=STALL_MAX_S / 3)
+            wait_for(crowd.closed, within=STALL_MAX_S / 3)
         round_trip(protocol, Access(node), LARGE)
     wait_for(lambda: used(node) < len(LARGE) / 2)
 
@@ -111,7 +111,7 @@ def test_otherwise_they_are_closed_after_a_minute(new_cluster):
 
         def are_closed():
             for key, client in clients.items():
-                if key not in closed_after_s and client.closed(cluster):
+                if key not in closed_after_s and client.closed():
                     closed_after_s[key] = time.monotonic() - began
             return closed_after_s.keys() >= clients.keys() - spared
 
