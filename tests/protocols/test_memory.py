@@ -26,7 +26,7 @@ PARTS = {
     "answer_bytes": 8,
 }
 LIMIT_BYTES = 256 * MIB
-# So many large messages do not fit into any bound of that limit.
+# A number of large messages that exceeds every bound of that limit.
 TOO_MANY = 40
 STALL_MAX_S = 60
 STALLS = pytest.mark.parametrize("stalled", [Senders, Readers], ids=["senders", "readers"])

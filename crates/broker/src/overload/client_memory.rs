@@ -39,7 +39,7 @@ pub struct Buffers {
     room: Notify,
 }
 
-/// What one buffer adds to [`Buffers`], until it is dropped.
+/// One buffer's bytes, which count in [`Buffers`] until this is dropped.
 #[derive(Debug)]
 pub struct BufferShare {
     all: Arc<Buffers>,

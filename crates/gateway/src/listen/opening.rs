@@ -51,7 +51,7 @@ pub struct Opening {
     pub goodbye: fn(&str) -> Vec<u8>,
     /// When a client that does not read is closed.
     pub slow_readers: SlowReaders,
-    /// Who ends a connection for an operator, or for a revoked login.
+    /// How a connection ends when an operator closes it, or its login is revoked.
     pub dismissal: Dismissal,
 }
 

@@ -15,7 +15,7 @@ use crate::limits;
 const V1: &[u8] = b"PROXY ";
 const V1_BYTES_MAX: usize = 107;
 const V2: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
-/// So many bytes tell a header of either version from the beginning of any protocol.
+/// The length of the prefix that tells a header of either version from the beginning of any protocol.
 const PREFIX_BYTES: usize = V1.len();
 
 /// The addresses whose connections to a port begin with a header.
