@@ -8,6 +8,7 @@
 //! | --- | --- |
 //! | `logging` | the log of a node |
 //! | `environment` | the check for misspelt variables |
+//! | `ports` | which protocol a node serves at which address |
 //! | `serve` | `ticketrail serve` |
 //! | `backup` | `ticketrail backup` and `ticketrail restore` |
 //!
@@ -17,6 +18,7 @@
 mod backup;
 mod environment;
 mod logging;
+mod ports;
 mod serve;
 
 use std::process::ExitCode;

@@ -5,27 +5,16 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::Path;
 
 use rustix::fs::{Access, access};
-use ticketrail_amqp::{Amqp, Management};
 use ticketrail_client::ClientOptions;
 use ticketrail_console::{Console, Options};
-use ticketrail_gateway::Protocol;
-use ticketrail_gateway::cluster::PortAddress;
-use ticketrail_gateway::listen::Proxies;
 use ticketrail_gateway::listen::files::has_files_to_spare;
-use ticketrail_grpc::Grpc;
-use ticketrail_kafka::Kafka;
-use ticketrail_redis::{Redis, RedisSettings};
-use ticketrail_server::{
-    ConfigError, Flags, KafkaConfig, Listeners, RawConfig, RunError, ServerConfig, runtime,
-    standard_error,
-};
-use ticketrail_sqs::Sqs;
+use ticketrail_server::{ConfigError, Flags, RawConfig, ServerConfig, runtime, standard_error};
 use ticketrail_verbs::args::Serve;
 use ticketrail_verbs::failure::{Failure, Result};
 use ticketrail_verbs::process::signals;
 use tokio::net::lookup_host;
 
-use crate::{environment, logging};
+use crate::{environment, logging, ports};
 
 /// Runs the node, then exits the process directly: the normal exit path prints output, which would hang if standard error is blocked.
 pub(crate) fn run(args: Serve) -> Result {
@@ -55,7 +44,7 @@ async fn serve(config: ServerConfig, unread: Vec<String>) -> Result {
     let stop = signals::to_stop_node(|| standard_error::end(&[]));
     let data_dir = config.data_dir.clone();
     let running = async move {
-        let listeners = listeners(&config).await?;
+        let listeners = ports::bind(&config).await?;
         ticketrail_server::run_on(config, listeners, stop).await
     };
     let pages = async {
@@ -73,75 +62,6 @@ async fn serve(config: ServerConfig, unread: Vec<String>) -> Result {
         }),
         () = pages => Ok(()),
     }
-}
-
-/// Binds the node's ports, each with its protocol.
-async fn listeners(config: &ServerConfig) -> Result<Listeners, RunError> {
-    let grpc = Grpc {
-        reflection: config.reflection,
-    };
-    let mut listeners = Listeners::bind(config, grpc).await?;
-    let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
-    let (addresses, proxies) = (&amqp.listen, &amqp.proxy_protocol_from);
-    let create = || Amqp::new(amqp.enforce_heartbeats);
-    open(&mut listeners, addresses, proxies, create).await?;
-    let (addresses, proxies) = (
-        &amqp.management_listen,
-        &amqp.management_proxy_protocol_from,
-    );
-    open(&mut listeners, addresses, proxies, Management::default).await?;
-    let settings = RedisSettings {
-        namespace: redis.namespace.clone(),
-        allow_flush: redis.allow_flush,
-    };
-    let (addresses, proxies) = (&redis.listen, &redis.proxy_protocol_from);
-    open(&mut listeners, addresses, proxies, || Redis::new(settings)).await?;
-    let settings = ticketrail_sqs::Settings {
-        namespace: sqs.namespace.clone(),
-        url: sqs.url.clone(),
-        keep_encryption_attributes: sqs.keep_encryption_attributes,
-    };
-    let (addresses, proxies) = (&sqs.listen, &sqs.proxy_protocol_from);
-    open(&mut listeners, addresses, proxies, || Sqs::new(settings)).await?;
-    open_kafka(&mut listeners, config.kafka.clone()).await?;
-    Ok(listeners)
-}
-
-/// Opens the ports for Kafka's clients. All nodes send clients to the first of them.
-async fn open_kafka(listeners: &mut Listeners, kafka: KafkaConfig) -> Result<(), RunError> {
-    let settings = ticketrail_kafka::Settings {
-        namespace: kafka.namespace,
-        auto_create_topics: kafka.auto_create_topics,
-        default_partitions: kafka.default_partitions,
-        default_retention: kafka.default_retention,
-        initial_rebalance_delay: kafka.initial_rebalance_delay,
-        position_retention: kafka.position_retention,
-        shared_address: kafka.shared_address,
-    };
-    let first = listeners.clients.len();
-    let (addresses, proxies) = (&kafka.listen, &kafka.proxy_protocol_from);
-    open(listeners, addresses, proxies, || Kafka::new(settings)).await?;
-    if let Some(listen) = kafka.listen.into_iter().next() {
-        let advertise = kafka.advertise;
-        listeners.clients[first].advertised = Some(PortAddress { listen, advertise });
-    }
-    Ok(())
-}
-
-/// Serves a protocol at each of its addresses. A closed port creates nothing.
-async fn open<P: Protocol + Clone>(
-    listeners: &mut Listeners,
-    addresses: &[String],
-    proxies: &Proxies,
-    create: impl FnOnce() -> P,
-) -> Result<(), RunError> {
-    if !addresses.is_empty() {
-        let protocol = create();
-        for address in addresses {
-            listeners.add(address, proxies, protocol.clone()).await?;
-        }
-    }
-    Ok(())
 }
 
 /// A hint for when a systemd service cannot write to `data_dir`. Our unit allows only one writable folder, which the OS error does not say.
