@@ -7,9 +7,7 @@ use std::process::Stdio;
 use futures::future::join_all;
 use ticketrail_client::Message;
 use ticketrail_proto::v1::{ListAuditEntriesRequest, Right, WhoAmIRequest};
-use ticketrail_tests::cluster::{
-    Authorization, Clients, Program, READY_WITHIN, Refused, secs, until, within,
-};
+use ticketrail_tests::cluster::{Authorization, Clients, Program, READY_WITHIN, Refused, until};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
 use tonic::Code;
@@ -29,7 +27,8 @@ async fn logs_in(node: Clients, user: &str, password: &str) -> Result<(), Refuse
     let mut users = node
         .logged_in(&Authorization::password(user, password))
         .users;
-    let answer = users.who_am_i(within(secs(20), WhoAmIRequest {})).await;
+    // The node's default deadline ends the wait. With a deadline of its own, the client's timer would race the node's refusal.
+    let answer = users.who_am_i(WhoAmIRequest {}).await;
     let me = answer.map_err(|status| Refused::from(&status))?;
     assert_eq!(me.into_inner().user.unwrap().name, user);
     Ok(())
