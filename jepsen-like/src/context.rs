@@ -5,17 +5,23 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
-use std::time::Instant;
 
-use ticketrail_checker::history::{Action, Micros, Operation, Outcome};
+use rustix::time::{ClockId, clock_gettime};
+use ticketrail_checker::history::{Action, Micros, Operation, Outcome, SECOND};
 use ticketrail_tests::cluster::NodeId;
 use ticketrail_tls::Connector;
+
+use crate::programs::Python;
+use crate::testbed::Ports;
 
 pub(crate) struct Context {
     pub(crate) seed: u64,
     /// All runs use TLS, without which a node accepts no credentials from another host.
     pub(crate) connector: Connector,
-    began: Instant,
+    /// Only for workloads of other protocols.
+    pub(crate) python: Option<Python>,
+    /// By the machine's monotonic clock, which the programs read, too.
+    pub(crate) began: Micros,
     last_number: AtomicU64,
     history: Mutex<BufWriter<File>>,
     state: Mutex<State>,
@@ -26,6 +32,8 @@ pub(crate) struct State {
     pub(crate) phase: Phase,
     /// The client address of each member. Never empty while clients run.
     pub(crate) addresses: BTreeMap<NodeId, String>,
+    /// Where each member serves the other protocols.
+    pub(crate) ports: BTreeMap<NodeId, Ports>,
     /// The highest term in which a node has named a leader, and that leader.
     pub(crate) leadership: (u64, NodeId),
     /// When each node last confirmed a publish, by the start of that call.
@@ -46,11 +54,17 @@ pub(crate) enum Phase {
 }
 
 impl Context {
-    pub(crate) fn new(seed: u64, connector: Connector, history: File) -> Self {
+    pub(crate) fn new(
+        seed: u64,
+        connector: Connector,
+        python: Option<Python>,
+        history: File,
+    ) -> Self {
         Self {
             seed,
             connector,
-            began: Instant::now(),
+            python,
+            began: monotonic_now(),
             last_number: AtomicU64::new(0),
             history: Mutex::new(BufWriter::new(history)),
             state: Mutex::default(),
@@ -58,7 +72,7 @@ impl Context {
     }
 
     pub(crate) fn now(&self) -> Micros {
-        self.began.elapsed().as_micros() as Micros
+        monotonic_now() - self.began
     }
 
     /// A number that is unique in the run, and not 0.
@@ -75,7 +89,8 @@ impl Context {
             (Action::Publish { items, .. }, Outcome::Ok) => {
                 let mut state = self.state();
                 state.confirmed += items.iter().filter(|item| !item.refused).count();
-                state.served.insert(operation.node, operation.start);
+                let served = state.served.entry(operation.node).or_default();
+                *served = operation.start.max(*served);
             }
             (
                 &Action::Status {
@@ -118,4 +133,9 @@ impl Context {
     pub(crate) fn flush(&self) -> io::Result<()> {
         self.history.lock().expect("not poisoned").flush()
     }
+}
+
+fn monotonic_now() -> Micros {
+    let time = clock_gettime(ClockId::Monotonic);
+    time.tv_sec as Micros * SECOND + time.tv_nsec as Micros / 1_000
 }

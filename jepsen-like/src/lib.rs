@@ -9,6 +9,7 @@ mod context;
 mod grpc;
 pub mod nemesis;
 pub mod power_cuts;
+pub mod programs;
 pub mod run;
 pub mod summary;
 pub mod testbed;

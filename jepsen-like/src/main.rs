@@ -8,6 +8,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Args, Parser, ValueEnum};
 use ticketrail_jepsen_like::nemesis::Nemesis;
+use ticketrail_jepsen_like::programs::KafkaClient;
 use ticketrail_jepsen_like::run::{self, Plan, name};
 use ticketrail_jepsen_like::testbed::Isolation;
 use ticketrail_jepsen_like::workloads::Workload;
@@ -49,11 +50,14 @@ struct RunArguments {
     /// The size of the cluster: 3 or 5
     #[arg(long, default_value_t = 3)]
     nodes: u64,
-    /// The traffic, separated by commas
-    #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Workload>())]
+    /// The traffic, separated by commas. `grpc` stands for all from `queue` to `schedules`
+    #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Workload>(&["all", "grpc"]))]
     workload: Vec<String>,
+    /// The library of the workloads `kafka` and `hand-over`
+    #[arg(long, value_enum, default_value_t)]
+    kafka_client: KafkaClient,
     /// The faults, separated by commas. They occur alone and combined, and hit the leader about two times in three
-    #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Nemesis>())]
+    #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Nemesis>(&["all"]))]
     nemesis: Vec<String>,
     /// The same seed gives the same sequence of faults [default: a new one]
     #[arg(long)]
@@ -118,7 +122,7 @@ impl RunArguments {
             !self.compose || self.nodes == 3,
             "the compose cluster has three nodes: leave out --nodes"
         );
-        let workloads = chosen(&self.workload);
+        let workloads = self.workloads()?;
         ensure!(
             self.jobs == 0 || workloads.contains(&Workload::Jobs),
             "--jobs needs the workload `jobs`: add it to --workload"
@@ -151,15 +155,35 @@ impl RunArguments {
             isolation,
             jobs: self.jobs,
             workloads,
+            kafka_client: self.kafka_client,
             nemeses,
             seed: self.seed.unwrap_or_else(|| rand::random::<u32>().into()),
         })
     }
+
+    fn workloads(&self) -> Result<Vec<Workload>> {
+        let is_named = |word: &str| self.workload.iter().any(|given| given == word);
+        let mut workloads = Vec::new();
+        for &workload in Workload::value_variants() {
+            let (name, is_possible) = (name(&workload), workload.is_grpc() || !self.compose);
+            ensure!(
+                is_possible || !is_named(&name),
+                "the workload `{name}` is not available: --compose supports `--workload grpc`"
+            );
+            if is_named(&name)
+                || (is_named("all") && is_possible)
+                || (is_named("grpc") && workload.is_grpc())
+            {
+                workloads.push(workload);
+            }
+        }
+        Ok(workloads)
+    }
 }
 
-fn choices<T: ValueEnum>() -> PossibleValuesParser {
+fn choices<T: ValueEnum>(groups: &[&'static str]) -> PossibleValuesParser {
     let each = T::value_variants().iter().filter_map(T::to_possible_value);
-    PossibleValuesParser::new([PossibleValue::new("all")].into_iter().chain(each))
+    PossibleValuesParser::new(groups.iter().map(PossibleValue::new).chain(each))
 }
 
 fn chosen<T: ValueEnum>(names: &[String]) -> Vec<T> {

@@ -41,6 +41,8 @@ pub enum Nemesis {
     Clock,
     /// Disks are full to the last byte
     FullDisk,
+    /// The namespace gets a quota of bytes that is already full
+    FullQuota,
     /// Bits flip in the files of a minority, which is then replaced
     BitFlip,
     /// A node joins, and later the oldest one leaves
@@ -72,8 +74,15 @@ pub(crate) fn rounds(nemeses: &[Nemesis], rng: &mut StdRng) -> Vec<Vec<Nemesis>>
     for _ in 0..repeatable.len() / 2 {
         let count = rng.random_range(2..=3);
         let mut round: Vec<_> = repeatable.sample(rng, count).copied().collect();
-        // Two changes of members could destroy a majority of the disks. Flapping ends all other faults of the network.
-        round.sort_by_key(|nemesis| (!nemesis.changes_members(), *nemesis != Nemesis::Flap));
+        // Setting a quota needs a majority. Flapping ends all other faults of the network.
+        round.sort_by_key(|nemesis| {
+            (
+                *nemesis != Nemesis::FullQuota,
+                !nemesis.changes_members(),
+                *nemesis != Nemesis::Flap,
+            )
+        });
+        // Two changes of members could destroy a majority of the disks.
         round.dedup_by(|one, other| one.changes_members() && other.changes_members());
         rounds.push(round);
     }
@@ -128,7 +137,7 @@ impl Nemesis {
             | Self::OneWay
             | Self::RemoveNode
             | Self::ReplaceNode => 1,
-            Self::Ring | Self::Upgrade => all,
+            Self::Ring | Self::FullQuota | Self::Upgrade => all,
             Self::AddNode => 0,
         };
         let nodes = order[..count].to_vec();
@@ -202,6 +211,7 @@ impl Nemesis {
             Self::FullDisk => nodes
                 .iter()
                 .try_for_each(|id| testbed.machines()?.fill_disk(*id))?,
+            Self::FullQuota => testbed.machines()?.fill_quota().await,
             Self::BitFlip => {
                 for id in nodes {
                     testbed.machines()?.flip_bits(*id, rng).await?;

@@ -1,6 +1,6 @@
 //! One run: start the cluster and the clients, alternate between faults and recovery, and drain the queues.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::context::Context;
 use crate::nemesis::{Nemesis, rounds};
+use crate::programs::{KafkaClient, Python};
 use crate::summary::HISTORY;
 use crate::testbed::{
     Containers, Exit, Isolation, Machines, Testbed, faketime_library, namespaces,
@@ -45,6 +46,8 @@ pub struct Plan {
     pub isolation: Isolation,
     /// The traffic.
     pub workloads: Vec<Workload>,
+    /// The library of the workloads for Kafka.
+    pub kafka_client: KafkaClient,
     /// The faults.
     pub nemeses: Vec<Nemesis>,
     /// It decides the faults and their durations, but not the timing of threads and elections.
@@ -78,6 +81,10 @@ pub fn run(plan: &Plan, folder: &Path) -> Result<()> {
             "cannot build the last release: run without the nemesis `upgrade`"
         );
     }
+    let has_programs = !plan.workloads.iter().all(|workload| workload.is_grpc());
+    let python = has_programs
+        .then(|| Python::install(plan.kafka_client, folder))
+        .transpose()?;
     if plan.isolation == Isolation::Namespaces {
         namespaces::enter().context("cannot isolate the nodes: install iproute2, nftables and e2fsprogs, or use --unprivileged")?;
     }
@@ -86,10 +93,12 @@ pub fn run(plan: &Plan, folder: &Path) -> Result<()> {
         let mut terminate = signal(SignalKind::terminate())?;
         let ca = TestCa::create();
         let connector = Connector::new(Trust::read(&Pem::text("the CA", &ca.pem))?, None)?;
+        fs::write(folder.join("ca.pem"), &ca.pem)?;
         let testbed = plan.start_testbed(ca).await?;
         let context = Arc::new(Context::new(
             plan.seed,
             connector,
+            python,
             File::create(folder.join(HISTORY))?,
         ));
         let mut run = Run {
@@ -147,8 +156,12 @@ impl Plan {
             0 => String::new(),
             jobs => format!(" --jobs {jobs}"),
         };
+        let library = match self.kafka_client == KafkaClient::default() {
+            true => String::new(),
+            false => format!(" --kafka-client {}", name(&self.kafka_client)),
+        };
         format!(
-            "run --minutes {minutes}{jobs} --nodes {nodes} --workload {workloads} --nemesis {nemeses} --seed {seed}{flag}"
+            "run --minutes {minutes}{jobs} --nodes {nodes} --workload {workloads}{library} --nemesis {nemeses} --seed {seed}{flag}"
         )
     }
 
@@ -338,6 +351,7 @@ impl Run<'_> {
     /// Tells the clients about the members, and records exits. Returns whether a node has crashed.
     async fn observe(&mut self) -> Result<bool> {
         self.context.state().addresses = self.testbed.addresses();
+        self.context.state().ports = self.testbed.ports();
         let mut crashed = false;
         for Exit {
             node,

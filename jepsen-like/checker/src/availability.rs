@@ -43,7 +43,8 @@ pub fn gaps(history: &History) -> Vec<Range<Micros>> {
         .operations()
         .iter()
         .filter(|operation| match &operation.action {
-            Action::Publish { items, .. } => {
+            // A library that chooses its nodes itself reports its confirms late.
+            Action::Publish { items, .. } if operation.node != 0 => {
                 operation.is_ok() && items.iter().any(|item| !item.refused)
             }
             Action::Recover => !operation.is_ok(),

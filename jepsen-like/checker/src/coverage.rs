@@ -111,12 +111,21 @@ pub(crate) fn missing(index: &Index) -> Vec<String> {
 
 fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<&'static str> {
     let mut messages = queue.messages.values();
+    let mut actions = index.operations.iter().map(|operation| &operation.action);
     let (found, lack) = match evidence {
         Evidence::Acks => (
             messages.filter_map(Message::confirmed_ack).count() >= ACKS_MIN,
             "too few acks",
         ),
         Evidence::Expiry => (messages.any(was_abandoned), "no expired lease"),
+        Evidence::Redelivery => (
+            messages.any(|message| message.deliveries.len() > 1),
+            "no redelivery",
+        ),
+        Evidence::Fencing => (
+            actions.any(|action| matches!(action, Action::Commit { fenced: true, .. })),
+            "no commit of a fenced member",
+        ),
         Evidence::Retry => (messages.any(was_retried), "no retry after a lost answer"),
         Evidence::Redrive => (messages.any(was_redriven), "no redriven dead letter"),
         Evidence::Refusal => {
@@ -127,7 +136,6 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
             )
         }
         Evidence::Trimming => {
-            let mut actions = index.operations.iter().map(|operation| &operation.action);
             let found = actions.any(
                 |action| matches!(action, Action::Read { queue, first: 1.., .. } if queue == name),
             );
@@ -208,8 +216,7 @@ fn was_retried(message: &Message) -> bool {
 }
 
 fn was_redriven(message: &Message) -> bool {
-    message
-        .sightings
-        .iter()
-        .any(|(_, seen)| Some(seen.offset) != message.offset())
+    let offset = message.offset();
+    let mut sightings = message.sightings.iter();
+    sightings.any(|(_, seen)| seen.offset != offset)
 }

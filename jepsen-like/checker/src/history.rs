@@ -90,6 +90,16 @@ pub enum Action {
         end: u64,
         messages: Vec<Delivery>,
     },
+    /// A member commits its group's position in a partition. It is `fenced` if the group was seen without it before.
+    Commit {
+        queue: String,
+        offset: u64,
+        fenced: bool,
+    },
+    /// Reads the position of a partition's group, or begins to read there.
+    Position { queue: String, offset: u64 },
+    /// Reads the end of a partition.
+    End { queue: String, offset: u64 },
     /// Reads a queue's counters.
     Count {
         queue: String,
@@ -135,6 +145,8 @@ pub enum Action {
     Recover,
     /// The node exited by itself. That is `expected` of a node that was removed, or whose files were damaged.
     Exit { expected: bool, last_line: String },
+    /// A client's library raised an error that no fault excuses.
+    Unexpected,
 }
 
 /// The promises of a queue beyond those of all queues.
@@ -151,6 +163,14 @@ pub struct Rules {
     pub max_deliveries: Option<u32>,
     /// Schedules publish to it, and no client does.
     pub scheduled: bool,
+    /// It is a partition: its group commits positions instead of acks, and its drain reads all of it back.
+    pub partition: bool,
+    /// Its producer repeats publishes in a way that the broker cannot recognise.
+    pub duplicates: bool,
+    /// One receive may get several messages of a key, in their order.
+    pub key_batches: bool,
+    /// A result of its messages may be stored without the ack. An ack still never counts without its results.
+    pub repeats_work: bool,
     /// The run is void unless all of this happens in the queue.
     pub expects: Vec<Evidence>,
 }
@@ -163,6 +183,10 @@ pub enum Evidence {
     Acks,
     /// A message was delivered again after its consumer left it unsettled.
     Expiry,
+    /// A message was delivered more than once.
+    Redelivery,
+    /// A member tried to commit after its group had gone on without it.
+    Fencing,
     /// A publish was confirmed after an attempt with an unknown outcome.
     Retry,
     /// A dead letter was delivered again.
@@ -193,6 +217,9 @@ pub struct Item {
     /// Its ordering key.
     #[serde(default, skip_serializing_if = "is_default")]
     pub key: Option<u64>,
+    /// Its connection or producer, if that keeps its messages in the order of their values, even without waiting for confirms.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub sender: Option<u64>,
     /// Its deduplication id. It is reused only within the queue's window.
     #[serde(default, skip_serializing_if = "is_default")]
     pub job: Option<u64>,
@@ -209,16 +236,20 @@ pub struct Item {
 
 /// A message that a client got.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Delivery {
     /// Its body.
     pub value: Value,
-    /// Its id.
+    /// Its id, or 0 if the protocol shows none.
     pub id: u64,
-    /// Its place in the queue.
-    pub offset: u64,
+    /// Its place in the queue, if the protocol shows that.
+    pub offset: Option<u64>,
+    /// The protocol says that nobody had it before.
+    #[serde(skip_serializing_if = "is_default")]
+    pub first: bool,
     /// Its delivery count. Of two deliveries at one offset, the one with the higher count is the later one.
     pub count: u32,
-    /// A hash of its receipt.
+    /// A hash of its receipt, or a number that no other delivery has.
     pub lease: u64,
     /// The lease cannot expire before this time. 0 if the client cannot know such a time.
     pub until: Micros,
@@ -231,7 +262,8 @@ pub struct Settlement {
     pub queue: String,
     /// The message's body.
     pub value: Value,
-    /// As in its [`Delivery`]. All settlements of one lease have the same kind.
+    /// As in its [`Delivery`]. All settlements of one lease have the same kind. An ack that names a message whoever holds it, as in
+    /// Redis, has a number of its own.
     pub lease: u64,
     /// What the consumer said.
     pub kind: SettleKind,

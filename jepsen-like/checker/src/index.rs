@@ -295,9 +295,14 @@ impl<'a> Message<'a> {
             .min_by_key(|(ack, _)| ack.end)
     }
 
-    /// Its offset, if anybody saw it.
+    /// The offset of its first copy, if anybody saw that.
     pub(crate) fn offset(&self) -> Option<u64> {
-        self.sightings.first().map(|(_, seen)| seen.offset)
+        let offsets = self.sightings.iter().filter_map(|(_, seen)| seen.offset);
+        offsets.min()
+    }
+
+    pub(crate) fn sender(&self) -> Option<u64> {
+        self.publishes.first()?.1.sender
     }
 
     pub(crate) fn operations(&self) -> impl Iterator<Item = &'a Operation> {

@@ -19,6 +19,9 @@
 //!
 //! For tests only, and no part of what is installed.
 
+#[path = "../../../crates/cli/src/ports.rs"]
+mod ports;
+
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
@@ -29,9 +32,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use std::{env, fs, io, thread};
 
 use anyhow::{Context as _, bail};
-use ticketrail_grpc::Grpc;
 use ticketrail_server::{
-    Listeners, Machine, RawConfig, ServerConfig, end_at_a_panic, run_with, runtime, standard_error,
+    Machine, RawConfig, ServerConfig, end_at_a_panic, run_with, runtime, standard_error,
 };
 use ticketrail_storage::disk::PowerCutDisk;
 use ticketrail_storage::{Disk, DiskFile, disk::DiskLock};
@@ -87,10 +89,7 @@ async fn serve(config: ServerConfig) -> anyhow::Result<()> {
     let faults = env::var_os("TICKETRAIL_FAULTS").context("TICKETRAIL_FAULTS names a folder")?;
     let faults = Faults::from(faults);
     tokio::spawn(faults.clone().plant_panics());
-    let grpc = Grpc {
-        reflection: config.reflection,
-    };
-    let listeners = Listeners::bind(&config, grpc).await?;
+    let listeners = ports::bind(&config).await?;
     let mut terminate = signal(SignalKind::terminate())?;
     let stop = async move {
         // The end of the stream of signals is an end, too.

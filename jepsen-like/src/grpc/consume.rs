@@ -296,7 +296,7 @@ pub(crate) fn delivery(message: Option<&v1::Message>, id: u64, offset: u64) -> D
     Delivery {
         value,
         id,
-        offset,
+        offset: Some(offset),
         ..Delivery::default()
     }
 }

@@ -27,7 +27,7 @@ use tonic::{ConnectError, Status};
 use crate::context::{Context, Phase};
 
 /// The reasons for which `docs/errors.md` promises that nothing was done. Any other error leaves the outcome unknown.
-const NO_EFFECT: [&str; 9] = [
+const NO_EFFECT: [&str; 10] = [
     NOT_SENT,
     "NO_LEADER",
     "NOT_ALLOWED",
@@ -35,6 +35,7 @@ const NO_EFFECT: [&str; 9] = [
     "NOT_PROPOSED",
     "OVERLOADED",
     "POSITION_OUT_OF_RANGE",
+    "QUEUE_FULL",
     "SHUTTING_DOWN",
     "TRANSACTION_REFUSED",
 ];

@@ -23,6 +23,8 @@ pub(crate) struct Source {
     pub(crate) group: String,
     /// How often the group was moved. The history treats it as a new group after each seek.
     pub(crate) seeks: u32,
+    /// For a list: the one in which workers keep what they work on. The history treats both as one queue.
+    pub(crate) working: Option<&'static str>,
 }
 
 /// The settings that all queues and groups start from.
@@ -88,7 +90,8 @@ impl Client {
             .result
             .clone()
             .map(|answer| answer.stats.unwrap_or_default());
-        if source.group.is_empty() {
+        // A move to the working list counts as an ack.
+        if source.group.is_empty() && source.working.is_none() {
             let QueueStats {
                 published,
                 acknowledged,

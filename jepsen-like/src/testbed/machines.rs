@@ -1,14 +1,15 @@
 //! Nodes as processes of this machine, each with its own disk and clock.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 use std::{env, fs, mem};
 
-use anyhow::{Error, Result};
-use ticketrail_tests::cluster::tls::TestCa;
-use ticketrail_tests::cluster::{Cluster, FileSystem, NodeId, Program, SEGMENT_BYTES, secs};
+use anyhow::{Context as _, Error, Result};
+use ticketrail_tests::cluster::tls::{NODE_NAMES, TestCa, days};
+use ticketrail_tests::cluster::{Cluster, FileSystem, NodeId, Program, SEGMENT_BYTES, ports, secs};
 
-use super::{Exit, namespaces};
+use super::{Exit, Ports, namespaces};
 
 const DISK_BYTES: u64 = 1 << 30;
 /// Small limits, so that a run of minutes has snapshots, compaction and reused segments.
@@ -28,6 +29,9 @@ pub(crate) struct Machines {
     /// Members that a repair removes. They may exit, and are not started again.
     pub(super) retiring: BTreeSet<NodeId>,
     pub(super) retired_logs: Vec<(NodeId, String)>,
+    pub(super) ports: BTreeMap<NodeId, Ports>,
+    pub(super) has_quota: bool,
+    pub(super) has_ballast: bool,
     ca: TestCa,
     faketime: Option<PathBuf>,
     full_disks: BTreeSet<NodeId>,
@@ -61,13 +65,16 @@ impl Machines {
                 .small_disks(DISK_BYTES, FileSystem::Ext4),
             false => builder.links(),
         };
-        let machines = Self {
+        let mut machines = Self {
             cluster: builder.prepared().await,
             in_namespaces,
             size: nodes as usize,
             last_id: nodes,
             retiring: BTreeSet::new(),
             retired_logs: Vec::new(),
+            ports: BTreeMap::new(),
+            has_quota: false,
+            has_ballast: false,
             ca,
             faketime,
             full_disks: BTreeSet::new(),
@@ -82,13 +89,32 @@ impl Machines {
     }
 
     /// Sets up a new node's machine, and starts the node.
-    pub(super) fn install(&self, id: NodeId) -> Result<()> {
+    pub(super) fn install(&mut self, id: NodeId) -> Result<()> {
         if self.in_namespaces {
             namespaces::create(id)?;
         }
+        let (host, _) = self
+            .cluster
+            .address(id)
+            .split_once(':')
+            .context("an address has a port")?;
+        let (host, numbers) = (host.to_owned(), Ports::PROTOCOLS.map(|_| ports::free()));
+        let mut config = CONFIG.to_owned();
+        for (protocol, port) in Ports::PROTOCOLS.iter().zip(numbers) {
+            writeln!(config, "{protocol}.listen = '{host}:{port}'")?;
+        }
         let file = self.cluster.settings_file(id);
-        fs::write(&file, CONFIG.to_owned() + &fs::read_to_string(&file)?)?;
+        fs::write(&file, config + &fs::read_to_string(&file)?)?;
+        // Other brokers' clients look for the node's address in its certificate.
+        let issued = self.ca.ca.issue(
+            "a node",
+            &[&NODE_NAMES[..], &[&host]].concat(),
+            days(-1..365),
+        )?;
+        self.ports.insert(id, Ports { host, numbers });
         let mut tls = self.ca.settings();
+        tls.insert("certificate".to_owned(), issued.certificate.into());
+        tls.insert("key".to_owned(), issued.key.into());
         tls.insert("require".to_owned(), true.into());
         self.cluster.set_tls_settings(id, Some(tls));
         self.set_clock(id, 0)?;

@@ -28,11 +28,12 @@ impl Machines {
         self.add_node().map(drop)
     }
 
-    /// Takes one step towards a cluster of the original size in which all members are intact and vote.
+    /// Takes one step towards a cluster of the original size in which all members are intact and vote, and no quota is full.
     ///
     /// # Errors
     /// Says what is left to do.
     pub(crate) async fn repair(&mut self) -> Result<()> {
+        self.lift_quota().await?;
         let staying = self.staying();
         let view = self
             .cluster
@@ -62,6 +63,7 @@ impl Machines {
             self.retired_logs.push((id, self.cluster.log_text(id)));
             let data = self.cluster.data_dir(id);
             self.cluster.forget(id);
+            self.ports.remove(&id);
             std::fs::remove_dir_all(data.parent().context("a node has a folder")?)?;
             if self.in_namespaces {
                 namespaces::delete(id)?;
@@ -81,7 +83,7 @@ impl Machines {
             .map_err(|status| anyhow!("{}", Refused::from(&status)))
     }
 
-    fn staying(&self) -> Vec<NodeId> {
+    pub(super) fn staying(&self) -> Vec<NodeId> {
         self.cluster
             .ids()
             .into_iter()

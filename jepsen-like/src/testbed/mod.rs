@@ -6,6 +6,7 @@ mod machines;
 mod membership;
 pub mod namespaces;
 mod network;
+mod quota;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -32,6 +33,18 @@ pub(crate) enum Testbed {
     Containers(Box<Containers>),
 }
 
+/// Where a node serves the protocols of other brokers.
+#[derive(Clone)]
+pub(crate) struct Ports {
+    pub(crate) host: String,
+    /// In the order of [`Ports::PROTOCOLS`].
+    pub(crate) numbers: [u16; 4],
+}
+
+impl Ports {
+    const PROTOCOLS: [&str; 4] = ["amqp", "redis", "sqs", "kafka"];
+}
+
 /// A node that exited by itself.
 pub(crate) struct Exit {
     pub(crate) node: NodeId,
@@ -52,6 +65,14 @@ impl Testbed {
     /// The client address of each member.
     pub(crate) fn addresses(&self) -> BTreeMap<NodeId, String> {
         either!(self, nodes => nodes.addresses())
+    }
+
+    /// The containers serve only gRPC.
+    pub(crate) fn ports(&self) -> BTreeMap<NodeId, Ports> {
+        match self {
+            Self::Machines(machines) => machines.ports.clone(),
+            Self::Containers(_) => BTreeMap::new(),
+        }
     }
 
     pub(crate) async fn kill(&mut self, ids: &[NodeId]) -> Result<()> {

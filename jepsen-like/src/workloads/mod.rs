@@ -1,4 +1,4 @@
-//! The clients of a run. Each workload has a file, queues of its own, and a line in [`Workload`].
+//! The clients of a run. Each workload has queues of its own, and a line in [`Workload`].
 
 mod dead_letters;
 mod jobs;
@@ -6,6 +6,7 @@ mod keys;
 mod monitor;
 mod permissions;
 mod producers;
+mod protocols;
 mod queue;
 mod schedules;
 mod streams;
@@ -18,7 +19,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use ticketrail_checker::history::{Action, Evidence, Rules};
-use ticketrail_proto::v1::QueueSettings;
+use ticketrail_proto::v1::{QueueSettings, QueueStats};
 use ticketrail_tests::cluster::secs;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::{Instant, timeout_at};
@@ -30,7 +31,7 @@ use crate::grpc::{Client, Source};
 const DRAIN_TIMEOUT: Duration = secs(90);
 
 /// A kind of traffic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub enum Workload {
     /// A work queue with failing, slow and vanishing consumers
     Queue,
@@ -54,6 +55,26 @@ pub enum Workload {
     Jobs,
     /// A hundred schedules of one second
     Schedules,
+    /// Publishers with confirms, and workers that requeue and die, over AMQP
+    Amqp,
+    /// A stream with a group, and a list with a working list, over Redis's protocol
+    Redis,
+    /// A standard queue and a FIFO queue over SQS's protocol
+    Sqs,
+    /// A Kafka topic with a group whose members leave, die and freeze
+    Kafka,
+    /// Messages that one protocol publishes and another consumes
+    Crossing,
+    /// Workers that hand jobs from queue to queue, as the users of each of those protocols do
+    HandOver,
+}
+
+impl Workload {
+    /// Whether all its clients speak gRPC.
+    #[must_use]
+    pub fn is_grpc(self) -> bool {
+        self < Self::Amqp
+    }
 }
 
 /// The running clients.
@@ -90,6 +111,12 @@ impl Load {
                 Workload::Permissions => permissions::start(&mut load).await,
                 Workload::Jobs => jobs::start(&mut load),
                 Workload::Schedules => schedules::start(&mut load),
+                Workload::Amqp => protocols::amqp(&mut load).await,
+                Workload::Redis => protocols::redis(&mut load).await,
+                Workload::Sqs => protocols::sqs(&mut load).await,
+                Workload::Kafka => protocols::kafka(&mut load),
+                Workload::Crossing => protocols::crossing(&mut load).await,
+                Workload::HandOver => protocols::hand_over(&mut load).await,
             }
         }
         monitor::start(&mut load).await;
@@ -171,8 +198,29 @@ impl Load {
     }
 }
 
+/// How many messages retention has taken, or else what is left.
 async fn trimmed_if_empty(client: &mut Client, source: &Source) -> Result<u64, String> {
-    let stats = client.count(source).await?;
+    let Some(working) = source.working else {
+        return trimmed_if_done(&client.count(source).await?);
+    };
+    // In this order, since that is how a job moves.
+    for queue in [source.queue, working] {
+        match client
+            .count(&Source {
+                queue,
+                ..source.clone()
+            })
+            .await
+        {
+            // An empty list is deleted after a minute.
+            Err(reason) if reason == "QUEUE_NOT_FOUND" => {}
+            stats => drop(trimmed_if_done(&stats?)?),
+        }
+    }
+    Ok(0)
+}
+
+fn trimmed_if_done(stats: &QueueStats) -> Result<u64, String> {
     let dead = stats.dead_lettered_out.saturating_sub(stats.redriven_in);
     match [
         stats.ready,

@@ -53,7 +53,7 @@ fn group(name: &str) -> Source {
     Source {
         queue: STREAM,
         group: name.to_owned(),
-        seeks: 0,
+        ..Source::default()
     }
 }
 

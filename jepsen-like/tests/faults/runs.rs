@@ -1,8 +1,12 @@
 //! Whole runs of the tester. A failed one leaves its history and report in `target/jepsen-like`.
 
 use std::process::Command;
+use std::sync::Mutex;
 
 fn passes(arguments: &str) {
+    // Two cores serve one run at a time. A run that has failed holds up no other.
+    static TURN: Mutex<()> = Mutex::new(());
+    let _turn = TURN.lock();
     let output = Command::new(env!("CARGO_BIN_EXE_ticketrail-jepsen-like"))
         .args(["run", "--seed", &ticketrail_tests::seed().to_string()])
         .args(arguments.split(' '))
@@ -16,7 +20,15 @@ fn passes(arguments: &str) {
 #[test]
 fn a_short_run_breaks_no_promise() {
     // Long enough for several rounds: after a single outage, a busy machine may not have reached the stream's retention.
-    passes("--minutes 0.6 --nemesis power-cut,isolate-leader --unprivileged");
+    passes("--minutes 0.6 --workload grpc --nemesis power-cut,isolate-leader --unprivileged");
+}
+
+#[test]
+#[ignore = "needs Python"]
+fn a_short_run_of_the_other_protocols_breaks_no_promise() {
+    passes(
+        "--minutes 0.5 --workload amqp,redis,sqs,kafka,crossing,hand-over --nemesis power-cut,isolate-leader,full-quota --unprivileged",
+    );
 }
 
 #[test]
@@ -35,6 +47,16 @@ fn five_nodes_survive_every_nemesis() {
 #[ignore = "takes minutes"]
 fn a_hundred_schedules_and_ten_thousand_jobs_survive_every_nemesis() {
     passes("--minutes 0 --jobs 10000 --workload jobs,schedules");
+}
+
+#[test]
+#[ignore = "needs a JDK"]
+fn each_library_for_kafka_survives_kills_pauses_and_partitions() {
+    for library in ["not-idempotent", "kafka-python", "aiokafka", "java"] {
+        passes(&format!(
+            "--minutes 0.5 --workload kafka --kafka-client {library} --nemesis kill,pause,isolate-leader,one-way"
+        ));
+    }
 }
 
 #[test]

@@ -167,10 +167,10 @@ impl Pipeline {
     /// are or the stream breaks. `confirmed` is told how many are.
     ///
     /// # Errors
-    /// How the stream broke.
+    /// How the stream broke, or that a queue or quota is full.
     ///
     /// # Panics
-    /// When an item is refused.
+    /// When an item is refused for another reason.
     pub async fn run(
         &mut self,
         clients: &Clients,
@@ -201,7 +201,7 @@ impl Pipeline {
                     Some(Answer::Opened(opened)) => credit = opened.credit_messages as usize,
                     Some(Answer::Flow(flow)) => credit = flow.credit_messages as usize,
                     Some(Answer::Confirm(confirm)) => {
-                        self.take(confirm);
+                        self.take(confirm)?;
                         confirmed.send_replace(self.ids.len());
                     }
                     Some(Answer::GoAway(_)) => {
@@ -220,7 +220,7 @@ impl Pipeline {
         Ok(())
     }
 
-    fn take(&mut self, confirm: PublishConfirm) {
+    fn take(&mut self, confirm: PublishConfirm) -> Result<(), Status> {
         for range in confirm.ranges {
             for k in 0..u64::from(range.count) {
                 self.ids
@@ -237,6 +237,9 @@ impl Pipeline {
                     self.duplicates += 1;
                     self.ids.insert(exception.sequence, result.message_id);
                 }
+                Kind::Refusal(refusal) if refusal.reason == "QUEUE_FULL" => {
+                    return Err(Status::resource_exhausted(refusal.message));
+                }
                 Kind::Refusal(refusal) => refused(exception.sequence, &refusal),
             }
         }
@@ -246,6 +249,7 @@ impl Pipeline {
             expected,
             "a confirm tells of every message"
         );
+        Ok(())
     }
 }
 

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::Findings;
-use crate::history::{Action, Item, Operation};
-use crate::index::Index;
+use crate::history::{Action, Item, Micros, Operation};
+use crate::index::{Index, Queue};
 
 pub(super) fn all_or_nothing(index: &Index, findings: &mut Findings) {
     let message_of = |item: &Item| &index.queues[&*item.queue].messages[&item.value];
-    let is_seen = |item: &Item| message_of(item).offset().is_some();
+    let is_seen = |item: &Item| !message_of(item).sightings.is_empty();
     let is_absent = |item: &Item, due| {
         let may_be_refused = item.job.is_some() || item.needs.is_some();
-        !may_be_refused && !is_seen(item) && index.queues[&*item.queue].was_drained_after(due)
+        !may_be_refused && !is_seen(item) && has_shown_all(index, &item.queue, due)
     };
     let mut reported = BTreeSet::new();
     for operation in index.operations {
@@ -45,9 +45,11 @@ pub(super) fn all_or_nothing(index: &Index, findings: &mut Findings) {
         let only_transactions = input
             .possible_acks()
             .all(|(ack, _)| !items_of(ack).is_empty());
-        let what = if leases.len() > 1 {
+        let is_once = !index.queues[name].rules.repeats_work;
+        let what = if is_once && leases.len() > 1 {
             "was processed twice"
-        } else if input.confirmed_ack().is_none()
+        } else if is_once
+            && input.confirmed_ack().is_none()
             && leases
                 .iter()
                 .any(|lease| input.delivered_after(*lease).next().is_some())
@@ -68,6 +70,20 @@ pub(super) fn all_or_nothing(index: &Index, findings: &mut Findings) {
             .chain(results().flat_map(|item| message_of(item).operations()));
         findings.add(format!("message {value} of `{name}` {what}"), proof);
     }
+}
+
+/// Whether clients have seen all that a queue stored before this time. For a stream, one group that missed nothing shows that.
+fn has_shown_all(index: &Index, name: &str, time: Micros) -> bool {
+    let is_whole_group = |group: &Queue| {
+        group.rules.stream.as_deref() == Some(name)
+            && group.rules.from.is_none()
+            && group
+                .drained
+                .as_ref()
+                .is_some_and(|drained| drained.trimmed == 0)
+            && group.was_drained_after(time)
+    };
+    index.queues[name].was_drained_after(time) || index.queues.values().any(is_whole_group)
 }
 
 fn items_of(operation: &Operation) -> &[Item] {

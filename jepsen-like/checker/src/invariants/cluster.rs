@@ -1,4 +1,4 @@
-//! The nodes agree, stay up and recover.
+//! The nodes agree, stay up, answer as their clients expect, and recover.
 
 use std::collections::HashMap;
 
@@ -52,6 +52,14 @@ pub(super) fn stays_up(index: &Index, findings: &mut Findings) {
         } = &exit.action
         {
             findings.add(format!("node {} exited: {last_line}", exit.node), [exit]);
+        }
+    }
+}
+
+pub(super) fn raises_no_error(index: &Index, findings: &mut Findings) {
+    for call in index.operations {
+        if matches!(call.action, Action::Unexpected) {
+            findings.add(format!("a client got an error: {}", call.error), [call]);
         }
     }
 }

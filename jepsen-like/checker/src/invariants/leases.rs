@@ -55,6 +55,23 @@ pub(super) fn ack_is_final(index: &Index, findings: &mut Findings) {
     }
 }
 
+pub(super) fn repeats_are_marked(index: &Index, findings: &mut Findings) {
+    for (name, value, message) in index.messages() {
+        let earliest = message
+            .deliveries
+            .iter()
+            .map(|(receive, _)| receive.end)
+            .min();
+        let mut firsts = message.deliveries.iter().filter(|(_, one)| one.first);
+        if let Some((first, _)) = firsts.next()
+            && (firsts.next().is_some() || earliest < Some(first.start))
+        {
+            let text = format!("`{name}` delivered message {value} again as if it were new");
+            findings.add(text, message.operations());
+        }
+    }
+}
+
 pub(super) fn dead_letters(index: &Index, findings: &mut Findings) {
     for (name, queue) in &index.queues {
         let Some(max) = queue.rules.max_deliveries else {

@@ -23,10 +23,12 @@ pub(super) fn lost(index: &Index, findings: &mut Findings) {
             .and_then(|stream| index.queues.get(stream));
         let is_lost = |(value, message): &(&Value, &Message)| {
             let here = stream.map_or(Some(*message), |_| queue.messages.get(value));
+            let mut reads = message.sightings.iter().map(|(read, _)| read.start);
             **value != CORRUPT
                 && message
                     .stored_by()
                     .is_some_and(|time| queue.was_drained_after(time))
+                && !(queue.rules.partition && reads.any(|start| start >= drained.operation.start))
                 && !here.is_some_and(|here| here.may_be_acknowledged_by(drained.operation.end))
                 && !message.may_be_cancelled_by(drained.operation.end)
         };
@@ -39,8 +41,12 @@ pub(super) fn lost(index: &Index, findings: &mut Findings) {
         // Retention takes the oldest messages, and must count each. Only streams have it.
         let trimmed = stream.map_or(0, |_| drained.trimmed as usize);
         for (value, message) in lost.into_iter().skip(trimmed) {
-            let text =
-                format!("message {value} was stored and never acknowledged, but `{name}` is empty");
+            let text = match queue.rules.partition {
+                true => format!("message {value} was stored, but `{name}` no longer has it"),
+                false => format!(
+                    "message {value} was stored and never acknowledged, but `{name}` is empty"
+                ),
+            };
             findings.add(text, message.operations().chain([drained.operation]));
         }
     }
@@ -72,8 +78,9 @@ pub(super) fn duplicated(index: &Index, findings: &mut Findings) {
                 .map(|(_, item)| item.id)
                 .chain(seen().map(|seen| seen.id));
             let ids = distinct(ids.filter(|id| *id != 0));
-            let offsets = distinct(seen().map(|seen| seen.offset));
-            if ids.len() > 1 || (offsets.len() > 1 && !queue.redriven) {
+            let offsets = distinct(seen().filter_map(|seen| seen.offset));
+            if !queue.rules.duplicates && (ids.len() > 1 || (offsets.len() > 1 && !queue.redriven))
+            {
                 let text = format!(
                     "message {value} is in `{name}` with the ids {ids:?} and the offsets {offsets:?}"
                 );

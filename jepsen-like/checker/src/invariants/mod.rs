@@ -7,11 +7,12 @@ mod jobs;
 mod leases;
 mod messages;
 mod order;
+mod partitions;
 mod schedules;
 mod streams;
 mod topology;
 
-use crate::history::{Item, Micros, Operation, Rules};
+use crate::history::{Action, Item, Micros, Operation, Rules};
 use crate::index::Index;
 
 /// A promise, and the search for its violations.
@@ -46,10 +47,13 @@ pub const INVARIANTS: &[Invariant] = &[
     invariant("key-order", order::keys, "A message waits until the one before it with its ordering key is acknowledged."),
     invariant("two-holders", leases::one_holder, "A message is not delivered while another consumer's lease lasts."),
     invariant("after-ack", leases::ack_is_final, "A confirmed ack is final, and an outdated receipt acknowledges nothing."),
+    invariant("unmarked", leases::repeats_are_marked, "Only a message's first delivery says that it is new."),
     invariant("dead-letter", leases::dead_letters, "A message leaves its queue when it is rejected, or after its last delivery."),
     invariant("torn", atomicity::all_or_nothing, "A batch or transaction takes effect as a whole, or not at all."),
     invariant("stale-count", counts::linearizable, "A queue's counters include all that was confirmed, nothing else, and never go back."),
     invariant("stream", streams::positions, "A stream has no gaps, retention is never early, and a seek is exact."),
+    invariant("position", partitions::positions, "A group's position is its last commit, and a fenced member commits nothing."),
+    invariant("stale-end", partitions::ends, "The end of a partition includes all that was confirmed."),
     invariant("stale-topology", topology::takes_effect, "A confirmed change of a binding or a permission applies on every node."),
     invariant("status", jobs::statuses, "A message is done after its ack, cancelled only after a cancel, and stays so on every node."),
     invariant("result", jobs::results, "A result is that of the ack that counted, and never changes."),
@@ -58,6 +62,7 @@ pub const INVARIANTS: &[Invariant] = &[
     invariant("schedule-count", schedules::tallies, "Each occurrence before a schedule's next time has arrived, or is counted as skipped for a reason."),
     invariant("split-brain", cluster::agrees, "A term has one leader, and all nodes compute the same outcomes."),
     invariant("crash", cluster::stays_up, "A member with an intact disk does not exit."),
+    invariant("client-error", cluster::raises_no_error, "A client gets only the errors after which its program would try again."),
     invariant("no-recovery", cluster::recovers, "After the faults end, every member serves and every queue can be drained."),
 ];
 
@@ -114,7 +119,24 @@ pub(crate) fn untested(index: &Index) -> Vec<&'static str> {
             "dead-letter",
             in_queue(|rules| rules.max_deliveries.is_some()),
         ),
-        ("stream", in_queue(|rules| rules.retains.is_some())),
+        (
+            "stream",
+            in_queue(|rules| rules.retains.is_some() || rules.partition),
+        ),
+        ("position", in_queue(|rules| rules.partition)),
+        (
+            "stale-end",
+            index
+                .operations
+                .iter()
+                .any(|read| matches!(read.action, Action::End { .. })),
+        ),
+        (
+            "unmarked",
+            index
+                .messages()
+                .any(|(_, _, message)| message.deliveries.iter().any(|(_, one)| one.first)),
+        ),
     ];
     let unused = features.into_iter().filter(|(_, is_used)| !is_used);
     unused.map(|(name, _)| name).collect()

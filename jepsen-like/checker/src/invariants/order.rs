@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::{Findings, Ranked, inversions};
-use crate::history::{Action, Delivery, Value};
+use crate::history::{Action, Delivery, Operation, Value};
 use crate::index::Index;
 
 pub(super) fn offsets(index: &Index, findings: &mut Findings) {
@@ -35,6 +35,18 @@ pub(super) fn offsets(index: &Index, findings: &mut Findings) {
         for (first, second) in inversions(publishes.collect()) {
             report(name, first, second);
         }
+        let mut previous = HashMap::new();
+        for (value, message) in &queue.messages {
+            if let (Some(sender), Some(offset)) = (message.sender(), message.offset())
+                && let Some((first, first_offset)) = previous.insert(sender, (*value, offset))
+                && first_offset > offset
+            {
+                report(name, first, *value);
+            }
+        }
+    }
+    for (name, first, second) in overtaken(index) {
+        report(name, first, second);
     }
     for operation in index.operations {
         if let Action::Receive { queue, deliveries } = &operation.action
@@ -75,6 +87,36 @@ pub(super) fn offsets(index: &Index, findings: &mut Findings) {
     }
 }
 
+/// Without offsets the order still shows: each consumer gets the new messages of a sender in the order of their values.
+fn overtaken<'a>(index: &Index<'a>) -> Vec<(&'a str, Value, Value)> {
+    let mut arrivals = Vec::new();
+    for receive in index.operations {
+        if let Action::Receive { queue, deliveries } = &receive.action {
+            let new = deliveries.iter().filter(|one| one.first);
+            arrivals.extend(new.filter_map(|one| {
+                let sender = index
+                    .queues
+                    .get(&**queue)?
+                    .messages
+                    .get(&one.value)?
+                    .sender()?;
+                Some((
+                    (queue.as_str(), receive.client, sender),
+                    receive.end,
+                    one.value,
+                ))
+            }));
+        }
+    }
+    arrivals.sort_by_key(|&(path, end, _)| (path, end));
+    let pairs = arrivals.iter().zip(arrivals.iter().skip(1));
+    let wrong =
+        pairs.filter(|((path, _, ahead), (same, _, behind))| path == same && ahead > behind);
+    wrong
+        .map(|(&((queue, ..), _, ahead), &(_, _, behind))| (queue, behind, ahead))
+        .collect()
+}
+
 pub(super) fn keys(index: &Index, findings: &mut Findings) {
     for (name, queue) in &index.queues {
         // A key goes on when its message becomes a dead letter, which clients do not always see.
@@ -83,7 +125,7 @@ pub(super) fn keys(index: &Index, findings: &mut Findings) {
         }
         let keyed = queue.messages.iter().filter_map(|(value, message)| {
             let (_, item) = message.publishes.first()?;
-            Some((message.offset()?, (item.key?, value, message)))
+            Some((message.offset()?, (item.key?, *value, message)))
         });
         let mut previous = HashMap::new();
         for (key, value, message) in keyed.collect::<BTreeMap<_, _>>().into_values() {
@@ -91,6 +133,9 @@ pub(super) fn keys(index: &Index, findings: &mut Findings) {
                 && let Some(delivered) = message
                     .deliveries
                     .iter()
+                    .filter(|(receive, _)| {
+                        !(queue.rules.key_batches && is_ahead(receive, first, value))
+                    })
                     .map(|(receive, _)| receive.end)
                     .min()
                 && !before.may_be_acknowledged_by(delivered)
@@ -102,4 +147,13 @@ pub(super) fn keys(index: &Index, findings: &mut Findings) {
             }
         }
     }
+}
+
+/// Whether one answer has both messages, in this order.
+fn is_ahead(receive: &Operation, first: Value, second: Value) -> bool {
+    let Action::Receive { deliveries, .. } = &receive.action else {
+        return false;
+    };
+    let mut ahead = deliveries.iter().take_while(|one| one.value != second);
+    ahead.any(|one| one.value == first)
 }

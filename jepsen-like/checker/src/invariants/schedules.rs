@@ -1,7 +1,7 @@
 //! Each occurrence of a schedule is published once and not early, or is counted as skipped.
 
 use super::{Findings, Ranked, inversions};
-use crate::history::{Occurrence, Operation, Recurrence, Tally};
+use crate::history::{Action, Micros, Occurrence, Operation, Recurrence, Tally};
 use crate::index::{Index, Schedule};
 
 pub(super) fn occurrences(index: &Index, findings: &mut Findings) {
@@ -32,6 +32,13 @@ pub(super) fn occurrences(index: &Index, findings: &mut Findings) {
 }
 
 pub(super) fn tallies(index: &Index, findings: &mut Findings) {
+    let is_quota = |step: &&Operation| matches!(&step.action, Action::Fault { nemesis, .. } if nemesis == "full-quota");
+    let first_quota = index
+        .operations
+        .iter()
+        .filter(is_quota)
+        .map(|fault| fault.start)
+        .min();
     for (name, schedule) in &index.schedules {
         let Some(recurrence) = schedule.recurrence else {
             continue;
@@ -41,7 +48,7 @@ pub(super) fn tallies(index: &Index, findings: &mut Findings) {
             Some((
                 read,
                 tally,
-                objection(index, schedule, recurrence, read, tally)?,
+                objection(index, schedule, recurrence, first_quota, read, tally)?,
             ))
         });
         if let Some((read, tally, why)) = wrong {
@@ -73,11 +80,12 @@ pub(super) fn tallies(index: &Index, findings: &mut Findings) {
     }
 }
 
-/// Why a tally cannot be true.
+/// Why a tally cannot be true. Once a quota has been full, any schedule may have skipped.
 fn objection(
     index: &Index,
     schedule: &Schedule,
     recurrence: &Recurrence,
+    first_quota: Option<Micros>,
     read: &Operation,
     tally: &Tally,
 ) -> Option<String> {
@@ -89,7 +97,10 @@ fn objection(
         Some(format!("its next time is {other} instead of {next}"))
     } else if arrived > tally.published || (has_all && arrived < tally.published) {
         Some(format!("{arrived} of these occurrences arrived"))
-    } else if tally.skipped > 0 && !recurrence.may_skip {
+    } else if tally.skipped > 0
+        && !recurrence.may_skip
+        && first_quota.is_none_or(|full| read.end < full)
+    {
         Some("it had no reason to skip".to_owned())
     } else {
         None

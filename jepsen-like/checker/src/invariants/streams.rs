@@ -23,7 +23,7 @@ pub(super) fn positions(index: &Index, findings: &mut Findings) {
         if messages
             .iter()
             .zip(*from..=u64::MAX)
-            .any(|(message, offset)| message.offset != offset)
+            .any(|(message, offset)| message.offset != Some(offset))
         {
             findings.add(
                 format!("a read of `{queue}` from offset {from} has a gap"),
@@ -51,17 +51,14 @@ pub(super) fn positions(index: &Index, findings: &mut Findings) {
 fn seek(name: &str, group: &Queue, from: u64, findings: &mut Findings) {
     let mut acknowledged = Vec::new();
     for message in group.messages.values() {
-        let Some((_, delivery)) = message.deliveries.first() else {
+        let Some(offset) = message.deliveries.first().and_then(|(_, one)| one.offset) else {
             continue;
         };
-        if delivery.offset < from {
-            let text = format!(
-                "`{name}` got offset {} after a seek to {from}",
-                delivery.offset
-            );
+        if offset < from {
+            let text = format!("`{name}` got offset {offset} after a seek to {from}");
             findings.add(text, message.operations());
         } else if message.possible_acks().next().is_some() {
-            acknowledged.push(delivery.offset);
+            acknowledged.push(offset);
         }
     }
     if let Some(drained) = &group.drained

@@ -20,6 +20,9 @@ const LOST: &[&str] = &[
     "declare queue=g stream=q; publish 1; drained queue={q|g} trimmed=1",
     "declare queue=g stream=q; declare queue=h stream=q; publish 1;
      receive 1 queue=g; receive 1 queue=h; ack {h|g}:1; drained queue=g",
+    // A partition is read back during its drain.
+    "declare partition=true; publish 1; read 1; drained start={40|30}",
+    "declare partition={false|true}; publish 1; read 1; drained start=30",
 ];
 
 const PHANTOM: &[&str] = &[
@@ -40,6 +43,7 @@ const DUPLICATED: &[&str] = &[
     "publish 1 2; receive 1; receive 2 offset={1|2}",
     "publish 1 info; publish 1; receive 1; receive 1 count=2 offset={2|1}",
     "declare max_deliveries=1; publish 1; receive 1; redrive {fail|info}; receive 1 offset=2 lease=2",
+    "declare duplicates={false|true}; publish 1; read 1; read 1 from=2 offset=2 id=2",
 ];
 
 const UNIQUE_JOB: &[&str] = &[
@@ -62,6 +66,11 @@ const REORDERED: &[&str] = &[
     "publish 1 2; receive 2 1 until=99 count={1|2}",
     "publish 1 2; receive 2 1 until={99|0}",
     "publish 1 {|key=7}; publish 2; receive 2 1 until=99",
+    // A sender does not wait for its confirms.
+    "publish 1 sender=7 late; publish 2 sender={7|8}; receive 1 offset=3; receive 2",
+    "publish 1 2 sender=7; receive 2 hidden first; receive 1 hidden {first|}",
+    "publish 1 2 sender=7; receive 2 hidden first; receive 1 hidden first client={1|2}",
+    "publish 1 2 {sender=7|}; receive 2 1 hidden first",
 ];
 
 const KEY_ORDER: &[&str] = &[
@@ -70,6 +79,9 @@ const KEY_ORDER: &[&str] = &[
     "publish 1 2 key=7; receive 1; ack 1 {fail|info}; receive 2",
     "publish 1 2 key=7; receive 1; ack 1 info; receive 2; {receive 1 count=2|}",
     "declare {|max_deliveries=1}; publish 1 2 key=7; receive 1; nack 1; receive 2",
+    "declare key_batches={false|true}; publish 1 2 key=7; receive 1 2",
+    "declare key_batches=true; publish 1 2 key=7; receive {2 1|1 2}",
+    "declare key_batches=true; publish 1 2 key=7; receive 1 2; receive {2|1 2} count=2",
 ];
 
 const TWO_HOLDERS: &[&str] = &[
@@ -95,6 +107,14 @@ const AFTER_ACK: &[&str] = &[
     "publish 1; receive 1; receive 1 count=2; ack 1 {|refused}",
     "publish 1; receive 1; receive 1 lease=2 {|early}; ack 1",
     "publish 1; receive 1; receive 1 lease=2 early; ack 1; ack 1 lease={2|1}",
+    // Acks that name no lease.
+    "publish 1; receive 1; receive 1 count=2; ack 1 lease=8; ack 1 lease=9 {|refused}",
+    "publish 1; receive 1; ack 1 lease=8; receive 1 count=2 {|early}",
+];
+
+const UNMARKED: &[&str] = &[
+    "publish 1; receive 1 first; receive 1 lease=2 early {first|}",
+    "publish 1; receive 1 count=2; receive 1 first {|early}",
 ];
 
 const DEAD_LETTER: &[&str] = &[
@@ -109,6 +129,7 @@ const TORN: &[&str] = &[
     "publish 1 r:2 info {|job=7}; receive 1; drained queue=r",
     // The whole batch may have arrived after the drain.
     "publish 1 r:2 info; receive 1 {|late}; drained queue=r",
+    "declare queue=g stream=q; publish 1 2 info; receive 1 queue=g; ack g:1; drained queue=g trimmed={0|1}",
     // Results without their ack.
     "publish 1; receive 1; transact 1 r:2 info; receive 1 count=2; {receive 2 queue=r|}",
     "publish 1; receive 1; transact 1 r:2 info;
@@ -118,6 +139,9 @@ const TORN: &[&str] = &[
     "publish 1; receive 1; transact 1 r:2 info; drained; drained queue=r {|early}",
     "publish 1; receive 1; transact 1 r:2 info {|job=7}; drained; drained queue=r",
     "declare stream=s; publish s:1; receive 1; transact 1 r:2 info; drained trimmed={0|1}; drained queue=r",
+    // Work may be repeated, but not lost.
+    "declare repeats_work={false|true}; publish 1; receive 1; transact 1 r:2 info; receive 1 count=2; receive 2 queue=r",
+    "declare repeats_work=true; publish 1; receive 1; transact 1 r:2 info; drained; {|receive 2 queue=r hidden; ack r:2}; drained queue=r",
 ];
 
 const STALE_COUNT: &[&str] = &[
@@ -143,6 +167,20 @@ const STREAM: &[&str] = &[
     "declare queue=g stream=q from={2|1}; publish 1; receive 1 queue=g",
     "declare queue=g stream=q from=1; publish 1; receive 1 queue=g; ack g:1 {fail|info}; drained queue=g before=2",
     "declare queue=g stream=q from=1; publish 1 2; drained queue=g before=3 trimmed={1|2}",
+];
+
+const POSITION: &[&str] = &[
+    "commit 1; commit 2 {|info}; position 1",
+    "commit 1; commit 2 {|late}; position 1",
+    "commit {1|2} info; position 2",
+    "position 1 {|late}; commit 1",
+    "commit 1 fenced {|info}",
+    "commit 1 info {fenced|}; position 1",
+];
+
+const STALE_END: &[&str] = &[
+    "publish 1; end {1|2}; read 1",
+    "publish 1 {|late}; end 1; read 1",
 ];
 
 const STALE_TOPOLOGY: &[&str] = &[
@@ -208,6 +246,7 @@ const SCHEDULE_COUNT: &[&str] = &[
     // It is counted as skipped, and arrives.
     "schedule; tally published=1 skipped=1; arrive 1 {2|3}",
     "schedule may_skip={false|true}; tally skipped=1",
+    "schedule may_skip=false; fault nemesis={kill|full-quota}; tally skipped=1",
     "schedule; tally skipped=2 {|late}; tally skipped=1",
     "schedule; arrive 1 {|late}; tally",
 ];
@@ -221,6 +260,8 @@ const SPLIT_BRAIN: &[&str] = &[
 
 const CRASH: &[&str] = &["exit expected={false|true}"];
 
+const CLIENT_ERROR: &[&str] = &["{unexpected|receive} fail"];
+
 const NO_RECOVERY: &[&str] = &["fault; recover {fail|}", "drained {fail|}"];
 
 const CASES: &[(&str, &[&str])] = &[
@@ -232,10 +273,13 @@ const CASES: &[(&str, &[&str])] = &[
     ("key-order", KEY_ORDER),
     ("two-holders", TWO_HOLDERS),
     ("after-ack", AFTER_ACK),
+    ("unmarked", UNMARKED),
     ("dead-letter", DEAD_LETTER),
     ("torn", TORN),
     ("stale-count", STALE_COUNT),
     ("stream", STREAM),
+    ("position", POSITION),
+    ("stale-end", STALE_END),
     ("stale-topology", STALE_TOPOLOGY),
     ("status", STATUS),
     ("result", RESULT),
@@ -244,6 +288,7 @@ const CASES: &[(&str, &[&str])] = &[
     ("schedule-count", SCHEDULE_COUNT),
     ("split-brain", SPLIT_BRAIN),
     ("crash", CRASH),
+    ("client-error", CLIENT_ERROR),
     ("no-recovery", NO_RECOVERY),
 ];
 

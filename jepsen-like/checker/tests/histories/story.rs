@@ -5,6 +5,7 @@
 //! * `transact 1 r:2` acknowledges its first message and publishes the others.
 //! * The schedule `s` is due at 100, 200 and so on. `arrive 2` is the message of its second occurrence.
 //! * `name=value` sets each field of that name. A delivery's lease is its count, unless it is set.
+//! * A `hidden` delivery shows no id or offset. `commit 2`, `position 2` and `end 2` name offsets.
 //! * `info` and `fail` are outcomes. An `early` step starts before all others, and a `late` one ends after them.
 //! * `{wrong|right}` marks where a history and its near miss differ.
 
@@ -44,7 +45,8 @@ fn line(start: u64, step: &str) -> Option<String> {
             ("info" | "fail", _) => fields.push(("outcome", word)),
             ("early", _) => fields.push(("start", "0")),
             ("late", _) => fields.push(("end", "1000")),
-            ("refused", _) => fields.push(("refused", "true")),
+            ("refused" | "first" | "fenced", _) => fields.push((word, "true")),
+            ("hidden", _) => fields.extend([("id", "0"), ("offset", "null")]),
             (_, Some(("count", count))) => fields.extend([("count", count), ("lease", count)]),
             (_, Some(field)) => fields.push(field),
             (_, None) => {
@@ -68,24 +70,28 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
     };
     let kind = if verb == "transact" { "ack" } else { verb };
     let items = each(
-        &|queue, n| json!({"queue": queue, "value": n, "key": null, "job": null, "needs": null, "id": 0, "refused": false}),
+        &|queue, n| json!({"queue": queue, "value": n, "key": null, "sender": null, "job": null, "needs": null, "id": 0, "refused": false}),
     );
-    let seen =
-        each(&|_, n| json!({"value": n, "id": n, "offset": n, "count": 1, "lease": 1, "until": 0}));
+    let seen = each(
+        &|_, n| json!({"value": n, "id": n, "offset": n, "first": false, "count": 1, "lease": 1, "until": 0}),
+    );
     let settled = each(
         &|queue, n| json!({"queue": queue, "value": n, "lease": 1, "kind": kind, "result": null, "refused": false}),
     );
     let fields = match verb {
         "ack" | "nack" | "release" | "reject" => return json!({"settle": settled}),
         "transact" => return json!({"publish": {"acks": settled[..1], "items": items[1..]}}),
-        "recover" => return json!(verb),
+        "recover" | "unexpected" => return json!(verb),
         "plan" => json!({"command": "", "cluster": "", "nemeses": []}),
         "declare" => {
-            json!({"queue": "q", "rules": {"retains": null, "stream": null, "from": null, "max_deliveries": null, "scheduled": false, "expects": []}})
+            json!({"queue": "q", "rules": {"retains": null, "stream": null, "from": null, "max_deliveries": null, "scheduled": false,
+                "partition": false, "duplicates": false, "key_batches": false, "repeats_work": false, "expects": []}})
         }
         "publish" => json!({"items": items}),
         "receive" => json!({"queue": "q", "deliveries": seen}),
         "read" => json!({"queue": "q", "from": 1, "first": 0, "end": 100, "messages": seen}),
+        "commit" => json!({"queue": "q", "offset": messages[0].1, "fenced": false}),
+        "position" | "end" => json!({"queue": "q", "offset": messages[0].1}),
         "count" => json!({"queue": "q", "published": 1, "acknowledged": 0}),
         "inspect" | "cancel" => {
             json!({"queue": "q", "value": messages[0].1, "state": "running", "attempt": 1, "has_output": verb == "inspect", "result": null})

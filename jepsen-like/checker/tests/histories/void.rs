@@ -46,6 +46,10 @@ fn a_queue_must_show_what_its_workload_is_for() {
     assert_lacks("acks", "too few acks", &story);
     let story = "; publish 1; receive 1; {nack 1|}; receive 1 count=2; ack 1 lease=2; drained";
     assert_lacks("expiry", "no expired lease", story);
+    let story = "; publish 1; receive 1; {|receive 1 count=2}; ack 1 lease=9; drained";
+    assert_lacks("redelivery", "no redelivery", story);
+    let story = "; commit 1 info {|fenced}; drained";
+    assert_lacks("fencing", "a fenced member", story);
     let story = "; publish 1 {fail|info}; publish 1; receive 1; ack 1; drained";
     assert_lacks("retry", "no retry", story);
     let story = "max_deliveries=2; publish 1; receive 1; redrive;

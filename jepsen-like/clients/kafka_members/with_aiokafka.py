@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import itertools
+import ssl
 import sys
 from collections.abc import Iterable
 from typing import Any
@@ -39,7 +40,7 @@ async def produce(topic: str, settings: dict[str, Any]) -> None:
     async with AIOKafkaProducer(**settings) as producer:
         async for line in records:
             key, value = line.split()
-            sent = await producer.send(topic, value, key)
+            sent = await producer.send(topic, value, key, int(key))
             sent.add_done_callback(functools.partial(report, line.strip()))
 
 
@@ -66,4 +67,5 @@ async def consume(topic: str, settings: dict[str, Any]) -> None:
 
 if __name__ == "__main__":
     role, topic, settings = lines.start()
+    settings["ssl.context"] = ssl.create_default_context(cafile=settings.pop("ssl.cafile"))
     asyncio.run({"produce": produce, "consume": consume}[role](topic, lines.with_underscores(settings)))

@@ -4,33 +4,48 @@ import sys
 from typing import Any
 
 import lines
-from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer, TopicPartition
 from lines import POLL_MS, say
+
+# With these the library gives up asking for its positions, as it does at Kafka. It asks again only after a rebalance.
+COORDINATOR_AWAY = {
+    KafkaError._TIMED_OUT,
+    KafkaError._TIMED_OUT_QUEUE,
+    KafkaError._TRANSPORT,
+    KafkaError._WAIT_COORD,
+    KafkaError.COORDINATOR_LOAD_IN_PROGRESS,
+    KafkaError.COORDINATOR_NOT_AVAILABLE,
+    KafkaError.NOT_COORDINATOR,
+}
 
 
 def report(event: str, message: Message) -> None:
-    if message.error():
-        say("error", message.error())
-    else:
+    if not message.error():
         say(event, message.partition(), message.offset(), message.key(), message.value())
+    elif message.error().code() != KafkaError._MAX_POLL_EXCEEDED:  # A member is held for as long as an outage lasts.
+        say("error", message.error())
 
 
 def produce(topic: str, settings: dict[str, Any]) -> None:
     producer = Producer(settings)
     for line in sys.stdin.buffer:
         key, value = line.split()
-        producer.produce(topic, value, key, on_delivery=lambda _, message: report("confirmed", message))
+        producer.produce(topic, value, key, int(key), on_delivery=lambda _, message: report("confirmed", message))
         producer.poll(0)
     producer.flush()
 
 
-def consume(topic: str, settings: dict[str, Any]) -> None:
-    consumer = Consumer({**settings, "enable.auto.commit": False, "auto.offset.reset": "error"})
+def subscribe(consumer: Consumer, topic: str) -> None:
     consumer.subscribe(
         [topic],
         on_assign=lambda _, assigned: say("assigned", *(one.partition for one in assigned)),
         on_revoke=lambda *_: say("assigned"),
     )
+
+
+def consume(topic: str, settings: dict[str, Any]) -> None:
+    consumer = Consumer({**settings, "enable.auto.commit": False, "auto.offset.reset": "error"})
+    subscribe(consumer, topic)
     while (offsets := lines.ask_for_commit()) is not None:
         if offsets:
             try:
@@ -42,7 +57,11 @@ def consume(topic: str, settings: dict[str, Any]) -> None:
                 say("uncommitted", error.args[0].name())
         message = consumer.poll(POLL_MS / 1000)
         while message is not None:
-            report("read", message)
+            if message.error() and message.error().code() in COORDINATOR_AWAY:
+                consumer.unsubscribe()
+                subscribe(consumer, topic)
+            else:
+                report("read", message)
             message = consumer.poll(0)
     consumer.close()
 

@@ -27,7 +27,7 @@ BACKLOG_MAX = 500
 # So many messages are sent and deleted during each fault, and again after it.
 STEP = 300
 
-SHIPPED_CONFIG = Path(__file__).parents[2] / "deploy/haproxy.cfg"
+SHIPPED_CONFIG = Path(__file__).parents[3] / "deploy/haproxy.cfg"
 
 
 class Balancer(Process):
@@ -95,6 +95,7 @@ def nodes_behind_balancer(new_cluster, tmp_path):
         yield cluster, balancer
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(0)
 def test_no_error_reaches_the_program_and_nothing_is_lost(nodes_behind_balancer):
     cluster, balancer = nodes_behind_balancer

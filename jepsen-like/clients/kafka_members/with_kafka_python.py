@@ -26,7 +26,7 @@ def produce(topic: str, settings: dict[str, Any]) -> None:
     producer = KafkaProducer(**settings)
     for line in sys.stdin.buffer:
         key, value = line.split()
-        sent = producer.send(topic, value, key)
+        sent = producer.send(topic, value, key, partition=int(key))
         sent.add_callback(lambda record, at: say("confirmed", at.partition, at.offset, record), line.strip())
         sent.add_errback(lambda error: say("error", repr(error)))
     producer.flush()

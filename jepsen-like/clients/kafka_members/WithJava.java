@@ -37,7 +37,7 @@ public class WithJava {
         try (var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer())) {
             INPUT.lines().forEach(line -> {
                 var words = line.split(" ");
-                producer.send(new ProducerRecord<>(topic, words[0], words[1]), (at, error) -> {
+                producer.send(new ProducerRecord<>(topic, Integer.valueOf(words[0]), words[0], words[1]), (at, error) -> {
                     if (error == null) {
                         say("confirmed", at.partition(), at.offset(), line);
                     } else {

@@ -1,12 +1,12 @@
 """A commit that its member has given up arrives after later ones of the same generation, and must not undo them.
 
-The run of `test_faults.py` meets this only by chance.
+The workload `kafka` of `jepsen-like` meets this only by chance.
 """
 
 import contextlib
+import signal
 
 import pytest
-from client_processes import frozen
 from members import Member, form
 from peer_links import PeerLinks
 from raw import Client
@@ -15,8 +15,11 @@ from support import Cluster, wait_for
 
 @contextlib.contextmanager
 def in_a_frozen_node(links, node):
-    with frozen(node.process):
+    node.process.send_signal(signal.SIGSTOP)
+    try:
         yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)
 
 
 @contextlib.contextmanager
@@ -26,6 +29,7 @@ def on_its_way_to_the_leader(links, node):
     links.heal()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delayed", [in_a_frozen_node, on_its_way_to_the_leader])
 def test_a_late_commit_takes_no_position_back(tmp_path, delayed):
     cluster = Cluster(tmp_path, kafka=True)

@@ -1,7 +1,8 @@
-"""How the test talks to the program of a client: `PROGRAM produce|consume TOPIC SETTING=VALUE...`.
+"""How the workload talks to the program of a client: `PROGRAM produce|consume TOPIC SETTING=VALUE...`.
 
-A producer sends each line `KEY VALUE` of its input. A member polls, prints `polled`, and waits for a line of
-`PARTITION:OFFSET...`, which it commits unless it is empty. Both close their client at the end of the input. They print:
+A producer sends each line `KEY VALUE` of its input to the partition whose number the key is. A member polls, prints
+`polled`, and waits for a line of `PARTITION:OFFSET...`, which it commits unless it is empty. Both close their client at
+the end of the input. They print:
 
     confirmed PARTITION OFFSET KEY VALUE
     read PARTITION OFFSET KEY VALUE
