@@ -11,6 +11,7 @@ mod command;
 mod entry;
 mod error;
 mod exchange;
+mod field;
 mod job;
 mod kept_bodies;
 mod labels;

@@ -4,7 +4,6 @@ mod attach;
 mod groups;
 mod letters;
 mod lists;
-mod messages;
 mod named_consumers;
 mod publish;
 mod schedules;
@@ -16,26 +15,19 @@ mod transact;
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::command::{
-    AdmitNode, Bootstrap, ConsumerAction, CreateLabelled, Declare, DeleteBinding, DeleteExchange,
-    DeleteNamespace, DeleteProducer, DeleteQueue, DeleteUser, DetachConsumer, Fetch, NodeBooted,
-    OpenProducer, ProducerPast, PublishRun, PurgeQueue, PurgeRest, Receive, RetireNode,
-    SessionsLost, SetPrefetch, SetVersion, Timing, UpdateExchange, UpdateQueue,
+    AdmitNode, Bootstrap, ConsumerAction, DeleteProducer, NodeBooted, OpenProducer, ProducerPast,
+    PublishRun, Receive, RetireNode, SessionsLost, SetVersion, Timing,
 };
-use ticketrail_core::{
-    Act, BootId, Command, DiskId, NodeId, Offset, ProducerId, QueueId, SessionId, UserId,
-};
+use ticketrail_core::{Act, BootId, Command, NodeId};
 
 use self::attach::{attach, attach_from};
 use self::publish::{publish, publish_from};
 use self::settle::{settle, settle_from};
 use self::transact::{transact, transact_from};
-use super::error::{DecodeError, required};
-use super::exchange::{binding, binding_from};
-use super::parts::{
-    client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, owner, owner_from,
-};
-use super::tls::{set_tls_policy, set_tls_policy_from};
-use super::{membership, partitions, users};
+use super::error::DecodeError;
+use super::field::{Decoded, Field, convert, from_message};
+use super::parts::{client, client_from, key_prefetch, key_prefetch_from};
+use super::{partitions, users};
 use crate::store;
 use crate::store::advance_schedule::Step;
 use crate::store::command::Kind;
@@ -139,7 +131,7 @@ pub(super) fn stored_command(call: &StoredCommand) -> store::Command {
         act: call
             .act
             .as_ref()
-            .map(|act| Box::new(users::act(act.shortened()))),
+            .map(|act| Box::new(act.shortened().to_stored())),
     }
 }
 
@@ -163,7 +155,11 @@ pub(super) fn stored_command_from(
     Ok(StoredCommand {
         messages: messages.unwrap_or_default(),
         origin: stored.origin.map(Into::into),
-        act: stored.act.take().map(|act| Box::new(users::act_from(*act))),
+        act: stored
+            .act
+            .take()
+            .map(|act| from_message(*act))
+            .transpose()?,
         command: command_from(stored)?,
     })
 }
@@ -223,89 +219,35 @@ impl From<store::Origin> for Origin {
 
 fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
     match command {
-        Command::Bootstrap(c) => Kind::Bootstrap(store::Bootstrap {
-            cluster_id: Some(id128(c.cluster_id)),
-            hash_seed: c.hash_seed,
-        }),
-        Command::SetVersion(c) => Kind::SetVersion(store::SetVersion { version: c.version }),
-        Command::CreateNamespace(c) => Kind::CreateNamespace(topology::create_namespace(c)),
-        Command::DeleteNamespace(c) => Kind::DeleteNamespace(store::DeleteNamespace {
-            namespace: c.namespace.clone(),
-        }),
-        Command::CreateQueue(c) => Kind::CreateQueue(topology::create_queue(c)),
-        Command::NoteDeclaration(c) => Kind::NoteDeclaration(topology::create_queue(c)),
-        Command::UpdateQueue(c) => Kind::UpdateQueue(store::UpdateQueue {
-            namespace: c.namespace.clone(),
-            queue: c.queue.clone(),
-            changes: Some((&c.changes).into()),
-            revision: c.revision,
-        }),
-        Command::DeleteQueue(c) => Kind::DeleteQueue(store::DeleteQueue {
-            namespace: c.namespace.clone(),
-            queue: c.queue.clone(),
-            if_empty: c.if_empty,
-            if_unused: c.if_unused,
-            ignores_leased: c.ignores_leased,
-        }),
-        Command::PurgeQueue(c) => Kind::PurgeQueue(store::PurgeQueue {
-            namespace: c.namespace.clone(),
-            queue: c.queue.clone(),
-            include_delayed: c.include_delayed,
-            include_parked: c.include_parked,
-            include_leased: c.include_leased,
-            rest: c.rest.map(|rest| store::PurgeRest {
-                queue_id: rest.queue.0,
-                below: rest.below.0,
-            }),
-        }),
-        Command::ForwardDeadLetters(c) => Kind::ForwardDeadLetters(letters::forward(c)),
-        Command::StartJob(c) => Kind::StartJob(letters::start_job(c)),
-        Command::AdvanceJob(c) => Kind::AdvanceJob(letters::advance_job(c)),
-        Command::ChangeJob(c) => Kind::ChangeJob(letters::change_job(c)),
-        Command::CancelDelayed(c) => Kind::CancelDelayed(letters::cancel_delayed(c)),
-        Command::EndLeases(c) => Kind::EndLeases(letters::end_leases(c)),
-        Command::RetimeMessages(c) => Kind::RetimeMessages(messages::retime(c)),
-        Command::RemoveMessages(c) => Kind::RemoveMessages(messages::remove(c)),
-        Command::CreateGroup(c) => Kind::CreateGroup(groups::create(c)),
-        Command::SeekGroup(c) => Kind::SeekGroup(groups::seek(c)),
-        Command::CreateExchange(c) => Kind::CreateExchange(topology::create_exchange(c)),
-        Command::UpdateExchange(c) => Kind::UpdateExchange(store::UpdateExchange {
-            namespace: c.namespace.clone(),
-            exchange: c.exchange.clone(),
-            alternate_exchange: c.alternate_exchange.clone(),
-        }),
-        Command::DeleteExchange(c) => Kind::DeleteExchange(store::DeleteExchange {
-            namespace: c.namespace.clone(),
-            exchange: c.exchange.clone(),
-            with_bindings: c.with_bindings,
-            with_sources: c.with_sources,
-        }),
-        Command::CreateBinding(c) => Kind::CreateBinding(topology::create_binding(c)),
-        Command::DeleteBinding(c) => Kind::DeleteBinding(store::DeleteBinding {
-            namespace: c.namespace.clone(),
-            binding: Some(binding(&c.binding)),
-        }),
-        Command::CreateLabelled(c) => {
-            Kind::CreateLabelled(topology::create_labelled(&c.creation, &c.labels))
-        }
-        Command::Declare(c) => Kind::Declare(topology::create_labelled(&c.creation, &c.labels)),
-        Command::UpdateLabels(c) => Kind::UpdateLabels(topology::update_labels(c)),
-        Command::OpenProducer(c) => Kind::OpenProducer(store::OpenProducer {
-            namespace: c.namespace.clone(),
-            name: c.name.clone(),
-            fresh_id: Some(id128(c.fresh_id.0)),
-            expected: match c.expected {
-                None => store::ProducerPast::Unspecified,
-                Some(ProducerPast::New) => store::ProducerPast::New,
-                Some(ProducerPast::Known) => store::ProducerPast::Known,
-            } as i32,
-            user_id: c.user.0,
-            may_take_over: c.may_take_over,
-        }),
-        Command::DeleteProducer(c) => Kind::DeleteProducer(store::DeleteProducer {
-            namespace: c.namespace.clone(),
-            name: c.name.clone(),
-        }),
+        Command::Bootstrap(c) => Kind::Bootstrap(c.to_stored()),
+        Command::SetVersion(c) => Kind::SetVersion(c.to_stored()),
+        Command::CreateNamespace(c) => Kind::CreateNamespace(c.to_stored()),
+        Command::DeleteNamespace(c) => Kind::DeleteNamespace(c.to_stored()),
+        Command::CreateQueue(c) => Kind::CreateQueue(c.to_stored()),
+        Command::NoteDeclaration(c) => Kind::NoteDeclaration(c.to_stored()),
+        Command::UpdateQueue(c) => Kind::UpdateQueue(c.to_stored()),
+        Command::DeleteQueue(c) => Kind::DeleteQueue(c.to_stored()),
+        Command::PurgeQueue(c) => Kind::PurgeQueue(c.to_stored()),
+        Command::ForwardDeadLetters(c) => Kind::ForwardDeadLetters(c.to_stored()),
+        Command::StartJob(c) => Kind::StartJob(c.to_stored()),
+        Command::AdvanceJob(c) => Kind::AdvanceJob(c.to_stored()),
+        Command::ChangeJob(c) => Kind::ChangeJob(c.to_stored()),
+        Command::CancelDelayed(c) => Kind::CancelDelayed(c.to_stored()),
+        Command::EndLeases(c) => Kind::EndLeases(c.to_stored()),
+        Command::RetimeMessages(c) => Kind::RetimeMessages(c.to_stored()),
+        Command::RemoveMessages(c) => Kind::RemoveMessages(c.to_stored()),
+        Command::CreateGroup(c) => Kind::CreateGroup(c.to_stored()),
+        Command::SeekGroup(c) => Kind::SeekGroup(c.to_stored()),
+        Command::CreateExchange(c) => Kind::CreateExchange(c.to_stored()),
+        Command::UpdateExchange(c) => Kind::UpdateExchange(c.to_stored()),
+        Command::DeleteExchange(c) => Kind::DeleteExchange(c.to_stored()),
+        Command::CreateBinding(c) => Kind::CreateBinding(c.to_stored()),
+        Command::DeleteBinding(c) => Kind::DeleteBinding(c.to_stored()),
+        Command::CreateLabelled(c) => Kind::CreateLabelled(c.to_stored()),
+        Command::Declare(c) => Kind::Declare(c.to_stored()),
+        Command::UpdateLabels(c) => Kind::UpdateLabels(c.to_stored()),
+        Command::OpenProducer(c) => Kind::OpenProducer(c.to_stored()),
+        Command::DeleteProducer(c) => Kind::DeleteProducer(c.to_stored()),
         Command::Publish(c) => Kind::Publish(publish(c, messages)),
         Command::Receive(c) => Kind::Receive(store::Receive {
             namespace: c.namespace.clone(),
@@ -318,77 +260,52 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
             key_prefetch: key_prefetch(c.key_prefetch),
         }),
         Command::AttachConsumer(c) => Kind::AttachConsumer(attach(c)),
-        Command::SetPrefetch(c) => Kind::SetPrefetch(store::SetPrefetch {
-            session: Some(id128(c.session.0)),
-            owner: Some(owner(c.owner)),
-            prefetch: c.prefetch,
-            prefetch_bytes: c.prefetch_bytes,
-            passive: c.passive,
-        }),
-        Command::Fetch(c) => Kind::Fetch(store::Fetch {
-            session: Some(id128(c.session.0)),
-            owner: Some(owner(c.owner)),
-        }),
-        Command::DetachConsumer(c) => Kind::DetachConsumer(store::DetachConsumer {
-            session: Some(id128(c.session.0)),
-            owner: Some(owner(c.owner)),
-            release: c.release,
-            in_order: c.in_order,
-        }),
+        Command::SetPrefetch(c) => Kind::SetPrefetch(c.to_stored()),
+        Command::Fetch(c) => Kind::Fetch(c.to_stored()),
+        Command::DetachConsumer(c) => Kind::DetachConsumer(c.to_stored()),
         Command::Settle(c) => Kind::Settle(settle(c)),
         Command::Reserve(c) => Kind::Reserve(settle(c)),
         Command::Transact(c) => Kind::Transact(transact(c, messages)),
         Command::Push(c) => Kind::Push(lists::push(c, messages)),
         Command::Pop(c) => Kind::Pop(lists::pop(c)),
-        Command::TrimList(c) => Kind::TrimList(lists::trim_list(c)),
+        Command::TrimList(c) => Kind::TrimList(c.to_stored()),
         Command::TrimStream(c) => Kind::TrimStream(lists::trim_stream(c)),
         Command::DeleteFromStream(c) => Kind::DeleteFromStream(lists::delete(c)),
-        Command::Together(c) => Kind::Together(lists::together(c)),
+        Command::Together(c) => Kind::Together(c.to_stored()),
         Command::Expire(c) => Kind::Expire(lists::expire(c)),
         Command::AsConsumer(c) => Kind::AsConsumer(named_consumers::act(c)),
         Command::AcknowledgePending(c) => Kind::AcknowledgePending(named_consumers::acknowledge(c)),
         Command::SettleWithOutput(c) => Kind::SettleWithOutput(statuses::output(c, messages)),
-        Command::ReportProgress(c) => Kind::ReportProgress(statuses::report(c)),
-        Command::CancelMessage(c) => Kind::CancelMessage(statuses::cancel(c)),
-        Command::CreateSchedule(c) => Kind::CreateSchedule(schedules::create(c)),
-        Command::UpdateSchedule(c) => Kind::UpdateSchedule(schedules::update(c)),
-        Command::PauseSchedule(c) => Kind::PauseSchedule(schedules::pause(c)),
-        Command::DeleteSchedule(c) => Kind::DeleteSchedule(schedules::delete(c)),
+        Command::ReportProgress(c) => Kind::ReportProgress(c.to_stored()),
+        Command::CancelMessage(c) => Kind::CancelMessage(c.to_stored()),
+        Command::CreateSchedule(c) => Kind::CreateSchedule(c.to_stored()),
+        Command::UpdateSchedule(c) => Kind::UpdateSchedule(c.to_stored()),
+        Command::PauseSchedule(c) => Kind::PauseSchedule(c.to_stored()),
+        Command::DeleteSchedule(c) => Kind::DeleteSchedule(c.to_stored()),
         Command::AdvanceSchedule(c) => Kind::AdvanceSchedule(schedules::advance(c, messages)),
         Command::RunSchedule(c) => Kind::RunSchedule(schedules::run(c, messages)),
         Command::Produce(c) => Kind::Produce(partitions::produce(c, messages)),
-        Command::TrimPartitions(c) => Kind::TrimPartitions(partitions::trim_partitions(c)),
-        Command::LoadKeys(c) => Kind::LoadKeys(partitions::load_keys(c)),
-        Command::UnloadKeys(c) => Kind::UnloadKeys(partitions::unload_keys(c)),
-        Command::JoinGroup(c) => Kind::JoinGroup(membership::join_group(c)),
-        Command::SyncGroup(c) => Kind::SyncGroup(membership::sync_group(c)),
-        Command::RenewMember(c) => Kind::RenewMember(membership::renew_member(c)),
-        Command::LeaveGroup(c) => Kind::LeaveGroup(membership::leave_group(c)),
-        Command::DeleteMembership(c) => Kind::DeleteMembership(membership::delete_membership(c)),
-        Command::CommitPositions(c) => Kind::CommitPositions(membership::commit_positions(c)),
-        Command::DeletePositions(c) => Kind::DeletePositions(membership::delete_positions(c)),
-        Command::NodeBooted(c) => Kind::NodeBooted(store::NodeBooted {
-            node_id: c.node.0,
-            boot_id: c.boot.0,
-        }),
-        Command::SessionsLost(c) => Kind::SessionsLost(store::SessionsLost {
-            node_id: c.node.0,
-            boot_id: c.boot.0,
-        }),
-        Command::AdmitNode(c) => Kind::AdmitNode(store::AdmitNode {
-            node_id: c.node.0,
-            disk_id: Some(id128(c.disk.0)),
-        }),
-        Command::RetireNode(c) => Kind::RetireNode(store::RetireNode { node_id: c.node.0 }),
-        Command::SetTlsPolicy(c) => Kind::SetTlsPolicy(set_tls_policy(c)),
-        Command::CreateUser(c) => Kind::CreateUser(users::create_user(c)),
-        Command::UpdateUser(c) => Kind::UpdateUser(users::update_user(c)),
-        Command::AddSecret(c) => Kind::AddSecret(users::add_secret(c)),
-        Command::EndSecret(c) => Kind::EndSecret(users::end_secret(c)),
+        Command::TrimPartitions(c) => Kind::TrimPartitions(c.to_stored()),
+        Command::LoadKeys(c) => Kind::LoadKeys(c.to_stored()),
+        Command::UnloadKeys(c) => Kind::UnloadKeys(c.to_stored()),
+        Command::JoinGroup(c) => Kind::JoinGroup(c.to_stored()),
+        Command::SyncGroup(c) => Kind::SyncGroup(c.to_stored()),
+        Command::RenewMember(c) => Kind::RenewMember(c.to_stored()),
+        Command::LeaveGroup(c) => Kind::LeaveGroup(c.to_stored()),
+        Command::DeleteMembership(c) => Kind::DeleteMembership(c.to_stored()),
+        Command::CommitPositions(c) => Kind::CommitPositions(c.to_stored()),
+        Command::DeletePositions(c) => Kind::DeletePositions(c.to_stored()),
+        Command::NodeBooted(c) => Kind::NodeBooted(c.to_stored()),
+        Command::SessionsLost(c) => Kind::SessionsLost(c.to_stored()),
+        Command::AdmitNode(c) => Kind::AdmitNode(c.to_stored()),
+        Command::RetireNode(c) => Kind::RetireNode(c.to_stored()),
+        Command::SetTlsPolicy(c) => Kind::SetTlsPolicy(c.to_stored()),
+        Command::CreateUser(c) => Kind::CreateUser(c.to_stored()),
+        Command::UpdateUser(c) => Kind::UpdateUser(c.to_stored()),
+        Command::AddSecret(c) => Kind::AddSecret(c.to_stored()),
+        Command::EndSecret(c) => Kind::EndSecret(c.to_stored()),
         Command::SetQuota(c) => Kind::SetQuota(users::set_quota(c)),
-        Command::DeleteUser(c) => Kind::DeleteUser(store::DeleteUser {
-            name: c.name.clone(),
-        }),
+        Command::DeleteUser(c) => Kind::DeleteUser(c.to_stored()),
         Command::Note => Kind::Note(store::Note {}),
     }
 }
@@ -398,94 +315,35 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
     Ok(match stored.kind.ok_or(DecodeError::UnknownCommand)? {
         // Only `calls::split` reads merged calls, and they do not nest.
         Kind::Calls(_) => return Err(DecodeError::UnknownCommand),
-        Kind::Bootstrap(c) => Command::Bootstrap(Bootstrap {
-            cluster_id: id128_from(required(c.cluster_id, "Bootstrap.cluster_id")?),
-            hash_seed: c.hash_seed,
-        }),
-        Kind::SetVersion(c) => Command::SetVersion(SetVersion { version: c.version }),
-        Kind::CreateNamespace(c) => Command::CreateNamespace(topology::create_namespace_from(c)),
-        Kind::DeleteNamespace(c) => Command::DeleteNamespace(DeleteNamespace {
-            namespace: c.namespace,
-        }),
-        Kind::CreateQueue(c) => Command::CreateQueue(topology::create_queue_from(c)?),
-        Kind::NoteDeclaration(c) => Command::NoteDeclaration(topology::create_queue_from(c)?),
-        Kind::UpdateQueue(c) => Command::UpdateQueue(UpdateQueue {
-            namespace: c.namespace,
-            queue: c.queue,
-            changes: required(c.changes, "UpdateQueue.changes")?.try_into()?,
-            revision: c.revision,
-        }),
-        Kind::DeleteQueue(c) => Command::DeleteQueue(DeleteQueue {
-            namespace: c.namespace,
-            queue: c.queue,
-            if_empty: c.if_empty,
-            if_unused: c.if_unused,
-            ignores_leased: c.ignores_leased,
-        }),
-        Kind::PurgeQueue(c) => Command::PurgeQueue(PurgeQueue {
-            namespace: c.namespace,
-            queue: c.queue,
-            include_delayed: c.include_delayed,
-            include_parked: c.include_parked,
-            include_leased: c.include_leased,
-            rest: c.rest.map(|rest| PurgeRest {
-                queue: QueueId(rest.queue_id),
-                below: Offset(rest.below),
-            }),
-        }),
-        Kind::ForwardDeadLetters(c) => Command::ForwardDeadLetters(letters::forward_from(c)?),
-        Kind::StartJob(c) => Command::StartJob(letters::start_job_from(c)?),
-        Kind::AdvanceJob(c) => Command::AdvanceJob(letters::advance_job_from(c)?),
-        Kind::ChangeJob(c) => Command::ChangeJob(letters::change_job_from(c)?),
-        Kind::CancelDelayed(c) => Command::CancelDelayed(letters::cancel_delayed_from(c)),
-        Kind::EndLeases(c) => Command::EndLeases(letters::end_leases_from(c)),
-        Kind::RetimeMessages(c) => Command::RetimeMessages(messages::retime_from(c)),
-        Kind::RemoveMessages(c) => Command::RemoveMessages(messages::remove_from(c)),
-        Kind::CreateGroup(c) => Command::CreateGroup(groups::create_from(c)?),
-        Kind::SeekGroup(c) => Command::SeekGroup(groups::seek_from(c)?),
-        Kind::CreateExchange(c) => Command::CreateExchange(topology::create_exchange_from(c)?),
-        Kind::UpdateExchange(c) => Command::UpdateExchange(UpdateExchange {
-            namespace: c.namespace,
-            exchange: c.exchange,
-            alternate_exchange: c.alternate_exchange,
-        }),
-        Kind::DeleteExchange(c) => Command::DeleteExchange(DeleteExchange {
-            namespace: c.namespace,
-            exchange: c.exchange,
-            with_bindings: c.with_bindings,
-            with_sources: c.with_sources,
-        }),
-        Kind::CreateBinding(c) => Command::CreateBinding(topology::create_binding_from(c)?),
-        Kind::DeleteBinding(c) => Command::DeleteBinding(DeleteBinding {
-            namespace: c.namespace,
-            binding: binding_from(required(c.binding, "DeleteBinding.binding")?)?,
-        }),
-        Kind::CreateLabelled(c) => Command::CreateLabelled(topology::create_labelled_from(c)?),
-        Kind::Declare(c) => {
-            let CreateLabelled { creation, labels } = topology::create_labelled_from(c)?;
-            Command::Declare(Declare { creation, labels })
-        }
-        Kind::UpdateLabels(c) => Command::UpdateLabels(topology::update_labels_from(c)?),
-        Kind::OpenProducer(c) => Command::OpenProducer(OpenProducer {
-            namespace: c.namespace,
-            name: c.name,
-            fresh_id: ProducerId(id128_from(required(c.fresh_id, "OpenProducer.fresh_id")?)),
-            expected: match store::ProducerPast::try_from(c.expected) {
-                Ok(store::ProducerPast::Unspecified) => None,
-                Ok(store::ProducerPast::New) => Some(ProducerPast::New),
-                Ok(store::ProducerPast::Known) => Some(ProducerPast::Known),
-                Err(_) => {
-                    let field = "OpenProducer.expected";
-                    return Err(DecodeError::OutOfRange { field });
-                }
-            },
-            user: UserId(c.user_id),
-            may_take_over: c.may_take_over,
-        }),
-        Kind::DeleteProducer(c) => Command::DeleteProducer(DeleteProducer {
-            namespace: c.namespace,
-            name: c.name,
-        }),
+        Kind::Bootstrap(c) => Command::Bootstrap(from_message(c)?),
+        Kind::SetVersion(c) => Command::SetVersion(from_message(c)?),
+        Kind::CreateNamespace(c) => Command::CreateNamespace(from_message(c)?),
+        Kind::DeleteNamespace(c) => Command::DeleteNamespace(from_message(c)?),
+        Kind::CreateQueue(c) => Command::CreateQueue(from_message(c)?),
+        Kind::NoteDeclaration(c) => Command::NoteDeclaration(from_message(c)?),
+        Kind::UpdateQueue(c) => Command::UpdateQueue(from_message(c)?),
+        Kind::DeleteQueue(c) => Command::DeleteQueue(from_message(c)?),
+        Kind::PurgeQueue(c) => Command::PurgeQueue(from_message(c)?),
+        Kind::ForwardDeadLetters(c) => Command::ForwardDeadLetters(from_message(c)?),
+        Kind::StartJob(c) => Command::StartJob(from_message(c)?),
+        Kind::AdvanceJob(c) => Command::AdvanceJob(from_message(c)?),
+        Kind::ChangeJob(c) => Command::ChangeJob(from_message(c)?),
+        Kind::CancelDelayed(c) => Command::CancelDelayed(from_message(c)?),
+        Kind::EndLeases(c) => Command::EndLeases(from_message(c)?),
+        Kind::RetimeMessages(c) => Command::RetimeMessages(from_message(c)?),
+        Kind::RemoveMessages(c) => Command::RemoveMessages(from_message(c)?),
+        Kind::CreateGroup(c) => Command::CreateGroup(from_message(c)?),
+        Kind::SeekGroup(c) => Command::SeekGroup(from_message(c)?),
+        Kind::CreateExchange(c) => Command::CreateExchange(from_message(c)?),
+        Kind::UpdateExchange(c) => Command::UpdateExchange(from_message(c)?),
+        Kind::DeleteExchange(c) => Command::DeleteExchange(from_message(c)?),
+        Kind::CreateBinding(c) => Command::CreateBinding(from_message(c)?),
+        Kind::DeleteBinding(c) => Command::DeleteBinding(from_message(c)?),
+        Kind::CreateLabelled(c) => Command::CreateLabelled(from_message(c)?),
+        Kind::Declare(c) => Command::Declare(from_message(c)?),
+        Kind::UpdateLabels(c) => Command::UpdateLabels(from_message(c)?),
+        Kind::OpenProducer(c) => Command::OpenProducer(from_message(c)?),
+        Kind::DeleteProducer(c) => Command::DeleteProducer(from_message(c)?),
         Kind::Publish(c) => Command::Publish(publish_from(c)?),
         Kind::Receive(c) => Command::Receive(Receive {
             namespace: c.namespace,
@@ -498,88 +356,87 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
             key_prefetch: key_prefetch_from(c.key_prefetch),
         }),
         Kind::AttachConsumer(c) => Command::AttachConsumer(attach_from(c)?),
-        Kind::SetPrefetch(c) => Command::SetPrefetch(SetPrefetch {
-            session: session_from(c.session, "SetPrefetch.session")?,
-            owner: owner_from(required(c.owner, "SetPrefetch.owner")?),
-            prefetch: c.prefetch,
-            prefetch_bytes: c.prefetch_bytes,
-            passive: c.passive,
-        }),
-        Kind::Fetch(c) => Command::Fetch(Fetch {
-            session: session_from(c.session, "Fetch.session")?,
-            owner: owner_from(required(c.owner, "Fetch.owner")?),
-        }),
-        Kind::DetachConsumer(c) => Command::DetachConsumer(DetachConsumer {
-            session: session_from(c.session, "DetachConsumer.session")?,
-            owner: owner_from(required(c.owner, "DetachConsumer.owner")?),
-            release: c.release,
-            in_order: c.in_order,
-        }),
+        Kind::SetPrefetch(c) => Command::SetPrefetch(from_message(c)?),
+        Kind::Fetch(c) => Command::Fetch(from_message(c)?),
+        Kind::DetachConsumer(c) => Command::DetachConsumer(from_message(c)?),
         Kind::Settle(c) => Command::Settle(settle_from(c)?),
         Kind::Reserve(c) => Command::Reserve(settle_from(c)?),
         Kind::Transact(c) => Command::Transact(transact_from(c)?),
         Kind::Push(c) => Command::Push(lists::push_from(c)?),
         Kind::Pop(c) => Command::Pop(lists::pop_from(c)?),
-        Kind::TrimList(c) => Command::TrimList(lists::trim_list_from(c)),
+        Kind::TrimList(c) => Command::TrimList(from_message(c)?),
         Kind::TrimStream(c) => Command::TrimStream(lists::trim_stream_from(c)?),
         Kind::DeleteFromStream(c) => Command::DeleteFromStream(lists::delete_from(c)),
-        Kind::Together(c) => Command::Together(lists::together_from(c)),
+        Kind::Together(c) => Command::Together(from_message(c)?),
         Kind::Expire(c) => Command::Expire(lists::expire_from(c)),
         Kind::AsConsumer(c) => Command::AsConsumer(named_consumers::act_from(c)?),
         Kind::AcknowledgePending(c) => {
             Command::AcknowledgePending(named_consumers::acknowledge_from(c))
         }
         Kind::SettleWithOutput(c) => Command::SettleWithOutput(statuses::output_from(c)?),
-        Kind::ReportProgress(c) => Command::ReportProgress(statuses::report_from(c)?),
-        Kind::CancelMessage(c) => Command::CancelMessage(statuses::cancel_from(c)?),
-        Kind::CreateSchedule(c) => Command::CreateSchedule(schedules::create_from(c)?),
-        Kind::UpdateSchedule(c) => Command::UpdateSchedule(schedules::update_from(c)?),
-        Kind::PauseSchedule(c) => Command::PauseSchedule(schedules::pause_from(c)?),
-        Kind::DeleteSchedule(c) => Command::DeleteSchedule(schedules::delete_from(c)?),
+        Kind::ReportProgress(c) => Command::ReportProgress(from_message(c)?),
+        Kind::CancelMessage(c) => Command::CancelMessage(from_message(c)?),
+        Kind::CreateSchedule(c) => Command::CreateSchedule(from_message(c)?),
+        Kind::UpdateSchedule(c) => Command::UpdateSchedule(from_message(c)?),
+        Kind::PauseSchedule(c) => Command::PauseSchedule(from_message(c)?),
+        Kind::DeleteSchedule(c) => Command::DeleteSchedule(from_message(c)?),
         Kind::AdvanceSchedule(c) => Command::AdvanceSchedule(schedules::advance_from(c)?),
         Kind::RunSchedule(c) => Command::RunSchedule(schedules::run_from(c)?),
         Kind::Produce(c) => Command::Produce(partitions::produce_from(c)),
-        Kind::TrimPartitions(c) => Command::TrimPartitions(partitions::trim_partitions_from(c)),
-        Kind::LoadKeys(c) => Command::LoadKeys(partitions::load_keys_from(c)),
-        Kind::UnloadKeys(c) => Command::UnloadKeys(partitions::unload_keys_from(c)),
-        Kind::JoinGroup(c) => Command::JoinGroup(membership::join_group_from(c)?),
-        Kind::SyncGroup(c) => Command::SyncGroup(membership::sync_group_from(c)?),
-        Kind::RenewMember(c) => Command::RenewMember(membership::renew_member_from(c)?),
-        Kind::LeaveGroup(c) => Command::LeaveGroup(membership::leave_group_from(c)?),
-        Kind::DeleteMembership(c) => {
-            Command::DeleteMembership(membership::delete_membership_from(c)?)
-        }
-        Kind::CommitPositions(c) => Command::CommitPositions(membership::commit_positions_from(c)?),
-        Kind::DeletePositions(c) => Command::DeletePositions(membership::delete_positions_from(c)?),
-        Kind::NodeBooted(c) => Command::NodeBooted(NodeBooted {
-            node: NodeId(c.node_id),
-            boot: BootId(c.boot_id),
-        }),
-        Kind::SessionsLost(c) => Command::SessionsLost(SessionsLost {
-            node: NodeId(c.node_id),
-            boot: BootId(c.boot_id),
-        }),
-        Kind::AdmitNode(c) => Command::AdmitNode(AdmitNode {
-            node: NodeId(c.node_id),
-            disk: DiskId(id128_from(required(c.disk_id, "AdmitNode.disk_id")?)),
-        }),
-        Kind::SetTlsPolicy(c) => Command::SetTlsPolicy(set_tls_policy_from(c)?),
-        Kind::CreateUser(c) => Command::CreateUser(users::create_user_from(c)?),
-        Kind::UpdateUser(c) => Command::UpdateUser(users::update_user_from(c)?),
-        Kind::AddSecret(c) => Command::AddSecret(users::add_secret_from(c)?),
-        Kind::EndSecret(c) => Command::EndSecret(users::end_secret_from(c)),
+        Kind::TrimPartitions(c) => Command::TrimPartitions(from_message(c)?),
+        Kind::LoadKeys(c) => Command::LoadKeys(from_message(c)?),
+        Kind::UnloadKeys(c) => Command::UnloadKeys(from_message(c)?),
+        Kind::JoinGroup(c) => Command::JoinGroup(from_message(c)?),
+        Kind::SyncGroup(c) => Command::SyncGroup(from_message(c)?),
+        Kind::RenewMember(c) => Command::RenewMember(from_message(c)?),
+        Kind::LeaveGroup(c) => Command::LeaveGroup(from_message(c)?),
+        Kind::DeleteMembership(c) => Command::DeleteMembership(from_message(c)?),
+        Kind::CommitPositions(c) => Command::CommitPositions(from_message(c)?),
+        Kind::DeletePositions(c) => Command::DeletePositions(from_message(c)?),
+        Kind::NodeBooted(c) => Command::NodeBooted(from_message(c)?),
+        Kind::SessionsLost(c) => Command::SessionsLost(from_message(c)?),
+        Kind::AdmitNode(c) => Command::AdmitNode(from_message(c)?),
+        Kind::SetTlsPolicy(c) => Command::SetTlsPolicy(from_message(c)?),
+        Kind::CreateUser(c) => Command::CreateUser(from_message(c)?),
+        Kind::UpdateUser(c) => Command::UpdateUser(from_message(c)?),
+        Kind::AddSecret(c) => Command::AddSecret(from_message(c)?),
+        Kind::EndSecret(c) => Command::EndSecret(from_message(c)?),
         Kind::SetQuota(c) => Command::SetQuota(users::set_quota_from(c)),
-        Kind::DeleteUser(c) => Command::DeleteUser(DeleteUser { name: c.name }),
+        Kind::DeleteUser(c) => Command::DeleteUser(from_message(c)?),
         Kind::Note(store::Note {}) => Command::Note,
-        Kind::RetireNode(c) => Command::RetireNode(RetireNode {
-            node: NodeId(c.node_id),
-        }),
+        Kind::RetireNode(c) => Command::RetireNode(from_message(c)?),
     })
 }
 
-fn session_from(
-    session: Option<store::Id128>,
-    field: &'static str,
-) -> Result<SessionId, DecodeError> {
-    Ok(SessionId(id128_from(required(session, field)?)))
+convert! {
+    struct Bootstrap => store::Bootstrap { cluster_id, hash_seed }
+    struct SetVersion => store::SetVersion { version }
+    struct NodeBooted => store::NodeBooted { node => node_id, boot => boot_id }
+    struct SessionsLost => store::SessionsLost { node => node_id, boot => boot_id }
+    struct AdmitNode => store::AdmitNode { node => node_id, disk => disk_id }
+    struct RetireNode => store::RetireNode { node => node_id }
+
+    struct OpenProducer => store::OpenProducer {
+        namespace, name, fresh_id, expected, user => user_id, may_take_over,
+    }
+    struct DeleteProducer => store::DeleteProducer { namespace, name }
+}
+
+impl Field<i32> for Option<ProducerPast> {
+    fn to_stored(&self) -> i32 {
+        i32::from(match self {
+            None => store::ProducerPast::Unspecified,
+            Some(ProducerPast::New) => store::ProducerPast::New,
+            Some(ProducerPast::Known) => store::ProducerPast::Known,
+        })
+    }
+
+    fn from_stored(stored: i32, field: &'static str) -> Decoded<Self> {
+        match store::ProducerPast::try_from(stored) {
+            Ok(store::ProducerPast::Unspecified) => Ok(None),
+            Ok(store::ProducerPast::New) => Ok(Some(ProducerPast::New)),
+            Ok(store::ProducerPast::Known) => Ok(Some(ProducerPast::Known)),
+            Err(_) => Err(DecodeError::OutOfRange { field }),
+        }
+    }
 }

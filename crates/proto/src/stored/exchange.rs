@@ -3,84 +3,34 @@
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::exchange::Headers;
+use ticketrail_core::row::{BindingRow, ExchangeRow, RouteTarget};
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeType, HeaderMatch, MessageHeaders,
 };
 
 use super::bodies::Bodies;
 use super::command::StoredCommand;
-use super::error::{DecodeError, required};
+use super::field::{Decoded, Field, convert};
 use super::message::{content_digest, decode_message};
-use crate::store::{self, binding::To};
-use crate::v1;
+use crate::{store, v1};
 
-pub(super) fn exchange_type(kind: ExchangeType) -> store::ExchangeType {
-    match kind {
-        ExchangeType::Direct => store::ExchangeType::Direct,
-        ExchangeType::Fanout => store::ExchangeType::Fanout,
-        ExchangeType::Topic => store::ExchangeType::Topic,
-        ExchangeType::Headers => store::ExchangeType::Headers,
-    }
+convert! {
+    enum ExchangeType => store::ExchangeType as "ExchangeType" { Direct, Fanout, Topic, Headers }
 }
+convert! {
+    struct Binding => store::Binding { exchange, to, rule }
+    struct BindingRule => store::BindingRule { key, headers, any }
+    struct HeaderMatch => store::HeaderMatch { name, value }
 
-pub(super) fn exchange_type_from(stored: i32) -> Result<ExchangeType, DecodeError> {
-    match store::ExchangeType::try_from(stored) {
-        Ok(store::ExchangeType::Direct) => Ok(ExchangeType::Direct),
-        Ok(store::ExchangeType::Fanout) => Ok(ExchangeType::Fanout),
-        Ok(store::ExchangeType::Topic) => Ok(ExchangeType::Topic),
-        Ok(store::ExchangeType::Headers) => Ok(ExchangeType::Headers),
-        Ok(store::ExchangeType::Unspecified) | Err(_) => Err(DecodeError::OutOfRange {
-            field: "ExchangeType",
-        }),
+    struct ExchangeRow => store::ExchangeRow {
+        namespace, name, kind => r#type, alternate => alternate_id, alternate_name, auto_delete,
+        rabbitmq_rules, next_binding, unroutable, created_at => created_at_ms,
     }
+    struct BindingRow => store::BindingRow { to, rule }
 }
-
-pub(super) fn binding(binding: &Binding) -> store::Binding {
-    let to = match &binding.to {
-        Destination::Queue(name) => To::Queue(name.clone()),
-        Destination::Exchange(name) => To::ToExchange(name.clone()),
-    };
-    store::Binding {
-        exchange: binding.exchange.clone(),
-        to: Some(to),
-        rule: Some(rule(&binding.rule)),
-    }
-}
-
-pub(super) fn binding_from(stored: store::Binding) -> Result<Binding, DecodeError> {
-    let to = match required(stored.to, "Binding.to")? {
-        To::Queue(name) => Destination::Queue(name),
-        To::ToExchange(name) => Destination::Exchange(name),
-    };
-    Ok(Binding {
-        exchange: stored.exchange,
-        to,
-        rule: rule_from(required(stored.rule, "Binding.rule")?),
-    })
-}
-
-pub(super) fn rule(rule: &BindingRule) -> store::BindingRule {
-    let header = |header: &HeaderMatch| store::HeaderMatch {
-        name: header.name.clone(),
-        value: header.value.clone().map(Bytes::from),
-    };
-    store::BindingRule {
-        key: rule.key.clone(),
-        headers: rule.headers.iter().map(header).collect(),
-        any: rule.any,
-    }
-}
-
-pub(super) fn rule_from(stored: store::BindingRule) -> BindingRule {
-    let headers = stored.headers.into_iter().map(|header| HeaderMatch {
-        name: header.name,
-        value: header.value.map(Vec::from),
-    });
-    BindingRule {
-        key: stored.key,
-        headers: headers.collect(),
-        any: stored.any,
-    }
+convert! {
+    oneof Destination => store::binding::To { Queue, Exchange => ToExchange }
+    oneof RouteTarget => store::binding_row::To { Queue => QueueId, Exchange => ExchangeId }
 }
 
 /// The bytes by which a header's value is compared: equal values of one type have equal bytes. None for a value without a kind,

@@ -2,6 +2,7 @@
 
 use ticketrail_core::Labels;
 
+use super::field::{Decoded, Field};
 use crate::store;
 
 pub(super) fn labels(labels: &Labels) -> Vec<store::Label> {
@@ -15,4 +16,14 @@ pub(super) fn labels(labels: &Labels) -> Vec<store::Label> {
 pub(super) fn labels_from(stored: &[store::Label]) -> Labels {
     let labels = stored.iter();
     labels.map(|label| (&*label.key, &*label.text)).collect()
+}
+
+impl Field<Vec<store::Label>> for Labels {
+    fn to_stored(&self) -> Vec<store::Label> {
+        labels(self)
+    }
+
+    fn from_stored(stored: Vec<store::Label>, _: &'static str) -> Decoded<Self> {
+        Ok(labels_from(&stored))
+    }
 }

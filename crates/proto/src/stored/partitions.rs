@@ -4,12 +4,20 @@ use std::num::NonZeroU64;
 
 use bytes::Bytes;
 use ticketrail_core::command::{BatchSequence, LoadKeys, Produce, TrimPartitions, UnloadKeys};
-use ticketrail_core::{
-    KeyHash, KeyWait, Offset, Piece, QueueId, SequenceRow, SequencedBatch, UserId, WallTime,
-};
+use ticketrail_core::{KeyHash, KeyWait, Offset, Piece, SequenceRow, SequencedBatch, UserId};
 
 use super::error::DecodeError;
+use super::field::{Decoded, Field, convert};
 use crate::store::{self, PieceKind};
+
+convert! {
+    struct TrimPartitions => store::TrimPartitions { namespace, stream, starts }
+    struct LoadKeys => store::LoadKeys { stream => stream_id, first => first_offset, keys }
+    struct UnloadKeys => store::UnloadKeys { stream => stream_id, first => first_offset, count }
+
+    struct SequenceRow => store::SequenceRow { epoch, used_at => used_at_ms, batches }
+    struct SequencedBatch => store::SequencedBatch { first_sequence, count, offset }
+}
 
 pub(super) fn produce(c: &Produce, messages: &[Bytes]) -> store::Produce {
     store::Produce {
@@ -45,61 +53,6 @@ pub(super) fn produce_from(c: store::Produce) -> Produce {
             epoch: it.epoch,
             first_sequence: it.first_sequence,
         }),
-    }
-}
-
-pub(super) fn trim_partitions(c: &TrimPartitions) -> store::TrimPartitions {
-    let start = |&(partition, offset)| store::PartitionOffset { partition, offset };
-    store::TrimPartitions {
-        namespace: c.namespace.clone(),
-        stream: c.stream.clone(),
-        starts: c.starts.iter().map(start).collect(),
-    }
-}
-
-pub(super) fn trim_partitions_from(c: store::TrimPartitions) -> TrimPartitions {
-    let starts = c.starts.iter().map(|it| (it.partition, it.offset));
-    TrimPartitions {
-        namespace: c.namespace,
-        stream: c.stream,
-        starts: starts.collect(),
-    }
-}
-
-pub(super) fn load_keys(c: &LoadKeys) -> store::LoadKeys {
-    let keys = c.keys.iter().map(|key| key.map_or(0, KeyHash::get));
-    store::LoadKeys {
-        stream_id: c.stream.0,
-        first_offset: c.first.0,
-        keys: keys.collect(),
-    }
-}
-
-pub(super) fn load_keys_from(c: store::LoadKeys) -> LoadKeys {
-    let keys = c
-        .keys
-        .into_iter()
-        .map(|key| NonZeroU64::new(key).map(KeyHash));
-    LoadKeys {
-        stream: QueueId(c.stream_id),
-        first: Offset(c.first_offset),
-        keys: keys.collect(),
-    }
-}
-
-pub(super) fn unload_keys(c: &UnloadKeys) -> store::UnloadKeys {
-    store::UnloadKeys {
-        stream_id: c.stream.0,
-        first_offset: c.first.0,
-        count: c.count,
-    }
-}
-
-pub(super) fn unload_keys_from(c: store::UnloadKeys) -> UnloadKeys {
-    UnloadKeys {
-        stream: QueueId(c.stream_id),
-        first: Offset(c.first_offset),
-        count: c.count,
     }
 }
 
@@ -156,44 +109,42 @@ pub(super) fn pieces_from(row: &store::PiecesRow) -> Result<Vec<Piece>, DecodeEr
     (0..row.counts.len()).map(next).collect()
 }
 
-pub(super) fn sequence(row: &SequenceRow) -> store::SequenceRow {
-    let batch = |it: &SequencedBatch| store::SequencedBatch {
-        first_sequence: it.first_sequence,
-        count: it.count,
-        offset: it.offset,
-    };
-    store::SequenceRow {
-        epoch: row.epoch,
-        used_at_ms: row.used_at.0,
-        batches: row.batches.iter().map(batch).collect(),
+impl Field<store::PartitionOffset> for (u32, u64) {
+    fn to_stored(&self) -> store::PartitionOffset {
+        let (partition, offset) = *self;
+        store::PartitionOffset { partition, offset }
+    }
+
+    fn from_stored(stored: store::PartitionOffset, _: &'static str) -> Decoded<Self> {
+        Ok((stored.partition, stored.offset))
     }
 }
 
-pub(super) fn sequence_from(row: &store::SequenceRow) -> SequenceRow {
-    let batch = |it: &store::SequencedBatch| SequencedBatch {
-        first_sequence: it.first_sequence,
-        count: it.count,
-        offset: it.offset,
-    };
-    SequenceRow {
-        epoch: row.epoch,
-        used_at: WallTime(row.used_at_ms),
-        batches: row.batches.iter().map(batch).collect(),
+impl Field<u64> for Option<KeyHash> {
+    fn to_stored(&self) -> u64 {
+        self.map_or(0, KeyHash::get)
+    }
+
+    fn from_stored(stored: u64, _: &'static str) -> Decoded<Self> {
+        Ok(NonZeroU64::new(stored).map(KeyHash))
     }
 }
 
-pub(super) fn key_wait(wait: KeyWait) -> store::KeyWait {
-    match wait {
-        KeyWait::No => store::KeyWait::Unspecified,
-        KeyWait::Waiting => store::KeyWait::Waiting,
-        KeyWait::Loaded => store::KeyWait::Loaded,
+/// An unknown number is read as `No`, where the form `enum` would refuse it.
+impl Field<i32> for KeyWait {
+    fn to_stored(&self) -> i32 {
+        i32::from(match self {
+            KeyWait::No => store::KeyWait::Unspecified,
+            KeyWait::Waiting => store::KeyWait::Waiting,
+            KeyWait::Loaded => store::KeyWait::Loaded,
+        })
     }
-}
 
-pub(super) fn key_wait_from(wait: store::KeyWait) -> KeyWait {
-    match wait {
-        store::KeyWait::Unspecified => KeyWait::No,
-        store::KeyWait::Waiting => KeyWait::Waiting,
-        store::KeyWait::Loaded => KeyWait::Loaded,
+    fn from_stored(stored: i32, _: &'static str) -> Decoded<Self> {
+        Ok(match store::KeyWait::try_from(stored) {
+            Ok(store::KeyWait::Unspecified) | Err(_) => KeyWait::No,
+            Ok(store::KeyWait::Waiting) => KeyWait::Waiting,
+            Ok(store::KeyWait::Loaded) => KeyWait::Loaded,
+        })
     }
 }

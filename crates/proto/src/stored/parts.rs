@@ -4,12 +4,27 @@ use std::net::SocketAddr;
 
 use ticketrail_core::command::MessageAt;
 use ticketrail_core::{
-    BootId, End, MessageId, MovedTo, NodeId, Offset, Owner, Progress, QueueId, SessionMode,
-    TimedOffset, WallTime,
+    BootId, DiskId, End, ExchangeId, Fence, JobId, LeaseTime, MessageId, MovedTo, NodeId, Offset,
+    Owner, ProducerId, Progress, QueueId, Rate, SecretId, SecretKind, SessionId, SessionMode,
+    TimedOffset, UserId, WallTime,
 };
 
 use super::error::DecodeError;
+use super::field::{Decoded, Field, convert};
 use crate::store;
+
+convert! { newtype u32: SecretKind }
+convert! {
+    newtype u64: BootId, ExchangeId, Fence, JobId, LeaseTime, MessageId, NodeId, Offset, QueueId,
+        Rate, SecretId, UserId, WallTime
+}
+convert! { newtype u128: DiskId, ProducerId, SessionId }
+convert! {
+    required u128 => store::Id128;
+    required Owner => store::Owner;
+    required MessageAt => store::MessageAt;
+    required Progress => store::Progress
+}
 
 pub(crate) fn id128(value: u128) -> store::Id128 {
     store::Id128 {
@@ -163,5 +178,77 @@ pub(crate) fn mode_from(stored: Option<store::SessionMode>) -> SessionMode {
         plain_turns: stored.plain_turns,
         sole: stored.sole,
         passive: stored.passive,
+    }
+}
+
+// The frequent commands and the packed rows call the functions above. These let a list of fields use them, too.
+
+impl Field<store::Id128> for u128 {
+    fn to_stored(&self) -> store::Id128 {
+        id128(*self)
+    }
+
+    fn from_stored(stored: store::Id128, _: &'static str) -> Decoded<Self> {
+        Ok(id128_from(stored))
+    }
+}
+
+impl Field<store::Owner> for Owner {
+    fn to_stored(&self) -> store::Owner {
+        owner(*self)
+    }
+
+    fn from_stored(stored: store::Owner, _: &'static str) -> Decoded<Self> {
+        Ok(owner_from(stored))
+    }
+}
+
+impl Field<store::MessageAt> for MessageAt {
+    fn to_stored(&self) -> store::MessageAt {
+        message_at(*self)
+    }
+
+    fn from_stored(stored: store::MessageAt, _: &'static str) -> Decoded<Self> {
+        Ok(message_at_from(stored))
+    }
+}
+
+impl Field<store::QueueOffset> for MovedTo {
+    fn to_stored(&self) -> store::QueueOffset {
+        queue_offset(*self)
+    }
+
+    fn from_stored(stored: store::QueueOffset, _: &'static str) -> Decoded<Self> {
+        Ok(queue_offset_from(stored))
+    }
+}
+
+impl Field<store::Progress> for Progress {
+    fn to_stored(&self) -> store::Progress {
+        progress(self)
+    }
+
+    fn from_stored(stored: store::Progress, _: &'static str) -> Decoded<Self> {
+        Ok(progress_from(stored))
+    }
+}
+
+impl Field<i32> for Option<End> {
+    fn to_stored(&self) -> i32 {
+        end(*self)
+    }
+
+    fn from_stored(stored: i32, field: &'static str) -> Decoded<Self> {
+        end_from(stored, field)
+    }
+}
+
+impl Field<String> for Option<SocketAddr> {
+    fn to_stored(&self) -> String {
+        client(*self)
+    }
+
+    fn from_stored(stored: String, field: &'static str) -> Decoded<Self> {
+        client_from(&stored, field)
     }
 }

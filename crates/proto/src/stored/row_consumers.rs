@@ -3,14 +3,26 @@
 use ticketrail_core::row::{
     Alone, AttemptRange, AttemptRow, Lapse, LeaseRow, Named, Renewal, Reservation, SessionRow,
 };
-use ticketrail_core::{Fence, LeaseTime, Offset, QueueId, SessionId, UserId};
+use ticketrail_core::{Fence, LeaseTime, QueueId, SessionId, UserId};
 
 use super::error::{DecodeError, required};
+use super::field::{Decoded, Field, convert};
 use super::parts::{
     client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, mode, mode_from,
     owner, owner_from,
 };
 use crate::store;
+
+convert! {
+    struct AttemptRow => store::AttemptRow {
+        id, answered_at => answered_at_ms, held_until => held_until_ms, client, leases,
+    }
+    struct AttemptRange => store::AttemptRange { first_offset, count, first_fence }
+    struct Renewal => store::Renewal { after => after_fence, until => until_ms }
+    struct Lapse => store::Lapse { first_fence, last_fence }
+    struct Named => store::Named { name, seen_at => seen_at_ms }
+}
+convert! { enum Alone => store::Alone as "Alone" { No => Unspecified, Waits, Holds } }
 
 pub(super) fn session(row: &SessionRow) -> store::SessionRow {
     store::SessionRow {
@@ -20,15 +32,9 @@ pub(super) fn session(row: &SessionRow) -> store::SessionRow {
         lease_ms: row.lease_ms,
         turn: row.turn,
         grace_until_ms: row.grace_until.map(|time| time.0),
-        renewal: row.renewal.map(|renewal| store::Renewal {
-            after_fence: renewal.after.0,
-            until_ms: renewal.until.0,
-        }),
-        lapse: row.lapse.map(|lapse| store::Lapse {
-            first_fence: lapse.first_fence.0,
-            last_fence: lapse.last_fence.0,
-        }),
-        alone: alone(row.alone) as i32,
+        renewal: row.renewal.to_stored(),
+        lapse: row.lapse.to_stored(),
+        alone: row.alone.to_stored(),
         prefetch_bytes: row.prefetch_bytes,
         priority: row.priority,
         client: client(row.client),
@@ -36,10 +42,7 @@ pub(super) fn session(row: &SessionRow) -> store::SessionRow {
         key_prefetch: key_prefetch(row.key_prefetch),
         user_id: row.user.0,
         mode: mode(row.mode),
-        named: row.named.as_ref().map(|named| store::Named {
-            name: named.name.to_string(),
-            seen_at_ms: named.seen_at.0,
-        }),
+        named: row.named.to_stored(),
     }
 }
 
@@ -51,15 +54,9 @@ pub(super) fn session_from(row: store::SessionRow) -> Result<SessionRow, DecodeE
         lease_ms: row.lease_ms,
         turn: row.turn,
         grace_until: row.grace_until_ms.map(LeaseTime),
-        renewal: row.renewal.map(|renewal| Renewal {
-            after: Fence(renewal.after_fence),
-            until: LeaseTime(renewal.until_ms),
-        }),
-        lapse: row.lapse.map(|lapse| Lapse {
-            first_fence: Fence(lapse.first_fence),
-            last_fence: Fence(lapse.last_fence),
-        }),
-        alone: alone_from(row.alone)?,
+        renewal: Field::from_stored(row.renewal, "SessionRow.renewal")?,
+        lapse: Field::from_stored(row.lapse, "SessionRow.lapse")?,
+        alone: Field::from_stored(row.alone, "SessionRow.alone")?,
         prefetch_bytes: row.prefetch_bytes,
         priority: row.priority,
         client: client_from(&row.client, "SessionRow.client")?,
@@ -67,10 +64,7 @@ pub(super) fn session_from(row: store::SessionRow) -> Result<SessionRow, DecodeE
         key_prefetch: key_prefetch_from(row.key_prefetch),
         user: UserId(row.user_id),
         mode: mode_from(row.mode),
-        named: row.named.map(|named| Named {
-            name: named.name.into(),
-            seen_at: LeaseTime(named.seen_at_ms),
-        }),
+        named: Field::from_stored(row.named, "SessionRow.named")?,
     })
 }
 
@@ -102,52 +96,5 @@ pub(super) fn lease_from(row: store::LeaseRow) -> LeaseRow {
             (false, true) => Reservation::Overdue,
             (false, false) => Reservation::None,
         },
-    }
-}
-
-pub(super) fn attempt(row: &AttemptRow) -> store::AttemptRow {
-    let leases = row.leases.iter().map(|range| store::AttemptRange {
-        first_offset: range.first_offset.0,
-        count: range.count,
-        first_fence: range.first_fence.0,
-    });
-    store::AttemptRow {
-        id: row.id.clone().into(),
-        answered_at_ms: row.answered_at.0,
-        leases: leases.collect(),
-        held_until_ms: row.held_until.0,
-        client: client(row.client),
-    }
-}
-
-pub(super) fn attempt_from(row: store::AttemptRow) -> Result<AttemptRow, DecodeError> {
-    let leases = row.leases.into_iter().map(|range| AttemptRange {
-        first_offset: Offset(range.first_offset),
-        count: range.count,
-        first_fence: Fence(range.first_fence),
-    });
-    Ok(AttemptRow {
-        id: row.id.to_vec(),
-        answered_at: LeaseTime(row.answered_at_ms),
-        held_until: LeaseTime(row.held_until_ms),
-        client: client_from(&row.client, "AttemptRow.client")?,
-        leases: leases.collect(),
-    })
-}
-
-fn alone(alone: Alone) -> store::Alone {
-    match alone {
-        Alone::No => store::Alone::Unspecified,
-        Alone::Waits => store::Alone::Waits,
-        Alone::Holds => store::Alone::Holds,
-    }
-}
-
-fn alone_from(alone: i32) -> Result<Alone, DecodeError> {
-    match store::Alone::try_from(alone) {
-        Ok(store::Alone::Unspecified) => Ok(Alone::No),
-        Ok(store::Alone::Waits) => Ok(Alone::Waits),
-        Ok(store::Alone::Holds) => Ok(Alone::Holds),
-        Err(_) => Err(DecodeError::OutOfRange { field: "Alone" }),
     }
 }

@@ -1,13 +1,33 @@
 //! Conversions of the parts of rows.
 
 use ticketrail_core::row::{Allowance, Counters, CursorRow, StreamRow};
-use ticketrail_core::{
-    Death, DeathReason, Fence, History, JobId, LeaseTime, Offset, QueueId, Route, WallTime,
-};
+use ticketrail_core::{Death, DeathReason, History, Route};
 
 use super::DecodeError;
-use super::partitions::{key_wait, key_wait_from};
+use super::field::{Decoded, Field, convert};
 use crate::store;
+
+convert! {
+    struct History => store::DeathsRow { deaths, round, redriven_by }
+    struct Death => store::Death {
+        queue, reason, count, first_time => first_time_ms, last_time => last_time_ms, routing_key,
+        offset, arrived_by, left_by,
+    }
+    struct Route => store::Route { exchange, routing_key }
+    struct Counters => store::Counters {
+        published, published_bytes, dead_lettered_in, granted, redelivered, leases_expired,
+        acknowledged, dead_lettered_out, expired, dropped, purged, redriven_in, moved, cut,
+        replayed, skipped, deduplicated,
+    }
+    struct Allowance => store::Allowance { at => at_ms, left, until => until_ms }
+    struct StreamRow => store::StreamRow {
+        first_offset, end_offset, freed_below, last_cut_time => last_cut_time_ms,
+    }
+    struct CursorRow => store::CursorRow {
+        stream => stream_id, position, seen_end, key_wait, has_positions, cut_below, first_fence,
+        seeking, kept_below,
+    }
+}
 
 pub(crate) fn reason(reason: DeathReason) -> store::DeathReason {
     match reason {
@@ -30,167 +50,12 @@ pub(crate) fn reason_from(reason: i32) -> Result<DeathReason, DecodeError> {
     }
 }
 
-pub(crate) fn history(history: &History) -> store::DeathsRow {
-    store::DeathsRow {
-        deaths: history.deaths.iter().map(death).collect(),
-        round: history.round.iter().map(|queue| queue.0).collect(),
-        redriven_by: history.redriven_by.map(|job| job.0),
+impl Field<i32> for DeathReason {
+    fn to_stored(&self) -> i32 {
+        reason(*self) as i32
     }
-}
 
-pub(crate) fn history_from(row: store::DeathsRow) -> Result<History, DecodeError> {
-    let deaths = row.deaths.into_iter().map(death_from);
-    Ok(History {
-        deaths: deaths.collect::<Result<_, _>>()?,
-        round: row.round.into_iter().map(QueueId).collect(),
-        redriven_by: row.redriven_by.map(JobId),
-    })
-}
-
-fn death(death: &Death) -> store::Death {
-    store::Death {
-        queue: death.queue.clone(),
-        reason: reason(death.reason) as i32,
-        count: death.count,
-        first_time_ms: death.first_time.0,
-        last_time_ms: death.last_time.0,
-        routing_key: death.routing_key.clone(),
-        offset: death.offset.map(|offset| offset.0),
-        arrived_by: death.arrived_by.as_deref().map(route),
-        left_by: death.left_by.as_deref().map(route),
-    }
-}
-
-fn death_from(death: store::Death) -> Result<Death, DecodeError> {
-    Ok(Death {
-        queue: death.queue,
-        reason: reason_from(death.reason)?,
-        count: death.count,
-        first_time: WallTime(death.first_time_ms),
-        last_time: WallTime(death.last_time_ms),
-        routing_key: death.routing_key,
-        offset: death.offset.map(Offset),
-        arrived_by: death.arrived_by.map(route_from).map(Box::new),
-        left_by: death.left_by.map(route_from).map(Box::new),
-    })
-}
-
-fn route(route: &Route) -> store::Route {
-    store::Route {
-        exchange: route.exchange.clone(),
-        routing_key: route.routing_key.clone(),
-    }
-}
-
-fn route_from(route: store::Route) -> Route {
-    Route {
-        exchange: route.exchange,
-        routing_key: route.routing_key,
-    }
-}
-
-pub(crate) fn counters(counters: &Counters) -> store::Counters {
-    store::Counters {
-        published: counters.published,
-        published_bytes: counters.published_bytes,
-        dead_lettered_in: counters.dead_lettered_in,
-        granted: counters.granted,
-        redelivered: counters.redelivered,
-        leases_expired: counters.leases_expired,
-        acknowledged: counters.acknowledged,
-        dead_lettered_out: counters.dead_lettered_out,
-        expired: counters.expired,
-        dropped: counters.dropped,
-        purged: counters.purged,
-        redriven_in: counters.redriven_in,
-        moved: counters.moved,
-        cut: counters.cut,
-        replayed: counters.replayed,
-        skipped: counters.skipped,
-        deduplicated: counters.deduplicated,
-    }
-}
-
-pub(crate) fn counters_from(counters: &store::Counters) -> Counters {
-    Counters {
-        published: counters.published,
-        published_bytes: counters.published_bytes,
-        dead_lettered_in: counters.dead_lettered_in,
-        granted: counters.granted,
-        redelivered: counters.redelivered,
-        leases_expired: counters.leases_expired,
-        acknowledged: counters.acknowledged,
-        dead_lettered_out: counters.dead_lettered_out,
-        expired: counters.expired,
-        dropped: counters.dropped,
-        purged: counters.purged,
-        redriven_in: counters.redriven_in,
-        moved: counters.moved,
-        cut: counters.cut,
-        replayed: counters.replayed,
-        skipped: counters.skipped,
-        deduplicated: counters.deduplicated,
-    }
-}
-
-pub(crate) fn allowance(allowance: Allowance) -> store::Allowance {
-    store::Allowance {
-        at_ms: allowance.at.0,
-        left: allowance.left,
-        until_ms: allowance.until.map(|time| time.0),
-    }
-}
-
-pub(crate) fn allowance_from(allowance: store::Allowance) -> Allowance {
-    Allowance {
-        at: LeaseTime(allowance.at_ms),
-        left: allowance.left,
-        until: allowance.until_ms.map(LeaseTime),
-    }
-}
-
-pub(crate) fn stream(row: StreamRow) -> store::StreamRow {
-    store::StreamRow {
-        first_offset: row.first_offset.0,
-        end_offset: row.end_offset.0,
-        freed_below: row.freed_below.0,
-        last_cut_time_ms: row.last_cut_time.map(|time| time.0),
-    }
-}
-
-pub(crate) fn stream_from(row: store::StreamRow) -> StreamRow {
-    StreamRow {
-        first_offset: Offset(row.first_offset),
-        end_offset: Offset(row.end_offset),
-        freed_below: Offset(row.freed_below),
-        last_cut_time: row.last_cut_time_ms.map(WallTime),
-    }
-}
-
-pub(crate) fn cursor(row: CursorRow) -> store::CursorRow {
-    store::CursorRow {
-        stream_id: row.stream.0,
-        position: row.position.0,
-        seen_end: row.seen_end.0,
-        key_wait: key_wait(row.key_wait).into(),
-        has_positions: row.has_positions,
-        cut_below: row.cut_below.0,
-        first_fence: row.first_fence.0,
-        seeking: row.seeking.map(|offset| offset.0),
-        kept_below: row.kept_below.0,
-    }
-}
-
-pub(crate) fn cursor_from(row: store::CursorRow) -> CursorRow {
-    CursorRow {
-        stream: QueueId(row.stream_id),
-        position: Offset(row.position),
-        seen_end: Offset(row.seen_end),
-        key_wait: key_wait_from(row.key_wait()),
-        has_positions: row.has_positions,
-        cut_below: Offset(row.cut_below),
-        first_fence: Fence(row.first_fence),
-        seeking: row.seeking.map(Offset),
-        kept_below: Offset(row.kept_below),
+    fn from_stored(stored: i32, _: &'static str) -> Decoded<Self> {
+        reason_from(stored)
     }
 }

@@ -7,6 +7,7 @@ use ticketrail_core::{
 };
 
 use super::DecodeError;
+use super::field::{Decoded, Field, convert};
 use crate::settings::{
     scalar_changes_from_stored, scalar_changes_to_stored, scalars_from_stored, scalars_to_stored,
 };
@@ -224,4 +225,29 @@ impl TryFrom<store::QueueChanges> for QueueChanges {
             ..scalars
         })
     }
+}
+
+impl Field<store::QueueSettings> for QueueSettings {
+    fn to_stored(&self) -> store::QueueSettings {
+        self.into()
+    }
+
+    fn from_stored(stored: store::QueueSettings, _: &'static str) -> Decoded<Self> {
+        stored.try_into()
+    }
+}
+
+impl Field<store::QueueChanges> for QueueChanges {
+    fn to_stored(&self) -> store::QueueChanges {
+        self.into()
+    }
+
+    fn from_stored(stored: store::QueueChanges, _: &'static str) -> Decoded<Self> {
+        stored.try_into()
+    }
+}
+
+convert! {
+    required QueueSettings => store::QueueSettings;
+    required QueueChanges => store::QueueChanges
 }

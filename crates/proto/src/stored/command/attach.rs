@@ -1,12 +1,13 @@
-//! The command that attaches a consumer.
+//! The commands that attach, steer and detach a consumer.
 
-use ticketrail_core::command::{AttachConsumer, QueueDeclaration};
+use ticketrail_core::command::{
+    AttachConsumer, DetachConsumer, Fetch, QueueDeclaration, SetPrefetch,
+};
 use ticketrail_core::{SessionId, UserId};
 
-use super::session_from;
 use crate::store;
 use crate::stored::error::{DecodeError, required};
-use crate::stored::labels::{labels, labels_from};
+use crate::stored::field::{Decoded, Field, convert, from_message};
 use crate::stored::parts::{
     client, client_from, id128, id128_from, key_prefetch, key_prefetch_from, mode, mode_from,
     owner, owner_from,
@@ -28,17 +29,17 @@ pub(super) fn attach(c: &AttachConsumer) -> store::AttachConsumer {
         key_prefetch: key_prefetch(c.key_prefetch),
         user_id: c.user.0,
         mode: mode(c.mode),
-        declaration: c.declaration.as_deref().map(declaration).map(Box::new),
+        declaration: c.declaration.as_deref().map(|it| Box::new(it.to_stored())),
         queue_owner: c.queue_owner.map(|session| id128(session.0)),
     }
 }
 
 pub(super) fn attach_from(c: store::AttachConsumer) -> Result<AttachConsumer, DecodeError> {
-    let declaration = c.declaration.map(|stored| declaration_from(*stored));
+    let declaration = c.declaration.map(|stored| from_message(*stored));
     Ok(AttachConsumer {
         namespace: c.namespace,
         queue: c.queue,
-        session: session_from(c.session, "AttachConsumer.session")?,
+        session: Field::from_stored(c.session, "AttachConsumer.session")?,
         owner: owner_from(required(c.owner, "AttachConsumer.owner")?),
         prefetch: c.prefetch,
         prefetch_bytes: c.prefetch_bytes,
@@ -55,16 +56,9 @@ pub(super) fn attach_from(c: store::AttachConsumer) -> Result<AttachConsumer, De
     })
 }
 
-fn declaration(queue: &QueueDeclaration) -> store::QueueDeclaration {
-    store::QueueDeclaration {
-        settings: Some((&queue.settings).into()),
-        labels: labels(&queue.labels),
-    }
-}
-
-fn declaration_from(stored: store::QueueDeclaration) -> Result<QueueDeclaration, DecodeError> {
-    Ok(QueueDeclaration {
-        settings: required(stored.settings, "QueueDeclaration.settings")?.try_into()?,
-        labels: labels_from(&stored.labels),
-    })
+convert! {
+    struct QueueDeclaration => store::QueueDeclaration { settings, labels }
+    struct SetPrefetch => store::SetPrefetch { session, owner, prefetch, prefetch_bytes, passive }
+    struct Fetch => store::Fetch { session, owner }
+    struct DetachConsumer => store::DetachConsumer { session, owner, release, in_order }
 }

@@ -9,8 +9,14 @@ use ticketrail_core::command::{
 use super::publish::{self, publish, publish_from};
 use crate::store::{self, trim_stream};
 use crate::stored::error::{DecodeError, required};
+use crate::stored::field::{Decoded, Field, convert};
 use crate::stored::labels::{labels, labels_from};
 use crate::stored::parts::{end, end_from};
+
+convert! {
+    struct TrimList => store::TrimList { namespace, queue, start, stop }
+    struct Together => store::Together { namespace, count }
+}
 
 pub(super) fn push(c: &Push, messages: &[Bytes]) -> store::Push {
     store::Push {
@@ -82,24 +88,6 @@ pub(super) fn pop_bytes_max(c: &Pop) -> usize {
     c.namespace.len() + names.map(|name| name.len() + 6).sum::<usize>()
 }
 
-pub(super) fn trim_list(c: &TrimList) -> store::TrimList {
-    store::TrimList {
-        namespace: c.namespace.clone(),
-        queue: c.queue.clone(),
-        start: c.start,
-        stop: c.stop,
-    }
-}
-
-pub(super) fn trim_list_from(c: store::TrimList) -> TrimList {
-    TrimList {
-        namespace: c.namespace,
-        queue: c.queue,
-        start: c.start,
-        stop: c.stop,
-    }
-}
-
 pub(super) fn trim_stream(c: &TrimStream) -> store::TrimStream {
     store::TrimStream {
         namespace: c.namespace.clone(),
@@ -161,19 +149,5 @@ pub(super) fn expire_from(c: store::Expire) -> Expire {
             later: c.when_later,
             sooner: c.when_sooner,
         },
-    }
-}
-
-pub(super) fn together(c: &Together) -> store::Together {
-    store::Together {
-        namespace: c.namespace.clone(),
-        count: c.count,
-    }
-}
-
-pub(super) fn together_from(c: store::Together) -> Together {
-    Together {
-        namespace: c.namespace,
-        count: c.count,
     }
 }

@@ -2,12 +2,16 @@
 
 use bytes::Bytes;
 use ticketrail_core::command::{CancelMessage, ReportProgress, SettleWithOutput};
-use ticketrail_core::{Fence, Offset, QueueId};
 
 use super::settle::{settle, settle_from};
 use crate::store;
 use crate::stored::error::{DecodeError, required};
-use crate::stored::parts::{message_at, message_at_from, progress, progress_from};
+use crate::stored::field::{Decoded, Field, convert};
+
+convert! {
+    struct ReportProgress => store::ReportProgress { queue => queue_id, offset, fence, progress }
+    struct CancelMessage => store::CancelMessage { at }
+}
 
 pub(super) fn output(command: &SettleWithOutput, messages: &[Bytes]) -> store::SettleWithOutput {
     store::SettleWithOutput {
@@ -26,32 +30,4 @@ pub(super) fn output_from(
         bytes: stored.bytes,
         result_dropped: stored.result_dropped,
     })
-}
-
-pub(super) fn report(command: &ReportProgress) -> store::ReportProgress {
-    store::ReportProgress {
-        queue_id: command.queue.0,
-        offset: command.offset.0,
-        fence: command.fence.0,
-        progress: Some(progress(&command.progress)),
-    }
-}
-
-pub(super) fn report_from(stored: store::ReportProgress) -> Result<ReportProgress, DecodeError> {
-    Ok(ReportProgress {
-        queue: QueueId(stored.queue_id),
-        offset: Offset(stored.offset),
-        fence: Fence(stored.fence),
-        progress: progress_from(required(stored.progress, "ReportProgress.progress")?),
-    })
-}
-
-pub(super) fn cancel(command: &CancelMessage) -> store::CancelMessage {
-    let at = Some(message_at(command.at));
-    store::CancelMessage { at }
-}
-
-pub(super) fn cancel_from(stored: store::CancelMessage) -> Result<CancelMessage, DecodeError> {
-    let at = message_at_from(required(stored.at, "CancelMessage.at")?);
-    Ok(CancelMessage { at })
 }
