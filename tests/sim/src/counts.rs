@@ -232,6 +232,20 @@ pub struct Counts {
     pub group_members_late: u64,
     /// Static members that restarted without a rebalance.
     pub group_members_replaced: u64,
+    /// Pushes at the exit of a list.
+    pub put_back: u64,
+    /// Elements that were popped.
+    pub elements_popped: u64,
+    /// Elements that were moved to another list.
+    pub elements_moved: u64,
+    /// `MULTI`s that took effect.
+    pub multis: u64,
+    /// Entries that a named consumer claimed.
+    pub claims: u64,
+    /// Turns that blocked clients took.
+    pub turns: u64,
+    /// Answers with elements or entries that came before the faults ended.
+    pub found_in_trouble: u64,
     /// What happened to messages between the nodes.
     pub carried: Carried,
     /// Faults, by name.
@@ -271,7 +285,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 116] {
+    fn numbers(&mut self) -> [&mut u64; 123] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -384,6 +398,13 @@ impl Counts {
             &mut self.group_members_expired,
             &mut self.group_members_late,
             &mut self.group_members_replaced,
+            &mut self.put_back,
+            &mut self.elements_popped,
+            &mut self.elements_moved,
+            &mut self.multis,
+            &mut self.claims,
+            &mut self.turns,
+            &mut self.found_in_trouble,
             &mut self.carried.sent,
             &mut self.carried.lost,
             &mut self.carried.duplicated,

@@ -9,8 +9,8 @@ use ticketrail_broker::NewMessage;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
 use ticketrail_core::version::{
-    KEYS, PARTITIONS, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, SESSION_MODES,
-    STATUSES, STREAMS,
+    KEYS, LISTS_AND_NAMES, PARTITIONS, PUSHES_AT_BOTH_ENDS, RELEASE_0_1_0, RELEASE_0_2_0,
+    RELEASE_0_3_0, RELEASE_0_4_0, SESSION_MODES, STATUSES, STREAMS,
 };
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
@@ -28,6 +28,7 @@ use super::invariants::{
     not_dropped,
 };
 use super::network::Reachable;
+use super::redis::RedisRecord;
 use super::statuses::StatusLedger;
 use super::streams::StreamRecord;
 use super::topic::TopicRecord;
@@ -74,6 +75,7 @@ struct Record {
     payloads: Payloads,
     stream: StreamRecord,
     topic: TopicRecord,
+    redis: RedisRecord,
     ledger: StatusLedger,
     key_order: KeyOrder,
 }
@@ -102,6 +104,7 @@ impl History {
             payloads: Payloads::default(),
             stream: StreamRecord::new(),
             topic: TopicRecord::default(),
+            redis: RedisRecord::default(),
             ledger: StatusLedger::default(),
             key_order: KeyOrder::default(),
         };
@@ -202,6 +205,16 @@ impl History {
         self.lock().version >= PARTITIONS
     }
 
+    /// The same for lists and named consumers.
+    pub(crate) fn has_lists(&self) -> bool {
+        self.lock().version >= LISTS_AND_NAMES
+    }
+
+    /// The same for a push at the exit of a list.
+    pub(crate) fn has_pushes_at_both_ends(&self) -> bool {
+        self.lock().version >= PUSHES_AT_BOTH_ENDS
+    }
+
     /// Tells the invariant of statuses something, or asks it.
     pub(crate) fn statuses<T>(&self, tell: impl FnOnce(&mut Statuses) -> T) -> T {
         tell(&mut self.lock().ledger.statuses)
@@ -215,6 +228,11 @@ impl History {
     /// Tells the invariants of the stream something, or asks them.
     pub(crate) fn stream<T>(&self, tell: impl FnOnce(&mut StreamRecord) -> T) -> T {
         tell(&mut self.lock().stream)
+    }
+
+    /// The same for Redis's lists and stream.
+    pub(crate) fn redis<T>(&self, tell: impl FnOnce(&mut RedisRecord) -> T) -> T {
+        tell(&mut self.lock().redis)
     }
 
     /// The same for the topic.
@@ -477,6 +495,10 @@ impl History {
             group_members_expired: replay.reached("member expired"),
             group_members_late: replay.reached("generation begins without the late members"),
             group_members_replaced: replay.reached("static member replaced without a rebalance"),
+            put_back: replay.reached("put back at the exit of a list"),
+            elements_popped: replay.reached("popped"),
+            elements_moved: replay.reached("popped into another queue"),
+            claims: replay.reached("claimed"),
             ..record.counts.clone()
         };
         (
@@ -545,6 +567,8 @@ impl Record {
         self.stream.committed(state, applied, &self.last_fences)?;
         self.granted(applied)?;
         self.topic
+            .committed(state, applied, (&mut self.writes, &mut self.counts))?;
+        self.redis
             .committed(state, applied, (&mut self.writes, &mut self.counts))?;
         let kept = (&mut self.writes, &mut self.counts);
         self.ledger

@@ -20,6 +20,7 @@ mod node;
 pub mod planted;
 mod port;
 mod recording_sink;
+mod redis;
 pub mod rights;
 mod rollback;
 pub mod run;

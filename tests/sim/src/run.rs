@@ -17,8 +17,8 @@ use ticketrail_raft::PeerAddress;
 use tokio::task::JoinHandle;
 
 use super::clients::{
-    COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, reports,
-    streams, topic,
+    COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, redis,
+    reports, streams, topic,
 };
 use super::counts::Counts;
 use super::dice::Dice;
@@ -43,12 +43,13 @@ const AGREEMENT: Duration = Duration::from_secs(40);
 const DRAIN: Duration = Duration::from_secs(60);
 
 /// Namespaces that have invariants of their own, and keep their messages.
-const APART: [&str; 5] = [
+const APART: [&str; 6] = [
     streams::NAMESPACE,
     orders::NAMESPACE,
     connections::NAMESPACE,
     reports::NAMESPACE,
     topic::NAMESPACE,
+    redis::NAMESPACE,
 ];
 
 /// What is simulated.
@@ -62,6 +63,8 @@ pub struct Options {
     /// with keys and transactions in a fourth one, some with bound sessions in a fifth one, and some with results and schedules in a sixth one.
     /// With an odd seed, some work on a stream with partitions in a seventh one.
     pub clients: u64,
+    /// Whether some more use lists and a stream as Redis's clients do. They make another run of a seed.
+    pub has_redis: bool,
     /// How long things go wrong, in virtual time.
     pub trouble: Duration,
     /// Whether the trace is kept: it grows by megabytes a minute.
@@ -82,6 +85,7 @@ impl Options {
             seed,
             nodes: 3,
             clients: 7,
+            has_redis: false,
             trouble: Duration::from_secs(4),
             traced: true,
             only: &[],
@@ -184,6 +188,10 @@ async fn simulate(options: Options) -> Arc<History> {
             let violation = "the groups of the topic do not become stable, or do not catch up";
             apart.push((tokio::spawn(topic::run(&mut next_client)), violation));
         }
+    }
+    if options.has_redis {
+        let violation = "Redis's lists do not empty, or its group does not catch up";
+        apart.push((tokio::spawn(redis::run(&mut next_client)), violation));
     }
     world.suffer(options.trouble).await;
     stop.store(true, Ordering::Relaxed);

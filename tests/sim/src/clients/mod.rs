@@ -11,6 +11,7 @@ pub(crate) mod orders;
 mod owner;
 mod publisher;
 mod receiver;
+pub(crate) mod redis;
 pub(crate) mod reports;
 mod routing;
 mod settling;

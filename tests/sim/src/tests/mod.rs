@@ -91,7 +91,14 @@ fn tried(options: Options) -> Result<Counts, String> {
 
 /// Runs a seed with all kinds of faults. However it fails, it tells the command that repeats it.
 fn tried_seed(seed: u64) -> Result<Counts, String> {
-    let ended = catch_unwind(|| tried(options(seed)));
+    // The odd seeds have Kafka's clients.
+    let has_redis = seed.is_multiple_of(2);
+    let ended = catch_unwind(|| {
+        tried(Options {
+            has_redis,
+            ..options(seed)
+        })
+    });
     let ended = ended.unwrap_or_else(|_| Err(format!("seed {seed} panicked, see above")));
     let seconds = options(seed).trouble.as_secs();
     ended.map_err(|failed| {
@@ -281,6 +288,28 @@ fn too_few_open_files_stop_no_node() {
     }
 }
 
+/// An even seed's cluster may know lists only after its faults. These begin with them, in turn at the newest version and at that of 0.4.0.
+#[test]
+fn redis_clients_lose_nothing_under_faults() {
+    let mut done = Counts::default();
+    for nth in 0..number("TICKETRAIL_SIM_SEEDS", 2) {
+        done.add(&clean(Options {
+            clients: 3,
+            has_redis: true,
+            only: &[
+                Fault::LeaderBlinks,
+                Fault::ProcessKilled,
+                Fault::Isolated,
+                Fault::BadWeather,
+                Fault::LateMessages,
+                Fault::Transfer,
+            ],
+            ..options(1 + 4 * nth)
+        }));
+    }
+    assert!(done.found_in_trouble >= 5, "void: {done:#?}");
+}
+
 /// Seeds that showed a bug of the product, with the seconds of trouble that it took. A change of the simulator makes other runs
 /// of them; what the bugs were is worth to be known all the same.
 ///
@@ -347,6 +376,12 @@ fn not_void(done: &Counts, seeds: u64) {
         ("loaded keys", done.keys_loaded, 3),
         ("assignments of partitions", done.assignments, 1),
         ("commits of positions", done.commits, 1),
+        ("pushes at the exit of a list", done.put_back, 1),
+        ("popped elements", done.elements_popped, 1),
+        ("moved elements", done.elements_moved, 1),
+        ("MULTIs", done.multis, 1),
+        ("claimed entries", done.claims, 1),
+        ("turns of blocked clients", done.turns, 1),
         ("leaders", done.leaders, 2),
         ("crashes", done.crashes, 1),
     ];
@@ -429,6 +464,7 @@ fn not_void(done: &Counts, seeds: u64) {
         ("commits from old connections", done.late_commits),
         ("expired members of a group", done.group_members_expired),
         ("rebalances that timed out", done.group_members_late),
+        ("Redis's answers during the faults", done.found_in_trouble),
     ];
     for (what, times) in reached_by_some {
         assert!(
