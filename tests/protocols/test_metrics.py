@@ -18,7 +18,7 @@ def test_calls_are_counted(protocol, node, client):
     series = f'calls_total{{method="{protocol.publish_method}",code="Ok"}}'
     before = node.metric(series)
     client.publish("job")
-    # AMQP counts the publishes of a channel as one call, which ends with it.
+    # AMQP counts the publishes of a channel as one call, which ends with it or after a pause.
     client.close()
     wait_for(lambda: node.metric(series) == before + 1)
     wait_for(lambda: node.metric(f'calls_in_flight{{method="{protocol.publish_method}"}}') == 0)

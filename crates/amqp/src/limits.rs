@@ -27,6 +27,8 @@ pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How often a channel that waits for a quota looks for room, and how often it tries again even without seeing any.
 pub(crate) const QUOTA_LOOK_EVERY: Duration = Duration::from_millis(20);
 pub(crate) const QUOTA_RETRY_EVERY: Duration = Duration::from_secs(1);
+/// A channel frees its publisher once it has published nothing between two looks.
+pub(crate) const PUBLISHER_LOOK_EVERY: Duration = Duration::from_secs(3);
 
 /// The bytes of a connection's requests that may wait for their channels, unless publishes are blocked.
 pub(crate) const BACKLOG_BYTES_MAX: usize = 512 << 10;

@@ -129,7 +129,8 @@ pub use needed_version::needed_version;
 pub use operations::*;
 pub use overload::{
     Admission, AdmissionConfig, Blocked, Bound, Budget, BudgetSource, BufferShare, Buffers,
-    CallBudgets, CallKind, ClientMemory, Level, MessageShare, PublishBudget, RefusalCounts, Share,
+    CallBudgets, CallKind, Cap, ClientMemory, Holder, Holding, Level, MessageShare, PublishBudget,
+    RefusalCounts, Share,
 };
 pub use partitions::*;
 pub use publishing::extra_routing::ROUTING_HEADERS;

@@ -15,7 +15,7 @@ use crate::wire::method::{
     TxSelectOk,
 };
 
-/// The methods that the metrics count by name. All publishes of a channel count as one call.
+/// The methods that the metrics count by name. The publishes of a channel count as one call until it pauses for some seconds.
 pub(crate) const COUNTED_METHODS: &str = "connection.open exchange.declare exchange.delete exchange.bind exchange.unbind \
     queue.declare queue.bind queue.unbind queue.purge queue.delete basic.qos basic.consume basic.cancel basic.publish basic.get \
     basic.recover confirm.select tx.select tx.commit tx.rollback";

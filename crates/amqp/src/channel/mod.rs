@@ -11,6 +11,7 @@ use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::task::{Context, Poll};
 
+use ticketrail_broker::Holding;
 use tokio::sync::mpsc::UnboundedReceiver;
 
 pub(crate) use self::methods::COUNTED_METHODS;
@@ -50,6 +51,7 @@ pub(crate) async fn serve<'a>(
     shared: &'a Shared,
     number: u16,
     mut requests: Requests<'a>,
+    _slot: Holding,
 ) -> Result<(), Exception> {
     let mut channel = Channel {
         shared,

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt, StreamExt};
-use ticketrail_broker::{CallBudgets, CallKind, MessageShare};
+use ticketrail_broker::{Bound, CallBudgets, CallKind, MessageShare};
 use ticketrail_gateway::connection::Reader;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
@@ -190,7 +190,15 @@ impl<'a> Channels<'a> {
                 );
                 return Err(Exception::new(Code::NotAllowed, text));
             }
-            Payload::Method(Method::ChannelOpen(_)) => {
+            Payload::Method(method @ Method::ChannelOpen(_)) => {
+                let (shared, admission) = (self.shared, self.shared.gateway.admission());
+                let slot = admission.hold(Bound::Channels, shared.holder(), 1);
+                // RabbitMQ, too, closes the connection with this code. Another client may be at fault, so no delivery counts as failed.
+                let slot = slot.map_err(|problem| {
+                    shared.dismiss();
+                    let text = format!("{}, or close unused channels", problem.message());
+                    Exception::new(Code::NotAllowed, text).caused_by(method.ids())
+                })?;
                 let (requests, received) = unbounded_channel();
                 self.open.insert(
                     number,
@@ -200,7 +208,7 @@ impl<'a> Channels<'a> {
                     },
                 );
                 self.running
-                    .push(channel::serve(self.shared, number, received).boxed());
+                    .push(channel::serve(shared, number, received, slot).boxed());
                 output.send(number, Method::ChannelOpenOk(ChannelOpenOk::default()));
             }
             // Both sides have closed the channel at the same time.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf as _, Bytes};
-use ticketrail_broker::{CallKind, Caller};
+use ticketrail_broker::CallKind;
 use ticketrail_gateway::limits::GOODBYE_WAIT_MAX;
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::{Call, Gateway, Route};
@@ -41,7 +41,6 @@ const CAPABILITIES: [&str; 9] = [
 /// A connection after its handshake.
 pub(super) struct Opened {
     pub(super) shared: Shared,
-    pub(super) caller: Caller,
     /// The longest silence that the client accepts; zero if it wants no heartbeats.
     pub(super) heartbeat: Duration,
 }
@@ -93,6 +92,7 @@ pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<
         gateway: Arc::clone(gateway),
         connection,
         login,
+        caller: broker.caller().clone(),
         capabilities: capabilities(&start.client_properties),
         output: Arc::clone(&socket.output),
         backlog: Gauge::default(),
@@ -105,7 +105,6 @@ pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<
         .send(0, Method::ConnectionOpenOk(ConnectionOpenOk::default()));
     Ok(Opened {
         shared,
-        caller: broker.caller().clone(),
         heartbeat: Duration::from_secs(tuned.heartbeat.into()),
     })
 }

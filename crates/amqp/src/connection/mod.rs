@@ -109,7 +109,7 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     let shared = &opened.shared;
     let address = shared.connection.from.map(|from| from.ip());
     let program = (
-        opened.caller.user(),
+        shared.caller.user(),
         address,
         shared.topology.namespace().to_owned(),
     );
@@ -119,7 +119,7 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
         socket: &mut socket,
         channels: Channels::new(shared),
         blocked: gateway.admission().blocked(),
-        is_anonymous: opened.caller.is_anonymous(),
+        is_anonymous: shared.caller.is_anonymous(),
         was_told_blocked: false,
     };
     let mut interrupted = WhenWoken::new(watch_node(&opened));
@@ -165,7 +165,7 @@ async fn watch_node(opened: &Opened) -> Exception {
         biased;
         () = gateway.stopping.ends() => gateway.shutting_down().into(),
         () = gateway.quorum_loss.begins() => cut_off(),
-        problem = opened.caller.shut_out() => Exception::from(problem).with_code(Code::ConnectionForced),
+        problem = shared.caller.shut_out() => Exception::from(problem).with_code(Code::ConnectionForced),
         () = shared.connection.closed_by_operator() => Exception::new(Code::ConnectionForced, "an operator has closed this connection"),
         exception = shared.topology.lost() => exception,
         never = heartbeats => never,

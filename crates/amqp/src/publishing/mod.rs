@@ -14,7 +14,7 @@ mod transaction;
 
 use std::collections::VecDeque;
 use std::mem;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
 use ticketrail_broker::{CallKind, Published, Publisher, PublisherEvent, Share, Trace};
@@ -24,6 +24,7 @@ use ticketrail_core::version::RUN_OPTIONS;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
+use tokio::time::{Instant, Sleep, sleep};
 
 use self::confirms::Confirms;
 use self::content::{Checker, Item};
@@ -31,7 +32,7 @@ pub(crate) use self::content::{Content, PUBLISH};
 use self::quota::QuotaWait;
 pub(crate) use self::transaction::Transaction;
 use crate::exception::{Code, Exception};
-use crate::limits::{BACKLOG_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
+use crate::limits::{BACKLOG_BYTES_MAX, PUBLISHER_LOOK_EVERY, REQUEST_OVERHEAD_BYTES};
 use crate::notices;
 use crate::shared::{ChannelHost, Counted, Shared, count_failure};
 
@@ -41,7 +42,7 @@ const GROWTH_MAX: usize = 4;
 pub(crate) struct Publishing<'a> {
     shared: &'a Shared,
     channel: u16,
-    /// Opened with the first message, and dropped at an error.
+    /// Opened for a message. It is dropped at an error, and when it is not used: programs keep or leak thousands of channels.
     open: Option<Box<Open<'a>>>,
     /// How many messages the channel has accepted, and how many of them come before the first one that the broker has not decided.
     pub(crate) accepted: u64,
@@ -63,6 +64,9 @@ struct Open<'a> {
     /// The most messages in a batch. It starts at 1 after a refusal by the quota, and doubles.
     batch_max: usize,
     call: OpenCall,
+    /// When to look whether it is still used, and how many messages the channel had accepted at the last look.
+    next_look: Pin<Box<Sleep>>,
+    accepted_at_look: u64,
 }
 
 /// A message that the broker has not decided.
@@ -213,8 +217,10 @@ impl<'a> Publishing<'a> {
         if let Some(wait) = &mut open.quota_wait {
             _ = wait.poll(&open.checker.broker, deliveries, cx);
         }
+        // All its messages are decided and confirmed, so nothing that follows can overtake one.
+        let is_unused = self.decided == self.accepted && open.is_unused(self.accepted, cx);
         match &result {
-            Ok(()) => self.open = Some(open),
+            Ok(()) => self.open = (!is_unused).then_some(open),
             // The broker has counted the refusal itself.
             Err(exception) => open.call.set_status(exception.reason.code() as usize, None),
         }
@@ -330,7 +336,21 @@ impl Open<'_> {
             may_come_back: false,
             batch_max: usize::MAX,
             call,
+            next_look: Box::pin(sleep(PUBLISHER_LOOK_EVERY)),
+            accepted_at_look: 0,
         }))
+    }
+
+    /// Whether the channel has accepted no message between two looks. If not, it is woken for the next one.
+    fn is_unused(&mut self, accepted: u64, cx: &mut Context<'_>) -> bool {
+        while self.next_look.as_mut().poll(cx).is_ready() {
+            if mem::replace(&mut self.accepted_at_look, accepted) == accepted {
+                return true;
+            }
+            let next = Instant::now() + PUBLISHER_LOOK_EVERY;
+            self.next_look.as_mut().reset(next);
+        }
+        false
     }
 
     /// The number of messages in the next batch; 0 while the broker does not take it.

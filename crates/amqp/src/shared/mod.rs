@@ -8,7 +8,7 @@ mod output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ticketrail_broker::{Bound, CallKind, Share};
+use ticketrail_broker::{Bound, CallKind, Caller, Holder, Share};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Admitted, Call, Gateway};
@@ -26,6 +26,7 @@ pub(crate) struct Shared {
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) connection: Arc<Connection>,
     pub(crate) login: Login,
+    pub(crate) caller: Caller,
     pub(crate) capabilities: Capabilities,
     pub(crate) topology: Topology,
     pub(crate) output: Arc<Output>,
@@ -54,6 +55,12 @@ impl Shared {
         // Programs keep pools of idle channels, and a worker must be able to publish its result while the node stops.
         call.slot.take_if(|_| kind == CallKind::PublishStream);
         Ok(self.gateway.admit(&self.connection, &call).await?)
+    }
+
+    /// For whom the node's caps count what this connection holds.
+    pub(crate) fn holder(&self) -> Holder<'_> {
+        let (name, namespace) = (self.caller.name(), self.topology.namespace());
+        Holder { name, namespace }
     }
 
     /// The memory for a message that may be kept for long: in a transaction, or read past while it waits for a quota.

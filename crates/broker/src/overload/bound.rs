@@ -72,6 +72,8 @@ bounds! {
     Consumers = "consumers", "consume streams", "limits.consumers_max";
     /// Those of them that use gRPC. Each costs an HTTP/2 window, which is far more than other consumers cost.
     GrpcConsumers = "grpc_consumers", "consume streams of gRPC", "limits.memory_bytes_max";
+    /// Open channels of AMQP.
+    Channels = "channels", "AMQP channels", "limits.memory_bytes_max";
     /// Calls that wait for messages.
     LongPolls = "long_polls", "calls that wait for messages", "limits.long_polls_max";
 }

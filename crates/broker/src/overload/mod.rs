@@ -11,6 +11,7 @@
 mod bound;
 mod budget;
 mod call;
+mod cap;
 mod client_memory;
 mod pressure;
 mod publish_budget;
@@ -29,6 +30,7 @@ use crate::runtime::lock;
 pub use bound::{Bound, RefusalCounts};
 pub use budget::{Budget, Share};
 pub use call::{CallBudgets, CallKind, MessageShare};
+pub use cap::{Cap, Holder, Holding};
 pub use client_memory::{BufferShare, Buffers, ClientMemory};
 pub use pressure::Blocked;
 use pressure::{Pressure, Watermark};
@@ -41,6 +43,11 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// The bounds of the suggested retry delay while a watermark is reached.
 const RETRY_MIN: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(5);
+/// The suggested retry delay at a cap. Its holders may keep what they have, so no better one is known.
+const CAP_RETRY: Duration = Duration::from_secs(1);
+/// The memory of an idle channel, and the number by which the memory limit is divided for all of them.
+const CHANNEL_BYTES: u64 = 8 << 10;
+const CHANNELS_PART: u64 = 4;
 
 /// The bounds of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,6 +123,7 @@ pub struct Admission {
     publish_streams: Budget,
     consumers: Budget,
     grpc_consumers: Budget,
+    channels: Cap,
     long_polls: Budget,
     /// The budgets that are parts of the memory limit.
     pub memory: ClientMemory,
@@ -159,6 +167,10 @@ impl Admission {
             publish_streams: Budget::new(config.publish_streams_max),
             consumers: Budget::new(config.consumers_max),
             grpc_consumers: Budget::new(config.grpc_consumers_max.min(config.consumers_max)),
+            channels: Cap::new(
+                Bound::Channels,
+                config.memory_bytes_max / CHANNELS_PART / CHANNEL_BYTES,
+            ),
             long_polls: Budget::new(config.long_polls_max),
             memory: ClientMemory::new(config.memory_bytes_max),
             pressure: Pressure::new(),
@@ -216,6 +228,23 @@ impl Admission {
         slots
             .try_take(1)
             .ok_or_else(|| self.refuse(bound, slots.retry_after()))
+    }
+
+    /// Takes `amount` of a bound that is a [`Cap`].
+    ///
+    /// # Errors
+    /// `OVERLOADED`: there is no room for this holder.
+    pub fn hold(
+        &self,
+        bound: Bound,
+        holder: Holder<'_>,
+        amount: usize,
+    ) -> Result<Holding, Problem> {
+        let cap = &self.channels;
+        cap.try_take(holder, amount).ok_or_else(|| {
+            cap.log_holders();
+            self.refuse(bound, CAP_RETRY)
+        })
     }
 
     /// Reserves memory for the messages of a response. Call this before reading them, and hold the share until the client has them.
@@ -353,6 +382,7 @@ impl Admission {
             Bound::PublishStreams => taken(&self.publish_streams),
             Bound::Consumers => taken(&self.consumers),
             Bound::GrpcConsumers => taken(&self.grpc_consumers),
+            Bound::Channels => self.channels.level(),
             Bound::LongPolls => taken(&self.long_polls),
             Bound::Memory => (lock(&self.marks).memory_bytes, self.config.memory_bytes_max),
             Bound::ApplyLag => (
