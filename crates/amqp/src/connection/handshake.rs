@@ -58,7 +58,7 @@ pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<
     let login = Login::read(start.mechanism.text()?, &start.response.0)?;
     let method = metric_name("connection.open");
     // A client should try another node rather than wait for one that is cut off.
-    gateway.admit_work(Route::Quorum, None)?;
+    gateway.admit_work(Route::Quorum)?;
     let counted = gateway.calls.begin(&method);
     let call = Call::new(&method, CallKind::Read, login.credentials());
     let admitted = patiently_for(LOGIN_WAIT_MAX, |_| gateway.admit(&connection, &call)).await;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use ticketrail_broker::{Buffered, Consumer, ConsumerEnd, ConsumerEvent, Share, Step};
+use ticketrail_broker::{Buffered, Consumer, ConsumerEnd, ConsumerEvent, Holding, Step};
 use ticketrail_core::limits::SETTLE_RANGES_MAX;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
@@ -84,7 +84,7 @@ pub(super) struct Subscription {
     pub(super) signal: Arc<Signal>,
     /// Whether it waits for room in the output.
     pub(super) is_stalled: bool,
-    pub(super) _slot: Option<Share>,
+    pub(super) _slot: Option<Holding>,
 }
 
 impl Subscription {

@@ -17,7 +17,7 @@ use std::mem;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
-use ticketrail_broker::{CallKind, Published, Publisher, PublisherEvent, Share, Trace};
+use ticketrail_broker::{CallKind, Holding, Published, Publisher, PublisherEvent, Trace};
 use ticketrail_core::Rejection;
 use ticketrail_core::command::RunOptions;
 use ticketrail_core::version::RUN_OPTIONS;
@@ -76,7 +76,7 @@ struct Pending<'a> {
     content: Box<Content>,
     /// These are given up when it is sent.
     item: Option<Item>,
-    backlog: Option<(Counted<'a>, Option<Share>)>,
+    backlog: Option<(Counted<'a>, Option<Holding>)>,
 }
 
 impl<'a> Publishing<'a> {
@@ -157,7 +157,7 @@ impl<'a> Publishing<'a> {
 
     /// A connection reads past a waiting channel's messages to reach the acks of other channels. Where that takes too much memory, the
     /// waiting channel must close: those acks may be what makes room.
-    fn share_for_reading_ahead(&mut self, content: &Content) -> Result<Option<Share>, Exception> {
+    fn share_for_reading_ahead(&mut self, content: &Content) -> Result<Option<Holding>, Exception> {
         let (shared, backlog) = (self.shared, self.shared.backlog.get());
         if backlog < BACKLOG_BYTES_MAX || !shared.has_acks_behind_quota() {
             return Ok(None);

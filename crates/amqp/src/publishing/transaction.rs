@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use ticketrail_broker::{AuthorizedBroker, MessageLimits, Share, Trace, Transacted};
+use ticketrail_broker::{AuthorizedBroker, Holding, MessageLimits, Trace, Transacted};
 use ticketrail_core::command::RunOptions;
 use ticketrail_core::limits::{PUBLISH_MESSAGES_MAX, TRANSACTION_SETTLEMENTS_MAX};
 use ticketrail_core::version::RUN_OPTIONS;
@@ -28,7 +28,7 @@ pub(crate) struct Transaction<'a> {
 struct Uncommitted {
     item: Item,
     content: Box<Content>,
-    _share: Share,
+    _share: Holding,
 }
 
 impl<'a> Transaction<'a> {

@@ -8,7 +8,7 @@ mod output;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use ticketrail_broker::{Bound, CallKind, Caller, Holder, Share};
+use ticketrail_broker::{Bound, CallKind, Caller, Holder, Holding};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Admitted, Call, Gateway};
@@ -52,6 +52,7 @@ impl Shared {
     pub(crate) async fn admit(&self, method: &str, kind: CallKind) -> Result<Admitted, Exception> {
         let method = metric_name(method);
         let mut call = Call::new(&method, kind, self.login.credentials());
+        call.namespace = self.topology.namespace();
         // Programs keep pools of idle channels, and a worker must be able to publish its result while the node stops.
         call.slot.take_if(|_| kind == CallKind::PublishStream);
         Ok(self.gateway.admit(&self.connection, &call).await?)
@@ -64,16 +65,10 @@ impl Shared {
     }
 
     /// The memory for a message that may be kept for long: in a transaction, or read past while it waits for a quota.
-    pub(crate) fn hold(&self, message_bytes: usize) -> Option<Share> {
+    pub(crate) fn hold(&self, message_bytes: usize) -> Option<Holding> {
         let admission = self.gateway.admission();
-        let share = admission
-            .memory
-            .held
-            .try_take(message_bytes + REQUEST_OVERHEAD_BYTES);
-        if share.is_none() {
-            admission.count_refusal(Bound::HeldBytes);
-        }
-        share
+        let bytes = message_bytes + REQUEST_OVERHEAD_BYTES;
+        admission.hold(Bound::HeldBytes, self.holder(), bytes).ok()
     }
 
     /// Notes that the node ends the connection for a reason of its own, such as its stop or a revoked login.

@@ -63,9 +63,9 @@ impl ExclusiveQueues {
         name: &str,
         declaration: (Valid<QueueSettings>, Valid<Labels>),
     ) -> Result<bool, Problem> {
-        let slot = self
-            .gateway
-            .admit_work(Route::Quorum, Some(Bound::Consumers))?;
+        self.gateway.admit_work(Route::Quorum)?;
+        let holder = broker.holder(namespace);
+        let slot = self.gateway.slot(Bound::Consumers, holder)?;
         let open = v1::ConsumeOpen {
             namespace: namespace.to_owned(),
             queue: name.to_owned(),

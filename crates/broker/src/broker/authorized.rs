@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use ticketrail_core::limits::NAME_BYTES_MAX;
 use ticketrail_core::{Act, Command, Outcome};
 use ticketrail_proto::error::Problem;
 use ticketrail_raft::Replica;
@@ -10,10 +11,11 @@ use tokio::time::Instant;
 use super::Broker;
 use super::state::{Committed, done};
 use crate::access::caller::Caller;
+use crate::input::namespace::namespace_or_default;
 use crate::log::Log;
 use crate::log::submit::log_act;
 use crate::log::suggestions::ANY_NAMESPACE;
-use crate::overload::Admission;
+use crate::overload::{Admission, Holder};
 
 /// The broker's API for one user: every method checks the caller's rights. Protocols get only this handle, which exposes neither the
 /// [`Broker`] nor the state. Cheap to clone.
@@ -45,6 +47,17 @@ impl AuthorizedBroker {
     #[must_use]
     pub fn admission(&self) -> &Arc<Admission> {
         self.broker.admission()
+    }
+
+    /// For whom the node's caps count what this user holds in a namespace. That name need not be checked yet.
+    #[must_use]
+    pub fn holder<'a>(&'a self, namespace: &'a str) -> Holder<'a> {
+        let namespace = match namespace.len() <= NAME_BYTES_MAX {
+            true => namespace_or_default(namespace),
+            false => "",
+        };
+        let name = self.caller.name();
+        Holder { name, namespace }
     }
 
     /// Whether all nodes know what came with this version of the state machine.

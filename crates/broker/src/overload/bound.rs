@@ -68,8 +68,8 @@ bounds! {
     Connections = "connections", "connections", "limits.connections_max";
     /// Open publish streams.
     PublishStreams = "publish_streams", "publish streams", "limits.publish_streams_max";
-    /// Open consume streams.
-    Consumers = "consumers", "consume streams", "limits.consumers_max";
+    /// Open consume streams, and AMQP's consumers, sessions for gets, and exclusive queues.
+    Consumers = "consumers", "consumers", "limits.consumers_max";
     /// Those of them that use gRPC. Each costs an HTTP/2 window, which is far more than other consumers cost.
     GrpcConsumers = "grpc_consumers", "consume streams of gRPC", "limits.memory_bytes_max";
     /// Open channels of AMQP.

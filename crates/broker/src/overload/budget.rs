@@ -1,4 +1,4 @@
-//! A budget of bytes or slots. A request takes a [`Share`] of it, and returns the share by dropping it.
+//! A budget of bytes. A request takes a [`Share`] of it, and returns the share by dropping it.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -19,7 +19,7 @@ const RETRY_UNKNOWN: Duration = Duration::from_secs(1);
 const RETRY_MIN: Duration = Duration::from_millis(20);
 const RETRY_MAX: Duration = Duration::from_secs(5);
 
-/// A limit on the bytes or slots that are in use at a time.
+/// A limit on the bytes that are in use at a time.
 #[derive(Clone, Debug)]
 pub struct Budget {
     permits: Arc<Semaphore>,

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::sync::Notify;
 
+use super::bound::Bound;
 use super::budget::Budget;
+use super::cap::Cap;
 use crate::input::limits::ANSWER_BYTES_MAX;
 
 /// The budgets that follow the memory limit. They are apart so that publishes and unread answers take nothing that acks, commits and
@@ -19,7 +21,7 @@ pub struct ClientMemory {
     /// The same, for calls that may wait long.
     pub waiting_calls: Budget,
     /// Requests that a client can keep here for ever, such as those of open transactions. So nobody may wait for it.
-    pub held: Budget,
+    pub(super) held: Cap,
     /// Answers whose size depends on the state, until their clients have read them.
     pub answers: Budget,
     /// Answers that wait for the disk. They take a share of `answers`, too.
@@ -55,7 +57,7 @@ impl ClientMemory {
             arriving_calls: Budget::new(part(16)),
             large_calls: Budget::new(part(16)),
             waiting_calls: Budget::new(part(16)),
-            held: Budget::new(part(8)),
+            held: Cap::new(Bound::HeldBytes, part(8).into()),
             answers: of_answers(part(8)),
             answers_from_disk: of_answers(part(16)),
             input: Buffers::new(part(16)),

@@ -6,7 +6,8 @@
 //! which budgets it uses.
 //!
 //! Start at [`Admission`]. A request is charged to its budget as soon as its length arrives, before its bytes are buffered.
-//! Dropping the [`Share`] releases the bytes, so no code path can leak them.
+//! Dropping the [`Share`] releases the bytes, so no code path can leak them. What a client can keep for as long as it likes has a
+//! [`Cap`] instead of a budget.
 
 mod bound;
 mod budget;
@@ -70,7 +71,7 @@ pub struct AdmissionConfig {
     pub apply_lag_entries_max: u64,
     /// Open publish streams.
     pub publish_streams_max: u32,
-    /// Open consume streams.
+    /// Consumers of all protocols.
     pub consumers_max: u32,
     /// Those of them that use gRPC.
     pub grpc_consumers_max: u32,
@@ -120,11 +121,11 @@ pub struct Admission {
     pub publish: PublishBudget,
     /// Bytes of all other requests under way.
     pub reserved: Budget,
-    publish_streams: Budget,
-    consumers: Budget,
-    grpc_consumers: Budget,
+    publish_streams: Cap,
+    consumers: Cap,
+    grpc_consumers: Cap,
     channels: Cap,
-    long_polls: Budget,
+    long_polls: Cap,
     /// The budgets that are parts of the memory limit.
     pub memory: ClientMemory,
     pressure: Pressure,
@@ -161,17 +162,18 @@ impl Admission {
             ),
             ..Marks::default()
         };
+        let grpc_consumers_max = config.grpc_consumers_max.min(config.consumers_max);
         Self {
             publish: PublishBudget::new(config.publish_bytes_max),
             reserved: Budget::new(config.reserved_bytes_max),
-            publish_streams: Budget::new(config.publish_streams_max),
-            consumers: Budget::new(config.consumers_max),
-            grpc_consumers: Budget::new(config.grpc_consumers_max.min(config.consumers_max)),
+            publish_streams: Cap::new(Bound::PublishStreams, config.publish_streams_max.into()),
+            consumers: Cap::new(Bound::Consumers, config.consumers_max.into()),
+            grpc_consumers: Cap::new(Bound::GrpcConsumers, grpc_consumers_max.into()),
             channels: Cap::new(
                 Bound::Channels,
                 config.memory_bytes_max / CHANNELS_PART / CHANNEL_BYTES,
             ),
-            long_polls: Budget::new(config.long_polls_max),
+            long_polls: Cap::new(Bound::LongPolls, config.long_polls_max.into()),
             memory: ClientMemory::new(config.memory_bytes_max),
             pressure: Pressure::new(),
             marks: Mutex::new(marks),
@@ -214,22 +216,6 @@ impl Admission {
         self.pressure.subscribe()
     }
 
-    /// Takes one slot of a bound that limits a count.
-    ///
-    /// # Errors
-    /// `OVERLOADED`: none is free.
-    pub fn slot(&self, bound: Bound) -> Result<Share, Problem> {
-        let slots = match bound {
-            Bound::PublishStreams => &self.publish_streams,
-            Bound::Consumers => &self.consumers,
-            Bound::GrpcConsumers => &self.grpc_consumers,
-            _ => &self.long_polls,
-        };
-        slots
-            .try_take(1)
-            .ok_or_else(|| self.refuse(bound, slots.retry_after()))
-    }
-
     /// Takes `amount` of a bound that is a [`Cap`].
     ///
     /// # Errors
@@ -240,11 +226,28 @@ impl Admission {
         holder: Holder<'_>,
         amount: usize,
     ) -> Result<Holding, Problem> {
-        let cap = &self.channels;
+        let cap = match bound {
+            Bound::PublishStreams => &self.publish_streams,
+            Bound::Consumers => &self.consumers,
+            Bound::GrpcConsumers => &self.grpc_consumers,
+            Bound::Channels => &self.channels,
+            Bound::HeldBytes => &self.memory.held,
+            _ => &self.long_polls,
+        };
         cap.try_take(holder, amount).ok_or_else(|| {
             cap.log_holders();
             self.refuse(bound, CAP_RETRY)
         })
+    }
+
+    /// Counts a holding for another holder, for a client that names its namespace late.
+    ///
+    /// # Errors
+    /// As [`Self::hold`]. The holding is then empty.
+    pub fn reassign(&self, holding: &mut Holding, holder: Holder<'_>) -> Result<(), Problem> {
+        let (bound, amount) = holding.release();
+        *holding = self.hold(bound, holder, amount)?;
+        Ok(())
     }
 
     /// Reserves memory for the messages of a response. Call this before reading them, and hold the share until the client has them.
@@ -376,14 +379,14 @@ impl Admission {
             Bound::ArrivingCallBytes => taken(&self.memory.arriving_calls),
             Bound::LargeCallBytes => taken(&self.memory.large_calls),
             Bound::WaitingCallBytes => taken(&self.memory.waiting_calls),
-            Bound::HeldBytes => taken(&self.memory.held),
+            Bound::HeldBytes => self.memory.held.level(),
             Bound::InputBytes => self.memory.input.level(),
             Bound::OutputBytes => self.memory.output.level(),
-            Bound::PublishStreams => taken(&self.publish_streams),
-            Bound::Consumers => taken(&self.consumers),
-            Bound::GrpcConsumers => taken(&self.grpc_consumers),
+            Bound::PublishStreams => self.publish_streams.level(),
+            Bound::Consumers => self.consumers.level(),
+            Bound::GrpcConsumers => self.grpc_consumers.level(),
             Bound::Channels => self.channels.level(),
-            Bound::LongPolls => taken(&self.long_polls),
+            Bound::LongPolls => self.long_polls.level(),
             Bound::Memory => (lock(&self.marks).memory_bytes, self.config.memory_bytes_max),
             Bound::ApplyLag => (
                 lock(&self.marks).lag_entries,
@@ -574,23 +577,46 @@ mod tests {
             consumers_max: 1,
             ..AdmissionConfig::default()
         });
-        let slot = admission.slot(Bound::Consumers).unwrap();
+        let (name, namespace) = ("mail", "shop");
+        let take = |bound| admission.hold(bound, Holder { name, namespace }, 1);
+        let slot = take(Bound::Consumers).unwrap();
         let level = |used| Level {
             used,
             max: 1,
             short: false,
         };
         assert_eq!(admission.level(Bound::Consumers), Some(level(1)));
-        let refused = admission.slot(Bound::Consumers).unwrap_err();
+        let refused = take(Bound::Consumers).unwrap_err();
         assert!(
             refused.message().contains("limits.consumers_max"),
             "{refused}"
         );
-        assert!(admission.slot(Bound::LongPolls).is_ok());
+        assert!(take(Bound::LongPolls).is_ok());
         drop(slot);
-        assert!(admission.slot(Bound::Consumers).is_ok());
-        drop(admission.slot(Bound::Consumers));
+        assert!(take(Bound::Consumers).is_ok());
+        drop(take(Bound::Consumers));
         assert_eq!(admission.level(Bound::Consumers), Some(level(0)));
         assert_eq!(admission.refusals().of(Bound::Consumers), 1);
+    }
+
+    #[test]
+    fn a_reassigned_slot_is_judged_for_its_new_holder() {
+        let admission = Admission::new(AdmissionConfig {
+            consumers_max: 32,
+            ..AdmissionConfig::default()
+        });
+        let holder = |namespace: &'static str| Holder {
+            name: "mail",
+            namespace,
+        };
+        let _all = admission
+            .hold(Bound::Consumers, holder("shop"), 32)
+            .unwrap();
+        for (namespace, fits) in [("shop", false), ("other", true)] {
+            let mut slot = admission.hold(Bound::Consumers, holder(""), 1).unwrap();
+            let reassigned = admission.reassign(&mut slot, holder(namespace));
+            let used = admission.level(Bound::Consumers).unwrap().used;
+            assert_eq!((reassigned.is_ok(), used), (fits, 32 + u64::from(fits)));
+        }
     }
 }

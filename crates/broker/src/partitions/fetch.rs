@@ -101,7 +101,9 @@ impl AuthorizedBroker {
             self.usage().polls(partition.namespace, partition.stream);
         }
         if !plan.is_enough && !plan.has_error() && !request.wait.is_zero() {
-            let _slot = self.admission().slot(Bound::LongPolls)?;
+            let first = request.partitions.first();
+            let holder = self.holder(first.map_or("", |from| from.partition.namespace));
+            let _slot = self.admission().hold(Bound::LongPolls, holder, 1)?;
             plan = self.wait_for_records(request, &plan, until).await;
         }
         let is_missing = |(found, from): (&Result<(_, PartitionView), _>, &FetchFrom<'_>)| {

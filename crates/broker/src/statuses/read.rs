@@ -58,7 +58,8 @@ impl AuthorizedBroker {
         if let Some(first) = &snapshot {
             gone.message_id = first.view.message_id.0;
             if !first.is_final() && !wait.is_zero() {
-                let _slot = self.admission().slot(Bound::LongPolls)?;
+                let holder = self.holder(wanted.namespace);
+                let _slot = self.admission().hold(Bound::LongPolls, holder, 1)?;
                 snapshot = self.wait_for_end(located.at, first.view.place, until).await;
                 // The caller may have lost its right meanwhile.
                 if !is_exempt(located) {

@@ -88,6 +88,11 @@ impl Login {
         &self.source
     }
 
+    /// The caller of the last login, which may no longer be valid.
+    pub fn last_caller(&self) -> Option<Caller> {
+        self.last.load().as_ref().map(|last| last.caller.clone())
+    }
+
     /// Returns the caller of the last call, if this call has the same credentials and they are still valid.
     pub(crate) fn remembered(&self, presented: Presented<'_>) -> Option<Caller> {
         let last = self.last.load();
@@ -145,8 +150,7 @@ impl Login {
     pub(crate) async fn revoked(&self) {
         loop {
             let replaced = self.replaced.notified();
-            let caller = self.last.load().as_ref().map(|last| last.caller.clone());
-            let Some(caller) = caller.filter(|caller| caller.key().is_some()) else {
+            let Some(caller) = self.last_caller().filter(|caller| caller.key().is_some()) else {
                 replaced.await;
                 continue;
             };

@@ -3,7 +3,8 @@
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use ticketrail_broker::{
-    AuthorizedBroker, Bound, CallKind, Caller, Credentials, Resource, ScramChallenge, Share,
+    AuthorizedBroker, Bound, CallKind, Caller, Credentials, Holder, Holding, Resource,
+    ScramChallenge,
 };
 use ticketrail_core::{Right, SecretId};
 use ticketrail_proto::error::Problem;
@@ -33,6 +34,8 @@ pub struct Call<'a> {
     pub route: Route,
     /// For a long-lived call, the limit that it counts against: publish streams, consumers or long polls.
     pub slot: Option<Bound>,
+    /// The namespace for which that slot counts; empty for the default one.
+    pub namespace: &'a str,
     /// The deadline for authenticating the call.
     pub deadline: Instant,
 }
@@ -53,7 +56,7 @@ pub struct Admitted {
     /// The broker, for the user of the call.
     pub broker: AuthorizedBroker,
     /// The slot that the call asked for. Keep it while the call is open.
-    pub slot: Option<Share>,
+    pub slot: Option<Holding>,
 }
 
 impl<'a> Call<'a> {
@@ -72,6 +75,7 @@ impl<'a> Call<'a> {
                 CallKind::Receive => Some(Bound::LongPolls),
                 _ => None,
             },
+            namespace: "",
             deadline: Instant::now() + limits::DEADLINE_DEFAULT,
         }
     }
@@ -82,7 +86,7 @@ impl Gateway {
     ///
     /// # Errors
     /// In this order: TLS is required; this node has not caught up on the users; the login fails or lacks the required access; publishes are
-    /// blocked; the errors of [`Self::admit_work`].
+    /// blocked; the errors of [`Self::admit_work`] and [`Self::slot`].
     pub async fn admit(
         &self,
         connection: &Connection,
@@ -130,26 +134,36 @@ impl Gateway {
 
     fn admit_caller(&self, caller: &Caller, call: &Call<'_>) -> Result<Admitted, Problem> {
         self.broker.admission().check_call(call.kind)?;
-        Ok(Admitted {
-            slot: self.admit_work(call.route, call.slot)?,
-            broker: self.broker.authorized_for(caller),
-        })
+        self.admit_work(call.route)?;
+        let broker = self.broker.authorized_for(caller);
+        let slot = match call.slot {
+            Some(bound) => Some(self.slot(bound, broker.holder(call.namespace))?),
+            None => None,
+        };
+        Ok(Admitted { broker, slot })
     }
 
-    /// The last step of [`Self::admit`]. A protocol that admits a call before reading its request calls this once it knows route and slot.
+    /// A step of [`Self::admit`]. A protocol that admits a call before reading its request calls this once it knows the route.
     ///
     /// # Errors
-    /// In this order: the quorum is lost; this node must lead and does not; a slot is needed but the node is stopping; all slots are taken.
-    pub fn admit_work(&self, route: Route, slot: Option<Bound>) -> Result<Option<Share>, Problem> {
+    /// In this order: the quorum is lost; this node must lead and does not.
+    pub fn admit_work(&self, route: Route) -> Result<(), Problem> {
         if route != Route::Local {
             self.check_quorum()?;
         }
         if route == Route::Leader && !self.broker.leadership().borrow().is_leader {
             return Err(Problem::not_leader(self.leader_elsewhere().as_deref()));
         }
-        let Some(bound) = slot else { return Ok(None) };
+        Ok(())
+    }
+
+    /// The last step of [`Self::admit`], likewise: takes the slot of a long-lived call.
+    ///
+    /// # Errors
+    /// In this order: the node is stopping; no slot is free for this holder.
+    pub fn slot(&self, bound: Bound, holder: Holder<'_>) -> Result<Holding, Problem> {
         self.check_serving()?;
-        self.broker.admission().slot(bound).map(Some)
+        self.broker.admission().hold(bound, holder, 1)
     }
 
     fn record_and_check_tls(

@@ -8,10 +8,9 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use futures::future::{MaybeDone, maybe_done};
-use ticketrail_broker::{Admission, PublishBudget, WhenWoken};
+use ticketrail_broker::{Admission, Holding, PublishBudget, WhenWoken};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio::sync::OwnedSemaphorePermit;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use super::files::ClientFile;
@@ -58,7 +57,7 @@ pub(super) struct Guarded {
     pub(super) client: Option<Arc<Client>>,
     pub(super) opening: Opening,
     pub(super) anonymous_names: Option<Arc<[String]>>,
-    _slot: OwnedSemaphorePermit,
+    _slot: Holding,
     _counted: metrics::OpenConnection,
     _connected: Option<OpenClient>,
 }
@@ -70,7 +69,7 @@ impl Guarded {
         mut from: Remote,
         opening: Opening,
         config: &ListenerConfig,
-        slot: OwnedSemaphorePermit,
+        slot: Holding,
         kill: CancellationToken,
     ) -> Option<Self> {
         let watch = stream

@@ -13,9 +13,9 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use futures::stream::{self, BoxStream, StreamExt};
-use ticketrail_broker::{Admission, Bound, ClientInfo, PublishBudget};
+use ticketrail_broker::{Admission, Bound, Cap, ClientInfo, Holder, Holding, PublishBudget};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -79,7 +79,7 @@ impl Connection {
 pub struct ListenerConfig {
     /// The kind of caller that is served.
     pub kind: ListenerKind,
-    /// Maximum concurrent connections; further ones are closed.
+    /// Maximum concurrent connections. Further ones are closed, unless they fit into [the reserve](Cap) for addresses that have few.
     pub connections_max: usize,
     /// Where connections are counted.
     pub counts: Arc<Connections>,
@@ -109,7 +109,7 @@ pub struct ClientRules {
 /// A node has one for clients, one for peers and one for metrics, so that no kind of caller can lock another out.
 pub struct Acceptor {
     config: ListenerConfig,
-    slots: Arc<Semaphore>,
+    slots: Cap,
     turned_away: Arc<Semaphore>,
     turned_away_for_files: Arc<Semaphore>,
     kill: CancellationToken,
@@ -119,7 +119,7 @@ impl Acceptor {
     /// An acceptor whose connections all end when `kill` is cancelled.
     pub fn new(config: ListenerConfig, kill: CancellationToken) -> Arc<Self> {
         Arc::new(Self {
-            slots: Arc::new(Semaphore::new(config.connections_max)),
+            slots: Cap::new(Bound::Connections, config.connections_max as u64),
             turned_away: Arc::new(Semaphore::new(limits::TURNED_AWAY_MAX)),
             turned_away_for_files: Arc::new(Semaphore::new(limits::TURNED_AWAY_FOR_FILES_MAX)),
             config,
@@ -151,7 +151,7 @@ impl Acceptor {
         stream: TcpStream,
         from: Remote,
         opening: Opening,
-    ) -> Option<(TcpStream, OwnedSemaphorePermit)> {
+    ) -> Option<(TcpStream, Holding)> {
         let config = &self.config;
         let (open, ..) = config.counts.counts();
         if !config.kind.may_stay(open) {
@@ -168,7 +168,12 @@ impl Acceptor {
             );
             return None;
         }
-        let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() else {
+        let host = from.address.ip().to_canonical().to_string();
+        let (name, namespace) = (host.as_str(), "");
+        let Some(slot) = self.slots.try_take(Holder { name, namespace }, 1) else {
+            if config.clients.is_some() {
+                self.slots.log_holders();
+            }
             let (max, setting) = (config.connections_max, Bound::Connections.setting());
             tracing::debug!(from = %from.address, max, "too many connections, one is refused");
             let why = format!(
@@ -215,30 +220,26 @@ impl OpenPort {
     fn guard(&mut self, stream: TcpStream, address: SocketAddr) -> Option<Guarded> {
         let (acceptor, opening) = (Arc::clone(&self.acceptor), self.opening);
         let is_proxied = self.proxies.contains(address.ip());
-        let (mut stream, slot) = acceptor.admit(
-            stream,
-            Remote {
-                address,
-                is_proxied,
-            },
-            opening,
-        )?;
-        let guard = move |stream, address| {
-            let (from, kill) = (
-                Remote {
-                    address,
-                    is_proxied,
-                },
-                acceptor.kill.child_token(),
-            );
-            Guarded::new(stream, from, opening, &acceptor.config, slot, kill)
+        let from = Remote {
+            address,
+            is_proxied,
         };
+        let (mut stream, slot) = acceptor.admit(stream, from, opening)?;
+        let kill = acceptor.kill.child_token();
         if !is_proxied {
-            return guard(stream, address);
+            return Guarded::new(stream, from, opening, &acceptor.config, slot, kill);
         }
         self.headers.spawn(async move {
-            let client = proxy::client_of(&mut stream, address, opening.protocol).await?;
-            guard(stream, client)
+            let address = proxy::client_of(&mut stream, address, opening.protocol).await?;
+            // From now on it counts for its client instead of the load balancer. A refusal must not wait for another header.
+            drop(slot);
+            let client = Remote {
+                address,
+                is_proxied: false,
+            };
+            let (stream, slot) = acceptor.admit(stream, client, opening)?;
+            let from = Remote { address, ..from };
+            Guarded::new(stream, from, opening, &acceptor.config, slot, kill)
         });
         None
     }

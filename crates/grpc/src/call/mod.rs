@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Share};
+use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Holder, Holding, Share};
 use ticketrail_core::NodeId;
 use ticketrail_gateway::access::{AS_NODE, Need, Presented};
 use ticketrail_gateway::listen::Connection;
@@ -69,7 +69,7 @@ pub(crate) fn admitted<T>(
         Some(value) if value.as_bytes() == b"1" => Route::Leader,
         _ => Route::Quorum,
     };
-    gateway.admit_work(route, None)?;
+    gateway.admit_work(route)?;
     admitted_locally(request)
 }
 
@@ -81,9 +81,14 @@ pub(crate) fn admitted_locally<T>(
     Ok((request.into_inner(), deadline, broker))
 }
 
-/// Reserves a slot for an already admitted stream or long poll, within the limit `bound`.
-pub(crate) fn slot(gateway: &Gateway, bound: Bound) -> Result<Option<Share>, Problem> {
-    gateway.admit_work(Route::Local, Some(bound))
+/// Takes a slot for a stream, whose window may fill before its first frame names its namespace. That frame reassigns the slot.
+pub(crate) fn stream_slot(
+    gateway: &Gateway,
+    broker: &AuthorizedBroker,
+    bound: Bound,
+) -> Result<Holding, Problem> {
+    let (name, namespace) = (broker.caller().name(), "");
+    gateway.slot(bound, Holder { name, namespace })
 }
 
 /// The connection of a call.
@@ -171,6 +176,7 @@ impl Arrival {
             // The handler checks route and slot later: the error for an unreadable request takes precedence.
             route: Route::Local,
             slot: None,
+            namespace: "",
             deadline: self.deadline.min(self.cut_off),
         }
     }

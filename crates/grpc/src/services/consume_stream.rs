@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_broker::{AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Step};
+use ticketrail_broker::{
+    AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Holding, Step,
+};
 use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -28,12 +30,17 @@ pub(super) async fn serve(
     client: ClientInfo,
     mut frames: Streaming<v1::ConsumeRequest>,
     shares: MessageShares,
+    slots: &mut [Holding; 2],
     mut outbox: Out,
 ) {
     let open = async {
         let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
             return Err(first_frame_missing());
         };
+        let holder = broker.holder(&open.namespace);
+        for slot in slots.iter_mut() {
+            gateway.admission().reassign(slot, holder)?;
+        }
         broker.consumer(open, client, gateway.clone()).await
     };
     let opened = tokio::select! {

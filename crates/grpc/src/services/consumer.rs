@@ -8,7 +8,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::{Answer, consume_stream, consumer_list};
 use crate::call::stream::{Frames, Outbox};
-use crate::call::{AnswerShare, MessageShares, admitted, connection_of, slot};
+use crate::call::{AnswerShare, MessageShares, admitted, connection_of, stream_slot};
 
 /// `ticketrail.v1.ConsumerService`.
 pub(crate) struct Consumer(pub(crate) Arc<Gateway>);
@@ -28,16 +28,15 @@ impl ConsumerService for Consumer {
     ) -> Answer<Self::ConsumeStream> {
         let (client, shares) = (client_info(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
-        let slots = (
-            slot(&self.0, Bound::Consumers)?,
-            slot(&self.0, Bound::GrpcConsumers)?,
-        );
+        let mut slots = [
+            stream_slot(&self.0, &broker, Bound::Consumers)?,
+            stream_slot(&self.0, &broker, Bound::GrpcConsumers)?,
+        ];
         let (outbox, frames) = Outbox::new();
         let gateway = self.0.clone();
-        let serve = consume_stream::serve(gateway, broker, client, request, shares, outbox);
         self.0.streams.spawn(async move {
-            serve.await;
-            drop(slots);
+            let slots = &mut slots;
+            consume_stream::serve(gateway, broker, client, request, shares, slots, outbox).await;
         });
         Ok(Response::new(frames))
     }
@@ -46,7 +45,8 @@ impl ConsumerService for Consumer {
         let client = client_info(&request);
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let asked = ReceiveRequest::new(&request, client)?;
-        let _slot = slot(&self.0, Bound::LongPolls)?;
+        let holder = broker.holder(&request.namespace);
+        let _slot = self.0.slot(Bound::LongPolls, holder)?;
         let received = broker.receive(asked, deadline).await?;
         let answer = v1::ReceiveResponse {
             deliveries: received.deliveries,

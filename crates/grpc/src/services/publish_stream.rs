@@ -4,7 +4,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ticketrail_broker::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
-use ticketrail_broker::{AuthorizedBroker, Published, Publisher, PublisherEvent, Step, Trace};
+use ticketrail_broker::{
+    AuthorizedBroker, Holding, Published, Publisher, PublisherEvent, Step, Trace,
+};
 use ticketrail_core::Rejection;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -25,12 +27,15 @@ pub(super) async fn serve(
     trace: Trace,
     mut frames: Streaming<v1::PublishStreamRequest>,
     shares: MessageShares,
+    mut slot: Holding,
     mut outbox: Outbox<v1::PublishStreamResponse>,
 ) {
     let open = async {
         let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
             return Err(first_frame_missing());
         };
+        let holder = broker.holder(&open.namespace);
+        gateway.admission().reassign(&mut slot, holder)?;
         let waiting = Some(shares.waiting());
         broker.publisher(&open, waiting, gateway.clone()).await
     };

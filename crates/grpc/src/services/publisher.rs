@@ -10,7 +10,7 @@ use tonic::{Request, Response, Streaming};
 
 use super::{Answer, publish_stream};
 use crate::call::stream::{Frames, Outbox};
-use crate::call::{MessageShares, admitted, slot};
+use crate::call::{MessageShares, admitted, stream_slot};
 use crate::convert;
 
 /// `ticketrail.v1.PublisherService`.
@@ -43,14 +43,11 @@ impl PublisherService for Publisher {
     ) -> Answer<Self::PublishStreamStream> {
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
-        let slot = slot(&self.0, Bound::PublishStreams)?;
+        let slot = stream_slot(&self.0, &broker, Bound::PublishStreams)?;
         let (outbox, frames) = Outbox::new();
         let gateway = self.0.clone();
-        let serve = publish_stream::serve(gateway, broker, trace, request, shares, outbox);
-        self.0.streams.spawn(async move {
-            serve.await;
-            drop(slot);
-        });
+        let serve = publish_stream::serve(gateway, broker, trace, request, shares, slot, outbox);
+        self.0.streams.spawn(serve);
         Ok(Response::new(frames))
     }
 

@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use ticketrail_broker::{Action, Load, MessageLimits, Operation, Share};
+use ticketrail_broker::{Action, Holding, Load, MessageLimits, Operation, Share};
 use ticketrail_gateway::metrics::OpenCall;
 
 use super::Connection;
@@ -17,6 +17,8 @@ pub(super) struct Pending {
     call: OpenCall,
     pub(super) bytes: usize,
     pub(super) reservation: Option<Share>,
+    /// Takes the place of the reservation if the command may wait for ever.
+    pub(super) _held: Option<Holding>,
 }
 
 impl Pending {
@@ -25,6 +27,7 @@ impl Pending {
             call,
             bytes,
             reservation,
+            _held: None,
         }
     }
 
@@ -137,7 +140,7 @@ impl Connection {
     ) -> Result<(), Error> {
         // A client that reads slowly must not keep the node's budgets.
         for (_, pending) in &mut items {
-            pending.reservation = None;
+            (pending.reservation, pending._held) = (None, None);
         }
         for (step, pending) in items {
             let reply = step.and_then(|step| match answers {

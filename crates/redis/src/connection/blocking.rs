@@ -52,7 +52,8 @@ impl Connection {
         }
         // What the attempt would refuse must not seem to work until a message comes.
         self.link.check(&attempt.operations).await?;
-        let _slot = self.link.gateway.admission().slot(Bound::LongPolls)?;
+        let holder = broker.holder(&self.link.namespace);
+        let _slot = broker.admission().hold(Bound::LongPolls, holder, 1)?;
         while let Some(turn) = self.next_turn(&mut waiter, deadline).await? {
             let reply = self.take_turn(turn, &attempt).await;
             if !is_empty(&reply) {

@@ -167,7 +167,7 @@ impl Connection {
         drop(words);
         // A load balancer asks by `PING` whether to send clients here.
         if command.name == "ping"
-            && let Err(problem) = self.link.gateway.admit_work(Route::Quorum, None)
+            && let Err(problem) = self.link.gateway.admit_work(Route::Quorum)
         {
             plan = Err(problem.into());
         }

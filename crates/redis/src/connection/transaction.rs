@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 
-use ticketrail_broker::{Action, Bound, Load, Operation};
+use ticketrail_broker::{Action, Bound, Caller, Holder, Load, Operation};
 use ticketrail_proto::error::Reason;
 
 use super::Connection;
@@ -174,12 +174,15 @@ impl Connection {
 
     /// Moves a command to the memory for those that a client can keep waiting for ever.
     pub(super) fn hold(&self, pending: &mut Pending) -> Result<(), Error> {
-        let admission = self.link.gateway.admission();
-        let Some(share) = admission.memory.held.try_take(pending.bytes) else {
-            admission.count_refusal(Bound::HeldBytes);
-            return Err(NO_MEMORY);
+        let caller = self.link.connection.login.last_caller();
+        let holder = Holder {
+            name: caller.as_ref().map_or("", Caller::name),
+            namespace: &self.link.namespace,
         };
-        pending.reservation = Some(share);
+        let admission = self.link.gateway.admission();
+        let held = admission.hold(Bound::HeldBytes, holder, pending.bytes);
+        pending._held = Some(held.map_err(|_| NO_MEMORY)?);
+        pending.reservation = None;
         Ok(())
     }
 

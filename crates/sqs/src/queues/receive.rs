@@ -5,7 +5,6 @@ use std::time::{Duration, SystemTime};
 use prost_types::Timestamp;
 use ticketrail_broker::{Bound, ReceiveRequest, Received, Wanted, receive_count};
 use ticketrail_core::Right;
-use ticketrail_gateway::Route;
 use ticketrail_proto::v1;
 use tokio::time::{Instant, sleep_until};
 
@@ -152,9 +151,8 @@ async fn poll(
     if !received.deliveries.is_empty() || Instant::now() >= until || stopping.is_refusing() {
         return Ok(received);
     }
-    let _slot = context
-        .gateway
-        .admit_work(Route::Local, Some(Bound::LongPolls))?;
+    let holder = broker.holder(context.namespace);
+    let _slot = context.gateway.slot(Bound::LongPolls, holder)?;
     let _listed = broker.popper(context.namespace, &request.queue, &client);
     let mut waiter = broker.wait_for(
         context.namespace,

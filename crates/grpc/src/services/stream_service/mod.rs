@@ -15,7 +15,7 @@ use ticketrail_proto::{public, v1};
 use tonic::{Request, Response};
 
 use super::Answer;
-use crate::call::{AnswerShare, admitted, slot};
+use crate::call::{AnswerShare, admitted};
 use crate::convert;
 
 /// `ticketrail.v1.StreamService`.
@@ -130,7 +130,8 @@ impl StreamService for Streams {
             None
         } else {
             // A stopping node refuses the long poll here. If it sent an empty answer instead, the reader would retry in a tight loop.
-            slot(&self.0, Bound::LongPolls)?
+            let holder = broker.holder(&request.namespace);
+            Some(self.0.slot(Bound::LongPolls, holder)?)
         };
         let page = broker.read_stream(asked, deadline).await?;
         let mut messages = Vec::with_capacity(page.messages.len());
