@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ticketrail_broker::{AuthorizedBroker, Bound, CallKind, Holder, Holding, Share};
+use ticketrail_broker::{AuthorizedBroker, CallKind, Share};
 use ticketrail_core::NodeId;
 use ticketrail_gateway::access::{AS_NODE, Need, Presented};
 use ticketrail_gateway::listen::Connection;
@@ -79,16 +79,6 @@ pub(crate) fn admitted_locally<T>(
 ) -> Result<(T, Instant, AuthorizedBroker), Problem> {
     let Admitted { deadline, broker } = request.extensions_mut().remove().ok_or_else(no_caller)?;
     Ok((request.into_inner(), deadline, broker))
-}
-
-/// Takes a slot for a stream, whose window may fill before its first frame names its namespace. That frame reassigns the slot.
-pub(crate) fn stream_slot(
-    gateway: &Gateway,
-    broker: &AuthorizedBroker,
-    bound: Bound,
-) -> Result<Holding, Problem> {
-    let (name, namespace) = (broker.caller().name(), "");
-    gateway.slot(bound, Holder { name, namespace })
 }
 
 /// The connection of a call.

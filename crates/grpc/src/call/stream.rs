@@ -1,11 +1,12 @@
 use std::collections::VecDeque;
 use std::pin::Pin;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, stream};
-use ticketrail_broker::{Buffered, WhenWoken};
+use ticketrail_broker::{AuthorizedBroker, Bound, Buffered, Holder, Holding, WhenWoken};
+use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -17,6 +18,37 @@ use crate::limits;
 
 /// The answers of a stream.
 pub(crate) type Frames<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
+
+/// A stream's slots in the node's caps. Its task and its unread frames both keep them, since either may outlive the other.
+#[derive(Clone, Default)]
+pub(crate) struct Slots(Arc<Mutex<Vec<Holding>>>);
+
+impl Slots {
+    /// They are taken before the first frame names the namespace, since the stream's window may fill meanwhile.
+    pub(crate) fn take(
+        gateway: &Gateway,
+        broker: &AuthorizedBroker,
+        bounds: &[Bound],
+    ) -> Result<Self, Problem> {
+        let (name, namespace) = (broker.caller().name(), "");
+        let take = |bound: &Bound| gateway.slot(*bound, Holder { name, namespace });
+        let slots: Result<Vec<_>, _> = bounds.iter().map(take).collect();
+        Ok(Self(Arc::new(Mutex::new(slots?))))
+    }
+
+    /// Counts them for the namespace of the first frame.
+    pub(crate) fn reassign(
+        &self,
+        broker: &AuthorizedBroker,
+        namespace: &str,
+    ) -> Result<(), Problem> {
+        let (admission, holder) = (broker.admission(), broker.holder(namespace));
+        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        slots
+            .iter_mut()
+            .try_for_each(|slot| admission.reassign(slot, holder))
+    }
+}
 
 /// The frames that wait to be written to a client. Callers keep it small: they take nothing from the broker while frames wait.
 pub(crate) struct Outbox<T> {
@@ -34,11 +66,14 @@ pub(crate) struct Outbox<T> {
 
 impl<T: Send + 'static> Outbox<T> {
     /// An outbox and the stream that it feeds.
-    pub(crate) fn new() -> (Self, Frames<T>) {
+    pub(crate) fn new(slots: Slots) -> (Self, Frames<T>) {
         let (sender, frames) = mpsc::channel(limits::FRAMES_WAITING_MAX);
         let final_status = Arc::new(OnceLock::new());
         let last = Arc::clone(&final_status);
-        let last = stream::once(async move { last.get().cloned().map(Err) });
+        let last = stream::once(async move {
+            drop(slots);
+            last.get().cloned().map(Err)
+        });
         let frames = ReceiverStream::new(frames).chain(last.filter_map(std::future::ready));
         let watched = sender.clone();
         (
@@ -207,11 +242,16 @@ pub(crate) fn frame_at_hand<T>(frames: &mut Streaming<T>) -> Option<Result<Optio
 
 #[cfg(test)]
 mod tests {
+    use ticketrail_broker::Cap;
+
     use super::*;
 
     #[tokio::test(start_paused = true)]
     async fn who_does_not_read_is_cut_off_and_told_so() {
-        let (mut outbox, mut frames) = Outbox::new();
+        let (cap, name, namespace) = (Cap::new(Bound::Consumers, 1), "mail", "shop");
+        let slot = || cap.try_take(Holder { name, namespace }, 1);
+        let slots = Slots(Arc::new(Mutex::new(vec![slot().unwrap()])));
+        let (mut outbox, mut frames) = Outbox::new(slots);
         let much = limits::FRAMES_WAITING_MAX + 2;
         (0..much).for_each(|place| outbox.push(place));
         let began = Instant::now();
@@ -224,18 +264,19 @@ mod tests {
         assert_eq!(end, Err(Gone));
         assert_eq!(began.elapsed(), limits::SLOW_READER_MAX);
         drop(outbox);
+        assert!(slot().is_none(), "its unread frames keep the slot");
         for place in 0..limits::FRAMES_WAITING_MAX {
             assert_eq!(frames.next().await.unwrap().unwrap(), place);
         }
         let told = frames.next().await.unwrap().unwrap_err();
         assert!(told.message().contains("was closed"), "{told}");
-        assert!(frames.next().await.is_none());
+        assert!(frames.next().await.is_none() && slot().is_some());
     }
 
     #[tokio::test(start_paused = true)]
     async fn a_consumer_may_be_silent_for_as_long_as_its_lease() {
         let lease = 5 * limits::SLOW_READER_MAX;
-        let (mut outbox, _frames) = Outbox::new();
+        let (mut outbox, _frames) = Outbox::new(Slots::default());
         outbox.bear_silence_for(lease);
         (0..=limits::FRAMES_WAITING_MAX).for_each(|place| outbox.push(place));
         let began = Instant::now();

@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_broker::{
-    AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Holding, Step,
-};
+use ticketrail_broker::{AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Step};
 use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -17,7 +15,7 @@ use tonic::Streaming;
 
 use crate::call::MessageShares;
 use crate::call::stream::{
-    End, Outbox, first_frame, first_frame_missing, frame_at_hand, next_frame,
+    End, Outbox, Slots, first_frame, first_frame_missing, frame_at_hand, next_frame,
 };
 use crate::convert::{self, Checked};
 
@@ -30,17 +28,14 @@ pub(super) async fn serve(
     client: ClientInfo,
     mut frames: Streaming<v1::ConsumeRequest>,
     shares: MessageShares,
-    slots: &mut [Holding; 2],
+    slots: Slots,
     mut outbox: Out,
 ) {
     let open = async {
         let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
             return Err(first_frame_missing());
         };
-        let holder = broker.holder(&open.namespace);
-        for slot in slots.iter_mut() {
-            gateway.admission().reassign(slot, holder)?;
-        }
+        slots.reassign(&broker, &open.namespace)?;
         broker.consumer(open, client, gateway.clone()).await
     };
     let opened = tokio::select! {

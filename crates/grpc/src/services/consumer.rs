@@ -7,8 +7,8 @@ use ticketrail_proto::{public, v1};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::{Answer, consume_stream, consumer_list};
-use crate::call::stream::{Frames, Outbox};
-use crate::call::{AnswerShare, MessageShares, admitted, connection_of, stream_slot};
+use crate::call::stream::{Frames, Outbox, Slots};
+use crate::call::{AnswerShare, MessageShares, admitted, connection_of};
 
 /// `ticketrail.v1.ConsumerService`.
 pub(crate) struct Consumer(pub(crate) Arc<Gateway>);
@@ -28,16 +28,11 @@ impl ConsumerService for Consumer {
     ) -> Answer<Self::ConsumeStream> {
         let (client, shares) = (client_info(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
-        let mut slots = [
-            stream_slot(&self.0, &broker, Bound::Consumers)?,
-            stream_slot(&self.0, &broker, Bound::GrpcConsumers)?,
-        ];
-        let (outbox, frames) = Outbox::new();
+        let slots = Slots::take(&self.0, &broker, &[Bound::Consumers, Bound::GrpcConsumers])?;
+        let (outbox, frames) = Outbox::new(slots.clone());
         let gateway = self.0.clone();
-        self.0.streams.spawn(async move {
-            let slots = &mut slots;
-            consume_stream::serve(gateway, broker, client, request, shares, slots, outbox).await;
-        });
+        let serve = consume_stream::serve(gateway, broker, client, request, shares, slots, outbox);
+        self.0.streams.spawn(serve);
         Ok(Response::new(frames))
     }
 

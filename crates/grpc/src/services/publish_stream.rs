@@ -4,9 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use ticketrail_broker::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
-use ticketrail_broker::{
-    AuthorizedBroker, Holding, Published, Publisher, PublisherEvent, Step, Trace,
-};
+use ticketrail_broker::{AuthorizedBroker, Published, Publisher, PublisherEvent, Step, Trace};
 use ticketrail_core::Rejection;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -16,7 +14,7 @@ use ticketrail_proto::v1::publish_stream_response::Frame as Response;
 use tonic::Streaming;
 
 use crate::call::MessageShares;
-use crate::call::stream::{Gone, Outbox, first_frame, first_frame_missing, next_frame};
+use crate::call::stream::{Gone, Outbox, Slots, first_frame, first_frame_missing, next_frame};
 use crate::convert::{self, Checked};
 use crate::limits;
 
@@ -27,15 +25,14 @@ pub(super) async fn serve(
     trace: Trace,
     mut frames: Streaming<v1::PublishStreamRequest>,
     shares: MessageShares,
-    mut slot: Holding,
+    slots: Slots,
     mut outbox: Outbox<v1::PublishStreamResponse>,
 ) {
     let open = async {
         let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
             return Err(first_frame_missing());
         };
-        let holder = broker.holder(&open.namespace);
-        gateway.admission().reassign(&mut slot, holder)?;
+        slots.reassign(&broker, &open.namespace)?;
         let waiting = Some(shares.waiting());
         broker.publisher(&open, waiting, gateway.clone()).await
     };

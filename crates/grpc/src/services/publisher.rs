@@ -9,8 +9,8 @@ use ticketrail_proto::{public, v1};
 use tonic::{Request, Response, Streaming};
 
 use super::{Answer, publish_stream};
-use crate::call::stream::{Frames, Outbox};
-use crate::call::{MessageShares, admitted, stream_slot};
+use crate::call::stream::{Frames, Outbox, Slots};
+use crate::call::{MessageShares, admitted};
 use crate::convert;
 
 /// `ticketrail.v1.PublisherService`.
@@ -43,10 +43,10 @@ impl PublisherService for Publisher {
     ) -> Answer<Self::PublishStreamStream> {
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
-        let slot = stream_slot(&self.0, &broker, Bound::PublishStreams)?;
-        let (outbox, frames) = Outbox::new();
+        let slots = Slots::take(&self.0, &broker, &[Bound::PublishStreams])?;
+        let (outbox, frames) = Outbox::new(slots.clone());
         let gateway = self.0.clone();
-        let serve = publish_stream::serve(gateway, broker, trace, request, shares, slot, outbox);
+        let serve = publish_stream::serve(gateway, broker, trace, request, shares, slots, outbox);
         self.0.streams.spawn(serve);
         Ok(Response::new(frames))
     }
