@@ -17,8 +17,10 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use ticketrail_broker::{Admission, Budget, Share, WhenWoken};
 use ticketrail_proto::error::Problem;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout};
+use tokio_util::io::InspectWriter;
 
 pub use hyper::body::Incoming as RequestBody;
 
@@ -91,10 +93,19 @@ pub async fn serve(
     while connections.join_next().await.is_some() {}
 }
 
-/// Boxed, so that only this crate compiles hyper's server.
+/// Boxed and not generic, so that only this crate compiles hyper's server.
 #[inline(never)]
 fn serve_connection(
     accepted: Accepted,
+    handler: Box<dyn Handler>,
+    stopping: Stopping,
+    head_bytes_max: usize,
+) -> BoxFuture<'static, ()> {
+    serve_requests(accepted, handler, stopping, head_bytes_max)
+}
+
+fn serve_requests(
+    socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
     handler: Box<dyn Handler>,
     stopping: Stopping,
     head_bytes_max: usize,
@@ -104,12 +115,10 @@ fn serve_connection(
         let active_at = || active_at.lock().unwrap_or_else(PoisonError::into_inner);
         let service = service_fn(move |request| {
             *active_at() = Instant::now();
-            handler.answer(request).map(move |response| {
-                *active_at() = Instant::now();
-                Ok::<_, Infallible>(response)
-            })
+            handler.answer(request).map(Ok::<Response, Infallible>)
         });
-        // The client is idle, sends a head too slowly, or leaves its answer unread. No request takes that long.
+        let socket = InspectWriter::new(socket, move |_: &[u8]| *active_at() = Instant::now());
+        // The client is idle, sends a head too slowly, or has stopped reading its answer. No request takes that long.
         let falls_quiet = async {
             loop {
                 let end = *active_at() + HTTP_QUIET_MAX;
@@ -124,7 +133,7 @@ fn serve_connection(
             .max_buf_size(head_bytes_max)
             // Otherwise hyper may copy an answer into a buffer of its own, which no budget counts.
             .writev(true)
-            .serve_connection(TokioIo::new(accepted), service);
+            .serve_connection(TokioIo::new(socket), service);
         let mut served = pin!(served);
         tokio::select! {
             biased;
@@ -192,5 +201,38 @@ async fn buffer(
         }
         stall.note_progress(data.len());
         bytes.extend_from_slice(&data);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+    use super::*;
+
+    const BODY_BYTES: usize = 8 << 10;
+    const PIECE_BYTES: usize = 1 << 10;
+
+    struct Large;
+
+    impl Handler for Large {
+        fn answer(&self, _: http::Request<RequestBody>) -> BoxFuture<'_, Response> {
+            Box::pin(async { response(http::StatusCode::OK, vec![0_u8; BODY_BYTES]) })
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_reader_gets_its_whole_answer_and_is_closed_once_it_is_idle() {
+        let (mut client, socket) = tokio::io::duplex(PIECE_BYTES);
+        let served = serve_requests(socket, Box::new(Large), Stopping::default(), 16 << 10);
+        let served = tokio::spawn(served);
+        client.write_all(b"GET / HTTP/1.1\r\n\r\n").await.unwrap();
+        let (mut total, mut piece) = (0, [0_u8; PIECE_BYTES]);
+        while let read @ 1.. = client.read(&mut piece).await.unwrap() {
+            total += read;
+            tokio::time::sleep(HTTP_QUIET_MAX / 2).await;
+        }
+        assert!(total > BODY_BYTES, "{total}");
+        served.await.unwrap();
     }
 }

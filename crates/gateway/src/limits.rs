@@ -47,7 +47,7 @@ pub(crate) const GOODBYE_PAUSE: Duration = Duration::from_millis(500);
 pub const GOODBYE_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a connection stays open after its certificate or its login was refused, so that the error can be sent.
 pub(crate) const REFUSAL_TIME: Duration = Duration::from_secs(1);
-/// How long a client of HTTP may take to read an answer and to send the head of its next request. It is above the minute for which load
+/// How long a client of HTTP may take to read more of an answer, or to send the head of its next request. It is above the minute for which load
 /// balancers keep an idle connection, so that they close it first.
 pub(crate) const HTTP_QUIET_MAX: Duration = Duration::from_secs(65);
 /// This much of a request's body is read before it counts against a budget.
