@@ -133,6 +133,7 @@ pub use overload::{
     RefusalCounts, Share,
 };
 pub use partitions::*;
+pub use publishing::attempts::TransactionAttempts;
 pub use publishing::extra_routing::ROUTING_HEADERS;
 pub use publishing::publish::{Producer, PublishBatch, Published};
 pub use publishing::publisher::{Pause, Publisher, PublisherEvent};

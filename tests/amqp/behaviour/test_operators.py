@@ -100,3 +100,19 @@ def test_short_lived_queues_and_repeated_declares_leave_no_audit_entry(channel, 
         channel.queue_delete(queue)
     entries = [entry for entry in objects(cli, "audit") if entry["namespace"] == vhost]
     assert sorted(entry["name"] for entry in entries if "Namespace" not in entry["action"]) == ["events", "lasting"]
+
+
+def test_a_commit_that_is_repeated_without_its_unroutable_message_counts_once(channel, node):
+    series = [
+        'transactions_total{result="committed"}',
+        'transactions_total{result="refused"}',
+        'client_messages_total{protocol="amqp",result="stored"}',
+        'client_messages_total{protocol="amqp",result="refused"}',
+    ]
+    channel.queue_declare("jobs")
+    channel.tx_select()
+    before = [node.metric(one) for one in series]
+    channel.basic_publish("", "jobs", b"")
+    channel.basic_publish("", "nowhere", b"")
+    channel.tx_commit()
+    assert [node.metric(one) - earlier for one, earlier in zip(series, before, strict=True)] == [1, 0, 1, 1]

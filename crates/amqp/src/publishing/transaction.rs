@@ -2,7 +2,9 @@
 
 use std::mem;
 
-use ticketrail_broker::{AuthorizedBroker, Holding, MessageLimits, Trace, Transacted};
+use ticketrail_broker::{
+    AuthorizedBroker, Holding, MessageLimits, Trace, Transacted, TransactionAttempts,
+};
 use ticketrail_core::command::RunOptions;
 use ticketrail_core::limits::{PUBLISH_MESSAGES_MAX, TRANSACTION_SETTLEMENTS_MAX};
 use ticketrail_core::version::RUN_OPTIONS;
@@ -99,9 +101,11 @@ impl<'a> Transaction<'a> {
             let holds_deliveries = !self.settlements.is_empty() || consuming.ledger.count() > 0;
             rules.allowance = allowance(shared, holds_deliveries, true);
         }
+        let attempts = TransactionAttempts::new(broker, namespace);
         // In AMQP, neither a message that reaches no queue nor the ack for a deleted queue fails a transaction. It is repeated without them.
         while !messages.is_empty() || !settlements.is_empty() {
-            let transacted = transact(shared, broker, &settlements, &messages, &rules).await?;
+            let transacted =
+                transact(shared, broker, &attempts, &settlements, &messages, &rules).await?;
             let (items, leases) = (
                 &transacted.published.refused,
                 &transacted.refused_settlements,
@@ -153,6 +157,7 @@ impl<'a> Transaction<'a> {
 async fn transact(
     shared: &Shared,
     broker: &AuthorizedBroker,
+    attempts: &TransactionAttempts<'_>,
     settlements: &[v1::SettleItem],
     messages: &[Uncommitted],
     rules: &RunOptions,
@@ -180,7 +185,7 @@ async fn transact(
     let transaction =
         ticketrail_broker::Transaction::new(broker, namespace, "", settlements, items, &limits)
             .await?;
-    patiently(|deadline| broker.transact(transaction.clone(), deadline)).await
+    patiently(|deadline| attempts.transact(transaction.clone(), deadline)).await
 }
 
 /// Removes the items at these ascending places.

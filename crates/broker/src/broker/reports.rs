@@ -104,6 +104,11 @@ impl AuthorizedBroker {
             self.usage()
                 .sends(namespace, destination(&run[0]), run.len());
         }
+        self.repeat_publish(messages)
+    }
+
+    /// Like [`Self::begin_publish`], for messages that the list of clients already shows.
+    pub(crate) fn repeat_publish(&self, messages: &[NewMessage]) -> PendingPublish {
         let mut pending = PendingPublish::of(messages.len());
         if self.spans().is_some() {
             for (place, message) in (0..).zip(messages).filter(|it| it.1.may_have_trace()) {

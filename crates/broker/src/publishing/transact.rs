@@ -14,7 +14,7 @@ use xxhash_rust::xxh3::Xxh3;
 use super::publish::{Published, Publishing, publish_of, publish_request};
 use super::targets;
 use crate::broker::authorized::AuthorizedBroker;
-use crate::broker::reports::Decision;
+use crate::broker::reports::{Decision, PendingPublish};
 use crate::broker::settle::lease_of;
 use crate::consuming::reasons::FailureReasons;
 use crate::input::batch::MessageLimits;
@@ -35,7 +35,7 @@ pub struct Transaction<'a> {
     /// One single-lease range per settlement. No settlement is a lease extension, and no message appears twice.
     settlements: Vec<SettleRange>,
     reasons: FailureReasons,
-    messages: Vec<NewMessage>,
+    pub(super) messages: Vec<NewMessage>,
 }
 
 impl<'a> Transaction<'a> {
@@ -152,10 +152,21 @@ impl AuthorizedBroker {
         transaction: Transaction<'_>,
         deadline: Instant,
     ) -> Result<Transacted, Problem> {
-        let (namespace, totals) = (transaction.namespace, self.broker().totals());
+        let namespace = transaction.namespace;
         let pending = self.begin_publish(namespace, &transaction.messages);
         let transacted = self.commit(transaction, deadline).await;
-        let result = match &transacted {
+        self.report_transaction(namespace, pending, &transacted);
+        transacted
+    }
+
+    pub(super) fn report_transaction(
+        &self,
+        namespace: &str,
+        pending: PendingPublish,
+        transacted: &Result<Transacted, Problem>,
+    ) {
+        let totals = self.broker().totals();
+        let result = match transacted {
             Ok(done) if done.is_refused() => &totals.refused,
             Ok(done) if done.duplicate => &totals.duplicate,
             Ok(_) => &totals.committed,
@@ -181,10 +192,9 @@ impl AuthorizedBroker {
             }
         });
         self.report_publish(namespace, pending, decision);
-        transacted
     }
 
-    async fn commit(
+    pub(super) async fn commit(
         &self,
         transaction: Transaction<'_>,
         deadline: Instant,
