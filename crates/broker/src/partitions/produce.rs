@@ -131,6 +131,26 @@ impl BatchPublisher {
         rules: &(dyn Fn(&Labels) -> BatchRules + Sync),
         deadline: Instant,
     ) -> Result<SentBatch, BatchRefusal> {
+        // The header of a refused batch may claim any count.
+        let records = Batch::new(batch.clone()).map_or(1, |it| it.count().min(BATCH_RECORDS_MAX));
+        let (namespace, records) = (to.namespace, u64::from(records));
+        let sent = self.submit(broker, to, batch, rules, deadline).await;
+        match &sent {
+            Ok(_) => {}
+            Err(BatchRefusal::Problem(why)) => broker.report_refusal(namespace, why, records),
+            Err(_) => broker.usage().messages.refused.add(records),
+        }
+        sent
+    }
+
+    async fn submit(
+        &mut self,
+        broker: &AuthorizedBroker,
+        to: PartitionRef<'_>,
+        batch: Bytes,
+        rules: &(dyn Fn(&Labels) -> BatchRules + Sync),
+        deadline: Instant,
+    ) -> Result<SentBatch, BatchRefusal> {
         broker
             .caller()
             .require(Right::Publish, Resource::name(to.namespace, to.stream))

@@ -138,3 +138,24 @@ async fn operations_and_record_batches_are_reported_once() {
     };
     check(Node::with_stream().await, produce, fetch, spans).await;
 }
+
+#[tokio::test]
+#[rustfmt::skip]
+async fn the_records_of_a_batch_that_does_not_reach_the_log_count_as_refused() {
+    let node = Node::with_stream().await;
+    let (broker, counts) = (&node.broker.node, Arc::<MessageCounts>::default());
+    let source = Arc::new(Source::admin_socket().with_usage(Arc::new(Usage::new(counts.clone()))));
+    let caller = broker.log_in(Credentials::None, &source, soon()).await;
+    let client = broker.authorized_for(&caller.unwrap());
+    for (stream, bytes_max) in [("q", 1), ("missing", 1 << 20)] {
+        let (mut publisher, mut batch) = (BatchPublisher::default(), Vec::new());
+        let mut writer = BatchWriter::new(0, &mut batch);
+        for _ in 0..2 { assert!(writer.push(&sampled(), 1_000, 1 << 20, &mut batch)); }
+        writer.finish(None, &mut batch);
+        let partition = PartitionRef { namespace: "default", stream, partition: 0 };
+        let rules = BatchRules { bytes_max, has_log_append_time: true, past_ms_max: 0, future_ms_max: 0 };
+        publisher.send(&client, partition, batch.into(), &|_| rules, soon()).await.unwrap_err();
+    }
+    assert_eq!(counts.each(), [("stored", 0), ("refused", 4), ("delivered", 0)]);
+    broker.shutdown().await;
+}
