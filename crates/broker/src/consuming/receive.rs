@@ -20,7 +20,6 @@ use super::unseen::{GIVE_BACK_MAX, Unseen};
 use super::workers::guards::CallGuard;
 use crate::access::Caller;
 use crate::hub::queue_signal::QueueSignal;
-use crate::input::limits::SMALL_ANSWER_BYTES_MAX;
 use crate::input::namespace::namespace_or_default;
 use crate::log::submit::{stopped, unexpected};
 use crate::log::visibility::Visibility;
@@ -288,16 +287,20 @@ impl Deliverer {
             from_disk = Some(self.admission.answer_from_disk(until).await?);
         }
         let now = || before.caught_up(self.log.hub.lease_now());
-        let mut share = self.admission.answer_at_once();
-        // Messages in memory cost nothing to read, and only that tells their size.
-        let is_small = share.is_none() && from_disk.is_none() && {
+        let size = async {
+            if from_disk.is_some() {
+                return Ok(usize::MAX);
+            }
+            // Messages in memory cost nothing to read, and only that tells their size.
             let trial = Answer::read(&self.bodies, grants.clone(), statuses.clone(), now(), until);
             let trial = Box::pin(trial).await?;
-            trial.is_whole() && trial.bytes() <= SMALL_ANSWER_BYTES_MAX
+            Ok::<_, Problem>(match trial.is_whole() {
+                true => trial.bytes(),
+                false => usize::MAX,
+            })
         };
-        if share.is_none() && !is_small {
-            share = Some(self.admission.answer(half_way(deadline)).await?);
-        }
+        let wait_until = half_way(deadline);
+        let mut share = self.admission.answer_of_size(size, wait_until).await?;
         let seen = now();
         let answer = Answer::read(&self.bodies, grants, statuses, seen, until).await?;
         for share in from_disk.iter_mut().chain(&mut share) {

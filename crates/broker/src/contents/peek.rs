@@ -1,5 +1,7 @@
 //! Shows the messages of a queue without leasing them.
 
+use std::future::ready;
+
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::view::Peeked;
@@ -53,7 +55,7 @@ pub struct PeekPage {
     /// The offset at which to continue; `None` at the end.
     pub next: Option<Offset>,
     /// The page's share of the memory budget. Hold it until the client has received the messages.
-    pub share: Share,
+    pub share: Option<Share>,
 }
 
 impl Valid<Vec<MessageState>> {
@@ -192,8 +194,9 @@ impl AuthorizedBroker {
         };
         // Check the permission before taking a share of the budget for answers.
         self.require(Right::Peek, namespace, name).await?;
+        // This also covers the message that has been read while the page waits for its share.
         let _from_disk = self.admission().answer_from_disk(deadline).await?;
-        let mut share = self.admission().answer(deadline).await?;
+        let mut share: Option<Share> = None;
         let (mut messages, mut bytes, mut from) = (Vec::new(), ANSWER_SPARE_BYTES, query.from);
         let next = 'page: loop {
             let count = PEEK_AT_ONCE.min(query.size.get() - messages.len());
@@ -216,6 +219,10 @@ impl AuthorizedBroker {
                     break 'page Some(Offset(message.offset));
                 }
                 bytes = with_it;
+                if share.is_none() {
+                    let size = ready(Ok(bytes));
+                    share = self.admission().answer_of_size(size, deadline).await?;
+                }
                 messages.push(message);
             }
             match part.next {
@@ -224,7 +231,9 @@ impl AuthorizedBroker {
                 end => break end,
             }
         };
-        share.shrink_to(bytes);
+        if let Some(share) = &mut share {
+            share.shrink_to(bytes);
+        }
         Ok(PeekPage {
             messages,
             next,

@@ -25,7 +25,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::input::limits::{ANSWER_BYTES_MAX, BODY_BYTES_DEFAULT};
+use crate::input::limits::{ANSWER_BYTES_MAX, BODY_BYTES_DEFAULT, SMALL_ANSWER_BYTES_MAX};
 use crate::runtime::lock;
 
 pub use bound::{Bound, RefusalCounts};
@@ -268,9 +268,18 @@ impl Admission {
             .await
     }
 
-    /// Like [`Self::answer`], if that needs no wait.
-    pub(crate) fn answer_at_once(&self) -> Option<Share> {
-        self.memory.answers.try_take(self.answer_bytes_max())
+    /// Like [`Self::answer`], but a small answer goes without a share rather than wait for one. `bytes` is awaited only if it would have to
+    /// wait, since some callers must read their messages to learn the size.
+    pub(crate) async fn answer_of_size(
+        &self,
+        bytes: impl Future<Output = Result<usize, Problem>>,
+        deadline: Instant,
+    ) -> Result<Option<Share>, Problem> {
+        let share = self.memory.answers.try_take(self.answer_bytes_max());
+        if share.is_some() || bytes.await? <= SMALL_ANSWER_BYTES_MAX {
+            return Ok(share);
+        }
+        self.answer(deadline).await.map(Some)
     }
 
     fn answer_bytes_max(&self) -> usize {

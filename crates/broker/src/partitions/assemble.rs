@@ -3,6 +3,7 @@
 //! The bytes are copied, since a slice would keep its whole entry in memory until the client has read the answer.
 
 use std::collections::BTreeMap;
+use std::future::ready;
 
 use bytes::Bytes;
 use ticketrail_core::{BodyRef, PartitionRun, QueueId};
@@ -15,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 use super::fetch::Fetch;
 use crate::bodies::{Bodies, Cost, Entry, NotRead, with_records};
 use crate::broker::AuthorizedBroker;
-use crate::input::limits::{ANSWER_BYTES_MAX, SMALL_ANSWER_BYTES_MAX};
+use crate::input::limits::ANSWER_BYTES_MAX;
 use crate::overload::Share;
 use crate::usage::spans::{Span, sampled_parent, sampled_parents};
 
@@ -86,11 +87,8 @@ impl<'a> Assembly<'a> {
             None => None,
         };
         let size = |it: &Planned| it.run.bytes + u64::from(it.run.count) * RECORD_OVERHEAD_BYTES;
-        let is_small = runs.iter().map(size).sum::<u64>() <= SMALL_ANSWER_BYTES_MAX as u64;
-        let mut share = match is_small {
-            true => admission.answer_at_once(),
-            false => Some(admission.answer(until).await?),
-        };
+        let bytes = runs.iter().map(size).sum::<u64>() as usize;
+        let mut share = admission.answer_of_size(ready(Ok(bytes)), until).await?;
         let mut assembly = Self {
             broker,
             bodies: broker.broker().delivered(),

@@ -21,7 +21,7 @@ use crate::hub::queue_signal::QueueSignal;
 use crate::input::check;
 use crate::input::limits::{
     ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, READ_MESSAGES_DEFAULT, READ_MESSAGES_MAX,
-    RECEIVE_WAIT_MAX,
+    RECEIVE_WAIT_MAX, SMALL_ANSWER_BYTES_MAX,
 };
 use crate::input::namespace::namespace_or_default;
 use crate::overload::Share;
@@ -214,12 +214,24 @@ impl AuthorizedBroker {
             Some(_) => None,
             None => Some(admission.answer_from_disk(until).await?),
         };
-        let mut share = admission.answer(until).await?;
-        let (bytes, is_cold) = self.read_bodies(page, most, until).await?;
-        for share in from_disk.iter_mut().chain([&mut share]) {
+        // A page without a share ends early, so only its first message can make it large.
+        let (bodies, stream) = (self.broker().browsed(), page.stream);
+        let size = async {
+            let found = bodies
+                .message(stream, first.offset, first.body, until)
+                .await?;
+            Ok::<_, Problem>(found.map_or(0, |copied| copied.message.len()))
+        };
+        let mut share = admission.answer_of_size(size, until).await?;
+        let bytes_max = match share {
+            Some(_) => ANSWER_BYTES_MAX,
+            None => SMALL_ANSWER_BYTES_MAX,
+        };
+        let (bytes, is_cold) = self.read_bodies(page, most, bytes_max, until).await?;
+        for share in from_disk.iter_mut().chain(&mut share) {
             share.shrink_to(bytes);
         }
-        page.share = Some(share);
+        page.share = share;
         if is_cold {
             let cost = Cost::of(page.messages.iter().map(|kept| &kept.message));
             let rate = admission.config().backlog_bytes_per_second;
@@ -241,6 +253,7 @@ impl AuthorizedBroker {
         &self,
         page: &mut StreamPage,
         most: usize,
+        bytes_max: usize,
         until: Instant,
     ) -> Result<(usize, bool), Problem> {
         let mut browser = self.broker().browsed().browser(until);
@@ -263,7 +276,7 @@ impl AuthorizedBroker {
             };
             let published = copied.exchange.len() + copied.routing_key.len();
             let with_it = bytes + answer_bytes(&copied.message, published, &peeked.deaths);
-            if with_it > ANSWER_BYTES_MAX && !page.messages.is_empty() {
+            if with_it > bytes_max && !page.messages.is_empty() {
                 break;
             }
             (bytes, page.next_offset) = (with_it, peeked.offset.plus(1));

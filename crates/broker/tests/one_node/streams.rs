@@ -3,7 +3,10 @@
 use std::time::Duration;
 
 use ticketrail_broker::internals::{AttachmentEvent, attach};
-use ticketrail_broker::{Problem, ReadStream, StartPosition, StreamPage, Valid, internals};
+use ticketrail_broker::{
+    MessageFilter, PageSize, PeekQuery, Problem, ReadStream, StartPosition, StreamPage, Valid,
+    internals,
+};
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{Offset, QueueKind, QueueSettings, StreamPosition};
 use ticketrail_proto::error::Reason;
@@ -246,4 +249,27 @@ async fn a_refusal_for_a_short_disk_names_the_largest_streams() {
         .purge_queue(names::name("", "q"), false, soon())
         .await;
     assert_eq!(purged.unwrap().value, 2);
+}
+
+#[tokio::test]
+async fn small_reads_and_peeks_do_not_wait_for_the_memory_of_answers() {
+    let node = Node::with_stream().await;
+    node.publish(2).await;
+    node.publish_large([100_000]).await;
+    let all = node.broker.admission().memory.answers.try_take(usize::MAX);
+    assert!(all.is_some());
+    let page = read_from(&node, Kind::Offset(0)).await.unwrap();
+    assert_eq!(page.next_offset, Offset(2), "it ends before the large one");
+    let query = PeekQuery {
+        queue: names::queue("", "q"),
+        size: PageSize::new(None, 2).unwrap(),
+        states: Valid::states(&[]).unwrap(),
+        filter: MessageFilter::default(),
+        dead_letters_only: false,
+        from: Offset(0),
+        without_bodies: false,
+    };
+    let peeked = node.broker.peek(query, soon()).await.unwrap();
+    assert_eq!(peeked.messages.len(), 2);
+    node.broker.node.shutdown().await;
 }

@@ -35,7 +35,7 @@ impl Consumer {
             messages: page.messages,
             next_page_token: next_page_token.unwrap_or_default(),
         };
-        Ok(AnswerShare::with(answer, Some(page.share)))
+        Ok(AnswerShare::with(answer, page.share))
     }
 }
 
