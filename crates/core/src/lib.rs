@@ -63,6 +63,7 @@ pub use checkpoint::restore::{RestoreError, Restoring};
 pub use command::{Command, Entry, Stamps, StreamPosition};
 pub use data::ancestor::Ancestor;
 pub use data::audit::{Act, AuditRow};
+pub use data::cap::Cap;
 pub use data::event::{Event, GivenUp};
 pub use data::exchange::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, MessageHeaders,

@@ -32,10 +32,9 @@ impl Model {
             self.refuse_cycle(&c.namespace, &binding.exchange, to)?;
         }
         let all: usize = self.exchanges.iter().map(|e| e.bindings.len()).sum();
-        if all >= limits::BINDINGS_MAX {
-            let (what, limit) = ("bindings", limits::BINDINGS_MAX as u64);
-            return Err(Rejection::TooMany { what, limit });
-        }
+        let own = self.exchanges.iter().filter(|e| e.namespace == c.namespace);
+        let own = own.map(|e| e.bindings.len());
+        self.check_one_more(("bindings", limits::BINDINGS_MAX), all, || own.sum())?;
         self.check_one_more_route(&c.namespace)?;
         if check_rule(kind, &binding.rule, false).is_err() {
             self.reached("lenient binding");

@@ -51,9 +51,8 @@ impl Model {
             queue.need_leases()?;
             self.admit(queue.id, c)?;
         }
-        if !resumed && self.sessions.len() >= limits::SESSIONS_MAX {
-            let (what, limit) = ("sessions", limits::SESSIONS_MAX as u64);
-            return Err(Rejection::TooMany { what, limit });
+        if !resumed {
+            self.check_one_more_session(&c.namespace)?;
         }
         if exclusive {
             self.make_exclusive(c)?;

@@ -35,10 +35,12 @@ impl Model {
         if let Some(alternate) = &c.settings.alternate_exchange {
             self.check_alternate(&c.namespace, alternate, c.settings.rabbitmq_rules)?;
         }
-        if self.exchanges.len() >= limits::EXCHANGES_MAX {
-            let (what, limit) = ("exchanges", limits::EXCHANGES_MAX as u64);
-            return Err(Rejection::TooMany { what, limit });
-        }
+        let own = self.exchanges.iter().filter(|e| e.namespace == c.namespace);
+        self.check_one_more(
+            ("exchanges", limits::EXCHANGES_MAX),
+            self.exchanges.len(),
+            || own.count(),
+        )?;
         self.check_one_more_route(&c.namespace)?;
         self.last_exchange += 1;
         self.exchanges.push(Exchange {

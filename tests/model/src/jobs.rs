@@ -57,7 +57,7 @@ impl Model {
             }
             JobTask::Redrive { to: None } | JobTask::Delete => {}
         }
-        self.free_a_place_for_job()?;
+        self.free_a_place_for_job(&c.namespace)?;
         if let JobTask::Undo { job } = c.task {
             self.cancel_undone(job);
         }
@@ -118,17 +118,18 @@ impl Model {
     }
 
     /// The oldest job that has ended is forgotten where there are too many.
-    fn free_a_place_for_job(&mut self) -> Result<(), Rejection> {
+    fn free_a_place_for_job(&mut self, namespace: &str) -> Result<(), Rejection> {
         if self.jobs.len() < limits::JOBS_MAX {
             return Ok(());
         }
+        let open = || self.jobs.values().filter(|job| !job.has_ended());
+        let own = || open().filter(|job| job.namespace == namespace).count();
+        self.check_one_more(("jobs", limits::JOBS_MAX), open().count(), own)?;
         let ended = self.jobs.iter().find(|(_, job)| job.has_ended());
-        let Some(oldest) = ended.map(|(id, _)| *id) else {
-            let (what, limit) = ("jobs", limits::JOBS_MAX as u64);
-            return Err(Rejection::TooMany { what, limit });
-        };
-        self.reached("a job was forgotten");
-        self.jobs.remove(&oldest);
+        if let Some(oldest) = ended.map(|(id, _)| *id) {
+            self.reached("a job was forgotten");
+            self.jobs.remove(&oldest);
+        }
         Ok(())
     }
 

@@ -109,19 +109,10 @@ impl Model {
                 || key.chars().any(char::is_control)
         };
         if labels.len() > limits::LABELS_MAX
-            || bytes(&labels, 0) > limits::LABELS_BYTES_MAX
+            || bytes(&labels) > limits::LABELS_BYTES_MAX
             || labels.keys().any(is_wrong)
         {
             return Err(invalid(field));
-        }
-        let others = self.labels.iter().filter(|(other, _)| *other != name);
-        let all = others.map(|(_, labels)| labels).chain([&labels]);
-        let all: usize = all
-            .map(|labels| bytes(labels, limits::LABEL_OVERHEAD_BYTES))
-            .sum();
-        if all > limits::ALL_LABELS_BYTES_MAX {
-            let (what, limit) = ("bytes of labels", limits::ALL_LABELS_BYTES_MAX as u64);
-            return Err(Rejection::TooMany { what, limit });
         }
         Ok(labels)
     }
@@ -135,9 +126,9 @@ fn name(namespace: &str, subject: &Labelled) -> Name {
     (namespace.to_owned(), subject)
 }
 
-fn bytes(labels: &Texts, besides: usize) -> usize {
-    let each = labels
+fn bytes(labels: &Texts) -> usize {
+    labels
         .iter()
-        .map(|(key, text)| key.len() + text.len() + besides);
-    each.sum()
+        .map(|(key, text)| key.len() + text.len())
+        .sum()
 }

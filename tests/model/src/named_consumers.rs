@@ -24,11 +24,12 @@ impl Model {
         let known = self.sessions_on(id).into_iter().find(is_it);
         let created = known.is_none() && c.action != ConsumerAction::Leave;
         let new = SessionId(u128::from(position.index) << 32 | u128::from(position.place));
-        if created
-            && (self.sessions.len() >= limits::SESSIONS_MAX || self.sessions.contains_key(&new))
-        {
+        if created && self.sessions.contains_key(&new) {
             let (what, limit) = ("sessions", limits::SESSIONS_MAX as u64);
             return Err(Rejection::TooMany { what, limit });
+        }
+        if created {
+            self.check_one_more_session(&c.namespace)?;
         }
         self.use_queue(id);
         self.cut_for_group(id);

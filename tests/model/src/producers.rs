@@ -37,7 +37,7 @@ impl Model {
         if let Some(id) = id {
             return Ok(self.open_again(id, c.fresh_id, c.user));
         }
-        self.check_caps(c.name.is_some())?;
+        self.check_caps(&c.namespace, c.name.is_some())?;
         let producer = Producer {
             namespace: c.namespace.clone(),
             name: c.name.clone(),
@@ -99,18 +99,17 @@ impl Model {
     }
 
     /// Refuses a new producer where there are too many, or too many names.
-    fn check_caps(&self, is_named: bool) -> Result<(), Rejection> {
-        let too_many = |what, limit| {
-            let limit = limit as u64;
-            Err(Rejection::TooMany { what, limit })
+    fn check_caps(&self, namespace: &str, is_named: bool) -> Result<(), Rejection> {
+        let check = |cap, counts: fn(&Producer) -> bool| {
+            let all = || self.producers.values().filter(|p| counts(p));
+            let own = || all().filter(|p| p.namespace == namespace).count();
+            self.check_one_more(cap, all().count(), own)
         };
-        let awake = self.producers.values().filter(|p| !p.rests).count();
-        if awake >= limits::PRODUCERS_MAX {
-            return too_many("producers", limits::PRODUCERS_MAX);
-        }
-        let names = self.producers.values().filter(|p| p.name.is_some()).count();
-        if is_named && names >= limits::PRODUCER_NAMES_MAX {
-            return too_many("producer names", limits::PRODUCER_NAMES_MAX);
+        check(("producers", limits::PRODUCERS_MAX), |p| !p.rests)?;
+        if is_named {
+            check(("producer names", limits::PRODUCER_NAMES_MAX), |p| {
+                p.name.is_some()
+            })?;
         }
         Ok(())
     }

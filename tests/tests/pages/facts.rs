@@ -71,7 +71,7 @@ fn every_reason_is_in_the_table_of_errors_with_its_code() {
 fn the_limits_in_the_page_are_those_of_the_sources() {
     let sources: String = LIMITS.iter().map(|path| text(path)).collect();
     let constants = constants(&sources);
-    let rows = table(LIMITS_PAGE, "limits");
+    let rows = [table(LIMITS_PAGE, "limits"), table(LIMITS_PAGE, "caps")].concat();
     for cells in &rows {
         let (shown, name) = cells[2]
             .split_once(" <!-- ")

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ticketrail_core::command::{JoinGroup, LeaveGroup, RenewMember, SyncGroup};
-use ticketrail_core::limits::{LEASE_STEP_MS_MAX, QUEUES_MAX};
+use ticketrail_core::limits::LEASE_STEP_MS_MAX;
 use ticketrail_core::{
-    Command, GroupName, GroupPhase, MemberProfile, MemberRef, MemberRefusal, MemberRow,
+    Cap, Command, GroupName, GroupPhase, MemberProfile, MemberRef, MemberRefusal, MemberRow,
     MembershipRow, Outcome, Rejection, Right, State, join_group,
 };
 use ticketrail_proto::error::Problem;
@@ -304,13 +304,10 @@ fn check_can_commit(state: &State, group: &GroupName, streams: &[String]) -> Res
             Err(_) => missing += usize::from(state.find_stream_id(namespace, stream).is_ok()),
         }
     }
+    state.check_share(Cap::Queues, namespace, missing)?;
     let (quota, used) = state.quota(namespace).unwrap_or_default();
     match missing {
         0 => Ok(()),
-        _ if state.queue_count() + missing > QUEUES_MAX => Err(Rejection::TooMany {
-            what: "queues",
-            limit: QUEUES_MAX as u64,
-        }),
         _ if quota.max_queues > 0 && used.queues + missing as u64 > quota.max_queues => {
             Err(Rejection::QuotaExceeded {
                 namespace: namespace.clone(),

@@ -3,10 +3,11 @@
 use alloc::borrow::Cow;
 
 use super::set_prefetch::check_prefetch_bytes;
-use super::{Answer, check, check_cap, check_name};
+use super::{Answer, check, check_name};
 use crate::command::{AttachConsumer, QueueDeclaration};
 use crate::context::session::Session;
 use crate::context::timer::Timer;
+use crate::data::cap::Cap;
 use crate::data::event::Event;
 use crate::data::id::{Owner, QueueId};
 use crate::data::labels::Labels;
@@ -88,7 +89,7 @@ impl State {
         let must = "be a work queue if the queue is exclusive";
         check(settings.kind == QueueKind::Work, "settings.kind", must)?;
         self.check_queue_settings(&settings)?;
-        self.check_labels("labels", &Labels::default(), &labels)?;
+        self.check_labels(&command.namespace, "labels", &Labels::default(), &labels)?;
         match self.find_queue(&command.namespace, &command.queue) {
             Ok(_) => {
                 let differs = alloc::vec!["exclusive"];
@@ -98,20 +99,20 @@ impl State {
             Err(rejection) => return Err(rejection),
         }
         self.check_queue_count(&command.namespace)?;
-        self.check_session_count()?;
+        self.check_session_count(&command.namespace)?;
         let owner = Some(command.session);
         let queue = self.add_queue(&command.namespace, &command.queue, settings, owner);
-        self.labels.set(LabelsOf::Queue(queue), labels);
+        self.labels
+            .set(&command.namespace, LabelsOf::Queue(queue), labels);
         self.add_session(queue, command)
     }
 
-    fn check_session_count(&self) -> Result<(), Rejection> {
-        let count = self.context.sessions.len();
-        check_cap("sessions", count, limits::SESSIONS_MAX)
+    pub(super) fn check_session_count(&self, namespace: &str) -> Result<(), Rejection> {
+        self.check_share(Cap::Sessions, namespace, 1)
     }
 
     fn add_session(&mut self, queue: QueueId, command: &AttachConsumer) -> Answer {
-        self.check_session_count()?;
+        self.check_session_count(&command.namespace)?;
         let session = Session::new(SessionRow {
             queue,
             owner: command.owner,
@@ -135,6 +136,7 @@ impl State {
             named: None,
         });
         if let Some((queue, context)) = self.change(queue) {
+            context.session_counts.add(&queue.namespace, 1);
             let group = &mut queue.group;
             group.add_session(command.session, &session.row);
             context.sessions.insert(command.session, session);

@@ -2,8 +2,9 @@
 
 use alloc::vec::Vec;
 
-use super::{Answer, check, check_cap};
+use super::{Answer, check};
 use crate::command::CreateBinding;
+use crate::data::cap::Cap;
 use crate::data::exchange::{Binding, BindingRule, ExchangeType, HeaderMatch};
 use crate::data::id::ExchangeId;
 use crate::data::limits;
@@ -46,8 +47,7 @@ impl State {
         if let RouteTarget::Exchange(to) = binding.to {
             self.check_no_cycle(id, to)?;
         }
-        let count = self.binding_count as usize;
-        check_cap("bindings", count, limits::BINDINGS_MAX)?;
+        self.check_share(Cap::Bindings, &command.namespace, 1)?;
         self.check_route_quota(&command.namespace)?;
         let to = binding.to;
         if let Some(exchange) = self.exchanges.get_mut(&id) {

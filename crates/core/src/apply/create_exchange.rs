@@ -2,11 +2,11 @@
 
 use alloc::string::String;
 
-use super::{Answer, check, check_cap, check_name};
+use super::{Answer, check, check_name};
 use crate::command::CreateExchange;
+use crate::data::cap::Cap;
 use crate::data::exchange::ExchangeSettings;
 use crate::data::id::ExchangeId;
-use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::ExchangeRow;
 use crate::exchanges::Exchange;
@@ -27,7 +27,7 @@ impl State {
         let wanted = settings.alternate_exchange.as_deref();
         let (alternate, alternate_name) =
             self.find_alternate(namespace, wanted, settings.rabbitmq_rules)?;
-        check_cap("exchanges", self.exchanges.len(), limits::EXCHANGES_MAX)?;
+        self.check_share(Cap::Exchanges, namespace, 1)?;
         self.check_route_quota(namespace)?;
         let id = self.next_exchange;
         self.next_exchange = ExchangeId(id.0.saturating_add(1));

@@ -20,7 +20,7 @@ impl State {
         let (namespace, subject) = creation.subject();
         let before = self.labels_by_name(namespace, &subject).unwrap_or_default();
         let after = before.changed(labels, &[]);
-        self.check_labels("labels", &before, &after)?;
+        self.check_labels(namespace, "labels", &before, &after)?;
         let outcome = match creation {
             Creation::Namespace(creation) => self.create_namespace(creation),
             Creation::Queue(creation) => self.create_queue(creation),
@@ -28,7 +28,7 @@ impl State {
             Creation::Binding(creation) => self.create_binding(creation, strictness),
         }?;
         match self.find_labelled(namespace, &subject) {
-            Ok(of) => self.labels.set(of, after),
+            Ok(of) => self.labels.set(namespace, of, after),
             Err(_) => self.context.halt("what was made with labels is not there"),
         }
         Ok(outcome)

@@ -2,10 +2,10 @@
 
 use alloc::boxed::Box;
 
-use super::{Answer, check_cap};
+use super::Answer;
 use crate::command::CreateQueue;
+use crate::data::cap::Cap;
 use crate::data::id::{QueueId, SessionId};
-use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::QueueRow;
 use crate::data::settings::QueueSettings;
@@ -69,7 +69,7 @@ impl State {
 
     /// Fails if one more queue would exceed the cluster's limit or the namespace's quota.
     pub(super) fn check_queue_count(&self, namespace: &str) -> Result<(), Rejection> {
-        check_cap("queues", self.queues.len(), limits::QUEUES_MAX)?;
+        self.check_share(Cap::Queues, namespace, 1)?;
         self.check_queue_quota(namespace)
     }
 

@@ -37,7 +37,7 @@ impl State {
         for producer in removed.producers {
             self.forget_producer(producer);
         }
-        self.labels.remove(&LabelsOf::Namespace(name.clone()));
+        self.labels.remove(name, &LabelsOf::Namespace(name.clone()));
         let jobs = self.jobs.iter();
         let jobs = jobs.filter(|(_, job)| job.namespace == *name);
         for job in jobs.map(|(id, _)| *id).collect::<Vec<JobId>>() {

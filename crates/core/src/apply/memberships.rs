@@ -5,6 +5,7 @@ use alloc::string::String;
 use super::{Answer, check, check_cap, check_client_name};
 use crate::command::{DeleteMembership, JoinGroup, LeaveGroup, RenewMember, SyncGroup};
 use crate::context::memberships::Memberships;
+use crate::data::cap::Cap;
 use crate::data::limits;
 use crate::data::membership::{GroupPhase, MemberRefusal, MemberRow};
 use crate::data::outcome::{Outcome, Rejection};
@@ -15,7 +16,7 @@ impl State {
         self.check_queue_name("group", &command.group.name)?;
         check_fields(command)?;
         self.find_namespace(&command.group.namespace)?;
-        let all = &mut self.context.memberships;
+        let all = &self.context.memberships;
         let former = former_id(all, command)?;
         let former = former.as_deref();
         if former
@@ -24,13 +25,14 @@ impl State {
             return Err(MemberRefusal::OldConnection.into());
         }
         check_protocols(all, command, former)?;
-        check_room(all, command, former)?;
+        self.check_room_for_member(command, former)?;
+        let all = &mut self.context.memberships;
         let generation = all.join(command, former, self.context.lease_now);
         Ok(Outcome::Joined { generation })
     }
 
     pub(super) fn sync_group(&mut self, command: &SyncGroup) -> Answer {
-        let all = &mut self.context.memberships;
+        let all = &self.context.memberships;
         let (row, _) = all.current(&command.group, &command.member)?;
         if row.is_assigned {
             return Ok(Outcome::Done);
@@ -38,14 +40,9 @@ impl State {
         if row.phase != GroupPhase::Syncing || row.leader != command.member.id {
             return Err(MemberRefusal::Rebalancing.into());
         }
-        check_bytes(
-            all.bytes
-                + command
-                    .assignments
-                    .iter()
-                    .map(|(_, bytes)| bytes.len())
-                    .sum::<usize>(),
-        )?;
+        let sizes = command.assignments.iter().map(|(_, bytes)| bytes.len());
+        self.check_member_bytes(&command.group.namespace, sizes.sum())?;
+        let all = &mut self.context.memberships;
         all.assign(command, self.context.lease_now);
         Ok(Outcome::Done)
     }
@@ -81,6 +78,37 @@ impl State {
         }
         all.forget(group);
         Ok(Outcome::Done)
+    }
+
+    fn check_room_for_member(
+        &self,
+        command: &JoinGroup,
+        former: Option<&str>,
+    ) -> Result<(), Rejection> {
+        let (all, group) = (&self.context.memberships, &command.group);
+        if all.groups.get(group).is_none() {
+            self.check_share(Cap::Memberships, &group.namespace, 1)?;
+        }
+        let former = former.and_then(|id| all.member(group, id));
+        if former.is_none() {
+            self.check_share(Cap::Members, &group.namespace, 1)?;
+            let count = all.members_of(group).count();
+            check_cap("members of one group", count, limits::GROUP_MEMBERS_MAX)?;
+        }
+        let before = former.map_or(0, |member| member.profile.bytes());
+        self.check_member_bytes(
+            &group.namespace,
+            command.profile.bytes().saturating_sub(before),
+        )
+    }
+
+    fn check_member_bytes(&self, namespace: &str, growth: usize) -> Result<(), Rejection> {
+        // The size must stay below this cap, so growth needs one byte more.
+        self.check_share(
+            Cap::MemberBytes,
+            namespace,
+            growth + usize::from(growth > 0),
+        )
     }
 }
 
@@ -142,35 +170,4 @@ fn check_protocols(
                 .iter()
                 .any(|(name, _)| is_common(name));
     fits.then_some(()).ok_or(MemberRefusal::OtherProtocol)
-}
-
-fn check_room(
-    all: &Memberships,
-    command: &JoinGroup,
-    former: Option<&str>,
-) -> Result<(), Rejection> {
-    let group = &command.group;
-    if all.groups.get(group).is_none() {
-        check_cap(
-            "groups with members",
-            all.groups.len(),
-            limits::ALL_MEMBERS_MAX,
-        )?;
-    }
-    let former = former.and_then(|id| all.member(group, id));
-    if former.is_none() {
-        check_cap("members", all.members.len(), limits::ALL_MEMBERS_MAX)?;
-        check_cap(
-            "members of one group",
-            all.members_of(group).count(),
-            limits::GROUP_MEMBERS_MAX,
-        )?;
-    }
-    check_bytes(
-        all.bytes + command.profile.bytes() - former.map_or(0, |member| member.profile.bytes()),
-    )
-}
-
-fn check_bytes(bytes: usize) -> Result<(), Rejection> {
-    check_cap("bytes of members", bytes, limits::ALL_MEMBERS_BYTES_MAX)
 }

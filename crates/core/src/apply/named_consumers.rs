@@ -4,9 +4,10 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::trim::counted;
-use super::{Answer, check_cap, check_client_name, check_places};
+use super::{Answer, check_client_name, check_places};
 use crate::command::{AcknowledgePending, Among, AsConsumer, ConsumerAction};
 use crate::context::session::Session;
+use crate::data::cap::Cap;
 use crate::data::event::SessionEnd;
 use crate::data::group_name::join_group;
 use crate::data::id::{Owner, Position, QueueId, SessionId, UserId};
@@ -25,7 +26,7 @@ impl State {
         let session = match (known, &command.action) {
             (_, ConsumerAction::Leave) => return Ok(self.leave(id, known)),
             (Some(session), _) => session,
-            (None, _) => self.add_named(at, id, &command.consumer)?,
+            (None, _) => self.add_named(at, id, command)?,
         };
         self.use_group(id);
         let (queue, context) = self.change(id).ok_or(Rejection::SessionNotFound)?;
@@ -80,12 +81,14 @@ impl State {
         &mut self,
         at: Position,
         queue: QueueId,
-        name: &str,
+        command: &AsConsumer,
     ) -> Result<SessionId, Rejection> {
         let id = SessionId((u128::from(at.index) << 32) + u128::from(at.place));
-        let sessions = &mut self.context.sessions;
-        let count = sessions.get(&id).map_or(sessions.len(), |_| usize::MAX);
-        check_cap("sessions", count, limits::SESSIONS_MAX)?;
+        if self.context.sessions.get(&id).is_some() {
+            let (what, limit) = (Cap::Sessions.name(), Cap::Sessions.max());
+            return Err(Rejection::TooMany { what, limit });
+        }
+        self.check_session_count(&command.namespace)?;
         let row = SessionRow {
             queue,
             owner: Owner::default(),
@@ -107,12 +110,13 @@ impl State {
                 ..SessionMode::default()
             },
             named: Some(Named {
-                name: Arc::from(name),
+                name: Arc::from(command.consumer.as_str()),
                 seen_at: self.context.lease_now,
             }),
         };
         if let Some((queue, context)) = self.change(queue) {
             queue.group.add_session(id, &row);
+            context.session_counts.add(&queue.namespace, 1);
             context.sessions.insert(id, Session::new(row));
         }
         Ok(id)

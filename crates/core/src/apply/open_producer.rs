@@ -2,10 +2,10 @@
 
 use alloc::vec::Vec;
 
-use super::{Answer, check, check_cap, check_name};
+use super::{Answer, check, check_name};
 use crate::command::{OpenProducer, ProducerPast};
+use crate::data::cap::Cap;
 use crate::data::id::{ProducerId, UserId};
-use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::ProducerRow;
 use crate::data::version::LASTING_NAMES;
@@ -33,9 +33,10 @@ impl State {
             check(same, "fresh_id", "not be another producer's id")?;
             return Ok(opened(command.fresh_id, 1, there.row.last_sequence));
         }
-        check_cap("producers", self.working_producers(), limits::PRODUCERS_MAX)?;
-        let names = name.map_or(0, |_| self.named_producers);
-        check_cap("producer names", names, limits::PRODUCER_NAMES_MAX)?;
+        self.check_share(Cap::Producers, &command.namespace, 1)?;
+        if name.is_some() {
+            self.check_share(Cap::ProducerNames, &command.namespace, 1)?;
+        }
         self.add_producer(command);
         Ok(opened(command.fresh_id, 1, 0))
     }
@@ -90,7 +91,7 @@ impl State {
 
     /// The number of producers that still keep their full deduplication state, that is, all except the long-idle ones.
     pub(super) fn working_producers(&self) -> usize {
-        self.producers.len().saturating_sub(self.resting_producers)
+        self.awake_producers.total() as usize
     }
 
     /// Raises a named producer's epoch, unless this request did already.
@@ -141,6 +142,7 @@ impl State {
             self.named_producers = self.named_producers.saturating_add(1);
         }
         self.producers.insert(id, producer);
+        self.awake_producers.add(&command.namespace, 1);
         self.producer_uses.insert((used_at, id));
         if let Some(namespace) = self.namespaces.get_unmarked(&command.namespace) {
             namespace.producers.insert(id);
@@ -163,9 +165,9 @@ impl State {
         if let Some(producer) = self.producers.get_mut(&id) {
             producer.row.used_at = now;
             producer.row.rests = false;
-        }
-        if rested {
-            self.resting_producers = self.resting_producers.saturating_sub(1);
+            if rested {
+                self.awake_producers.add(&producer.row.namespace, 1);
+            }
         }
         self.producer_uses.remove(&(before, id));
         self.producer_uses.insert((now, id));

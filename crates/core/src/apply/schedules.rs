@@ -3,11 +3,12 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use super::{Answer, check, check_cap, check_name};
+use super::{Answer, check, check_name};
 use crate::command::{CreateSchedule, DeleteSchedule, PauseSchedule, UpdateSchedule};
+use crate::data::cap::Cap;
 use crate::data::limits::{
-    ALL_SCHEDULE_BYTES_MAX, DELAY_MS_MAX, INTERVAL_MS_MIN, NAME_BYTES_MAX, ROUTING_KEY_BYTES_MAX,
-    SCHEDULE_MESSAGE_BYTES_MAX, SCHEDULES_MAX,
+    DELAY_MS_MAX, INTERVAL_MS_MIN, NAME_BYTES_MAX, ROUTING_KEY_BYTES_MAX,
+    SCHEDULE_MESSAGE_BYTES_MAX,
 };
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::schedule::{Recurrence, ScheduleName, ScheduleRow, ScheduleSettings};
@@ -27,7 +28,7 @@ impl State {
             };
         }
         self.check_target_and_size(name, settings, 0)?;
-        check_cap("schedules", self.schedules.rows.len(), SCHEDULES_MAX)?;
+        self.check_share(Cap::Schedules, &name.namespace, 1)?;
         self.check_route_quota(&name.namespace)?;
         let row = ScheduleRow {
             settings: settings.clone(),
@@ -140,14 +141,8 @@ impl State {
         } else {
             self.find_exchange(&name.namespace, &settings.exchange)?;
         }
-        let bytes = self.schedules.message_bytes - old_bytes + settings.message.len();
-        match bytes <= ALL_SCHEDULE_BYTES_MAX {
-            true => Ok(()),
-            false => Err(Rejection::TooMany {
-                what: "bytes of scheduled messages",
-                limit: ALL_SCHEDULE_BYTES_MAX as u64,
-            }),
-        }
+        let growth = settings.message.len().saturating_sub(old_bytes);
+        self.check_share(Cap::ScheduleBytes, &name.namespace, growth)
     }
 }
 

@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 
 use super::{Answer, check, check_target};
 use crate::command::StartJob;
+use crate::data::cap::Cap;
 use crate::data::id::{JobId, Offset, QueueId};
 use crate::data::job::{JobPlace, JobRow, JobState, JobTask};
 use crate::data::limits;
@@ -37,7 +38,8 @@ impl State {
                 next = JobPlace::default();
             }
         }
-        self.forget_a_job_if_too_many()?;
+        self.check_share(Cap::Jobs, &command.namespace, 1)?;
+        self.forget_a_job_if_too_many();
         if let JobTask::Undo { job } = command.task {
             // Cancel the redrive that is being undone, or it would keep sending dead letters while the undo takes them back.
             self.set_job_state(job, JobState::Cancelled);
@@ -98,18 +100,13 @@ impl State {
     }
 
     /// Forgets the oldest ended job if the number of jobs is at its maximum.
-    fn forget_a_job_if_too_many(&mut self) -> Result<(), Rejection> {
+    fn forget_a_job_if_too_many(&mut self) {
         if self.jobs.len() < limits::JOBS_MAX {
-            return Ok(());
+            return;
         }
         let ended = self.jobs.iter().find(|(_, job)| job.has_ended());
-        let Some(ended) = ended.map(|(id, _)| *id) else {
-            return Err(Rejection::TooMany {
-                what: "jobs",
-                limit: limits::JOBS_MAX as u64,
-            });
-        };
-        self.jobs.remove(&ended);
-        Ok(())
+        if let Some(ended) = ended.map(|(id, _)| *id) {
+            self.jobs.remove(&ended);
+        }
     }
 }

@@ -7,10 +7,11 @@ use core::num::NonZeroU32;
 
 use super::{Answer, check};
 use crate::command::{CancelMessage, ReportProgress, SettleKind, SettleRange, SettleWithOutput};
+use crate::data::cap::Cap;
 use crate::data::event::Event;
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::{BodyRef, DeduplicationHash, Position, QueueId};
-use crate::data::limits::{ALL_NOTES_BYTES_MAX, NOTE_BYTES_MAX, OUTPUT_BYTES_MAX, PROGRESS_WHOLE};
+use crate::data::limits::{NOTE_BYTES_MAX, OUTPUT_BYTES_MAX, PROGRESS_WHOLE};
 use crate::data::outcome::{Outcome, Rejection, Removal};
 use crate::data::status::{Output, Progress, StatusRecord};
 use crate::data::version::{DROPPED_RESULTS, OWN_DUPLICATES};
@@ -124,15 +125,9 @@ impl State {
             });
         };
         check(queue.is_work_queue(), "queue", "be a work queue")?;
-        let statuses = &self.context.statuses;
-        let record = statuses.get(queue.id, at);
+        let record = self.context.statuses.get(queue.id, at);
         let growth = note_bytes.saturating_sub(record.map_or(0, StatusRecord::note_bytes));
-        if statuses.note_bytes + growth > ALL_NOTES_BYTES_MAX {
-            return Err(Rejection::TooMany {
-                what: "bytes of progress notes",
-                limit: ALL_NOTES_BYTES_MAX as u64,
-            });
-        }
+        self.check_share(Cap::NoteBytes, &queue.namespace, growth)?;
         let cancel_requested = record.is_some_and(StatusRecord::cancel_requested);
         if *new != Progress::default() {
             queue.change_details(at, &mut self.context, |details| {

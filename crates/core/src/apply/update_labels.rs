@@ -2,8 +2,8 @@
 
 use super::Answer;
 use crate::command::UpdateLabels;
+use crate::data::cap::Cap;
 use crate::data::labels::Labels;
-use crate::data::limits::ALL_LABELS_BYTES_MAX;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::state::State;
 
@@ -12,14 +12,15 @@ impl State {
         let of = self.find_labelled(&command.namespace, &command.subject)?;
         let before = self.labels(&of);
         let after = before.changed(&command.set, &command.remove);
-        self.check_labels("set", &before, &after)?;
-        self.labels.set(of, after);
+        self.check_labels(&command.namespace, "set", &before, &after)?;
+        self.labels.set(&command.namespace, of, after);
         Ok(Outcome::Done)
     }
 
     /// Checks that replacing a resource's labels `before` with `after` stays within the per-resource and cluster-wide limits.
     pub(super) fn check_labels(
         &self,
+        namespace: &str,
         field: &'static str,
         before: &Labels,
         after: &Labels,
@@ -27,12 +28,7 @@ impl State {
         if let Some(must) = after.wrong() {
             return Err(Rejection::InvalidField { field, must });
         }
-        if self.labels.weight() + after.weight() > ALL_LABELS_BYTES_MAX + before.weight() {
-            return Err(Rejection::TooMany {
-                what: "bytes of labels",
-                limit: ALL_LABELS_BYTES_MAX as u64,
-            });
-        }
-        Ok(())
+        let growth = after.weight().saturating_sub(before.weight());
+        self.check_share(Cap::LabelBytes, namespace, growth)
     }
 }

@@ -336,7 +336,7 @@ impl Restoring {
         if !state.context.memberships.is_whole() {
             return Err(error("a member has no group"));
         }
-        if !state.labels_have_owners() {
+        if !state.weigh_labels() {
             return Err(error("labels belong to nothing"));
         }
         for (id, chunk, stored) in self.chunks {
@@ -473,9 +473,9 @@ fn index_producer(state: &mut State, id: ProducerId) -> bool {
         return false;
     };
     namespace.producers.insert(id);
-    match row.rests {
-        true => state.resting_producers = state.resting_producers.saturating_add(1),
-        false => drop(state.producer_uses.insert((row.used_at, id))),
+    if !row.rests {
+        state.awake_producers.add(&row.namespace, 1);
+        state.producer_uses.insert((row.used_at, id));
     }
     let Some(name) = &row.name else {
         return true;
@@ -501,6 +501,7 @@ fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
         return false;
     };
     queue.group.add_session(id, &session.row);
+    state.context.session_counts.add(&queue.namespace, 1);
     if let Some(lapse) = session.row.lapse {
         queue.group.lapsed.insert(lapse.last_fence, (id, lapse));
     }
@@ -613,9 +614,12 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
             let ids = &mut context.deduplication;
             ids.load_until_done(id, &queue.namespace, at, chunk)
         }
-        Part::Statuses(at, row) => {
-            (context.statuses).load((id, queue.source), at, row, &mut context.messages)
-        }
+        Part::Statuses(at, row) => (context.statuses).load(
+            (id, queue.source, &*queue.namespace),
+            at,
+            row,
+            &mut context.messages,
+        ),
         Part::Settled(bucket, at, row) => {
             let due = crate::group::settled::forgotten_at(bucket);
             context.cleanups.insert((due, Cleanup::Settled(id, bucket)));

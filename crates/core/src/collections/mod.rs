@@ -4,5 +4,6 @@ pub(crate) mod deadlines;
 pub(crate) mod on_demand;
 pub(crate) mod small_map;
 pub(crate) mod spans;
+pub(crate) mod tally;
 pub(crate) mod tracked;
 pub(crate) mod varint;

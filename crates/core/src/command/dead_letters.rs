@@ -61,7 +61,8 @@ pub struct MessageAt {
 /// Starts a job on a queue's dead letters: its parked messages, those last dead-lettered by another queue, and those last dead-lettered by
 /// this queue and not redriven since. A node that can read the letters selects them in steps (`AdvanceJob`). Later arrivals are not touched.
 /// Fails with `QueueNotFound` or `ExchangeNotFound` if the queue or target is missing, `InvalidField` if the target is the queue itself,
-/// `JobNotFound` for an undo of anything but a redrive, and `TooMany` if there are too many jobs.
+/// `JobNotFound` for an undo of anything but a redrive, and `TooMany` at [`crate::Cap::Jobs`]. If the state has
+/// [`crate::limits::JOBS_MAX`] jobs or more, it forgets the oldest one that has ended.
 /// Undoing a running or paused redrive also cancels it. Answer: `Job`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartJob {

@@ -24,7 +24,8 @@ use crate::data::membership::{GroupName, MemberProfile, MemberRef};
 ///   `Fenced` if those are two members.
 /// * `OldConnection` if the member that it was or replaces has a newer connection.
 /// * `OtherProtocol` if there are other members, and the `protocol_type` differs or none of its protocols is supported by them all.
-/// * `TooMany` for `groups with members`, `members`, `members of one group` and `bytes of members`.
+/// * `TooMany` for `groups with members`, `members`, `members of one group` and `bytes of members`. The bytes must stay below their
+///   [cap](crate::Cap), so any growth counts one byte more.
 ///
 /// The member keeps the assignment and the leadership of the one that it was or replaces. What follows depends on the group's phase:
 ///

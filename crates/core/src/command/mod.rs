@@ -5,6 +5,8 @@
 //! wins. An entry without commands is a tick. A queue *hands out* (delivers) its ready messages after every command and every timer that
 //! touched it, or after a series of publishes and acks.
 //!
+//! Where a command fails with `TooMany` at a limit of the cluster, [`crate::Cap`] says who may exceed that limit.
+//!
 //! The exact rules follow. To *grant* a message is to lease it to a consumer, and a lease *lapses* when it expires.
 //!
 //! * Each of these has a timer: a leased message, a delayed message, a session in its grace period, and a consumer that is kept free (see

@@ -5,10 +5,10 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, btree_map};
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::ops::Range;
 
+use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::id::{DeduplicationHash, LeaseTime, MessageId, Offset, QueueId};
 use crate::data::limits::{
@@ -23,7 +23,7 @@ pub(crate) struct RememberedIds {
     queues: BTreeMap<QueueId, Box<QueueIds>>,
     /// The chunks of ids that have a time window, as (earliest expiry in the chunk, queue, chunk number).
     due: BTreeSet<(LeaseTime, QueueId, u64)>,
-    counts: Counts,
+    pub(crate) counts: Tally,
     /// Queues whose chunks changed since rows were last drained.
     dirty: BTreeSet<QueueId>,
     /// Large indexes left over from deleted queues. They are kept only so that their memory can be freed a part per entry.
@@ -31,17 +31,10 @@ pub(crate) struct RememberedIds {
 }
 
 struct QueueIds {
-    namespace: Arc<str>,
+    namespace: Box<str>,
     index: BTreeMap<DeduplicationHash, MessageId>,
     windows: Tracked<u64, Vec<WindowId>>,
     until_done: Tracked<Offset, Vec<UntilDoneId>>,
-}
-
-#[derive(Default)]
-struct Counts {
-    all: u64,
-    /// The number of ids in each namespace that has any.
-    by_namespace: BTreeMap<Arc<str>, u64>,
 }
 
 impl RememberedIds {
@@ -65,24 +58,9 @@ impl RememberedIds {
         Some(found.hash)
     }
 
-    /// The number of ids in the cluster.
-    pub(crate) fn count(&self) -> u64 {
-        self.counts.all
-    }
-
     pub(crate) fn count_of(&self, queue: QueueId) -> u64 {
         let ids = self.queues.get(&queue);
         ids.map_or(0, |ids| ids.index.len() as u64)
-    }
-
-    pub(crate) fn count_in(&self, namespace: &str) -> u64 {
-        let count = self.counts.by_namespace.get(namespace);
-        count.copied().unwrap_or(0)
-    }
-
-    pub(crate) fn by_namespace(&self) -> impl Iterator<Item = (&str, u64)> {
-        let counts = self.counts.by_namespace.iter();
-        counts.map(|(namespace, count)| (&**namespace, *count))
     }
 
     /// The lease time at which a log entry is next needed to forget expired ids.
@@ -315,7 +293,7 @@ impl RememberedIds {
             })
         });
         if ids.index.insert(hash, message_id).is_none() {
-            self.counts.add_one(&ids.namespace);
+            self.counts.add(&ids.namespace, 1);
         }
         ids
     }
@@ -327,12 +305,12 @@ impl RememberedIds {
         namespace: &str,
         ids: impl ExactSizeIterator<Item = (DeduplicationHash, MessageId)>,
     ) -> Option<&mut QueueIds> {
-        let expected = self.counts.all.saturating_add(ids.len() as u64);
+        let expected = self.counts.total().saturating_add(ids.len() as u64);
         for (hash, message_id) in ids {
             self.index(queue, namespace, hash, message_id);
         }
         let ids = self.queues.get_mut(&queue)?;
-        (self.counts.all == expected).then_some(ids)
+        (self.counts.total() == expected).then_some(ids)
     }
 
     /// Forgets up to `max` ids of a chunk that expire at `until`, the time of its first id. Returns how many.
@@ -370,26 +348,6 @@ impl QueueIds {
             }
         }
         self.windows.first_in(from..).map(|(number, _)| *number)
-    }
-}
-
-impl Counts {
-    fn add_one(&mut self, namespace: &Arc<str>) {
-        self.all = self.all.saturating_add(1);
-        match self.by_namespace.get_mut(&**namespace) {
-            Some(count) => *count = count.saturating_add(1),
-            None => drop(self.by_namespace.insert(Arc::clone(namespace), 1)),
-        }
-    }
-
-    fn take(&mut self, namespace: &str, ids: usize) {
-        self.all = self.all.saturating_sub(ids as u64);
-        if let Some(count) = self.by_namespace.get_mut(namespace) {
-            *count = count.saturating_sub(ids as u64);
-            if *count == 0 {
-                self.by_namespace.remove(namespace);
-            }
-        }
     }
 }
 

@@ -6,6 +6,8 @@ pub const NAME_BYTES_MAX: usize = 255;
 pub const RESERVED_PREFIX: &str = "tr.";
 /// The namespace that is always there; an empty namespace in a request means this one.
 pub const DEFAULT_NAMESPACE: &str = "default";
+/// The reserve above a [`crate::Cap`] is the cap divided by this number.
+pub const RESERVE_PART: u64 = 4;
 /// Namespaces in a cluster.
 pub const NAMESPACES_MAX: usize = 10_000;
 /// Maximum number of queues in a cluster; lower in this crate's tests.

@@ -4,6 +4,7 @@
 
 pub(crate) mod ancestor;
 pub(crate) mod audit;
+pub(crate) mod cap;
 pub mod digest;
 pub mod event;
 pub mod exchange;

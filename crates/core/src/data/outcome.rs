@@ -524,9 +524,8 @@ pub enum Rejection {
     BatchRefused,
     /// A cap of the cluster is reached.
     TooMany {
-        /// The limited resource: `producers`, `producer names`, `requests`, `queues`, `exchanges`, `bindings`, `namespaces`, `sessions`, `nodes`,
-        /// `jobs`, `bytes of labels`, `users`, `secrets` (of one user), `schedules`, `bytes of scheduled messages`,
-        /// `bytes of progress notes`, `groups with members`, `members`, `members of one group`, `bytes of members`, or `bytes of positions`.
+        /// The limited resource: the [name of a cap](crate::Cap::name), `requests`, `namespaces`, `nodes`, `users`, `secrets` (of one user),
+        /// `members of one group`, or `bytes of positions`.
         what: &'static str,
         /// The cap.
         limit: u64,

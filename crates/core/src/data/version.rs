@@ -242,3 +242,6 @@ pub const BINDING_ARGUMENTS: u32 = RELEASE_0_5_0;
 
 /// A deleted queue's bindings can wait at a placeholder. The state machine does not know that, but all nodes must.
 pub const PLACEHOLDERS: u32 = RELEASE_0_5_0;
+
+/// Each cap of the cluster has a reserve for the namespaces that hold little of it: see [`crate::Cap`].
+pub const SHARES: u32 = RELEASE_0_5_0;

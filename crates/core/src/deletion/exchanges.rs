@@ -41,9 +41,11 @@ impl State {
         self.edges.remove_alternate(id, exchange.row.alternate);
         for (number, binding) in exchange.bindings.iter() {
             self.edges.remove(id, *number, binding.to);
-            self.labels.remove(&LabelsOf::Binding(id, *number));
+            self.labels
+                .remove(&exchange.row.namespace, &LabelsOf::Binding(id, *number));
         }
-        self.labels.remove(&LabelsOf::Exchange(id));
+        self.labels
+            .remove(&exchange.row.namespace, &LabelsOf::Exchange(id));
         let bindings = exchange.bindings.len() as u64;
         self.binding_count = self.binding_count.saturating_sub(bindings);
         let stored = exchange.bindings.stored_keys().into_iter();

@@ -37,6 +37,7 @@ impl State {
         let Some(session) = self.context.sessions.remove(&id) else {
             return;
         };
+        self.context.session_counts.take(&queue.namespace, 1);
         if let Some(until) = session.row.grace_until {
             self.context.timers.remove(&(until, Timer::Grace(id)));
         }
@@ -61,7 +62,8 @@ impl State {
         if let Some(cursor) = &queue.group.cursor {
             self.unlist_group(queue.source, queue.id, cursor.listed);
         }
-        self.labels.remove(&LabelsOf::Queue(queue.id));
+        self.labels
+            .remove(&queue.namespace, &LabelsOf::Queue(queue.id));
         if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
             namespace.unindex(&queue);
         }
@@ -78,10 +80,12 @@ impl State {
     }
 
     pub(crate) fn remove_binding(&mut self, exchange: ExchangeId, number: u64) {
-        let there = self.exchanges.get_mut(&exchange);
-        if let Some(binding) = there.and_then(|exchange| exchange.remove(number)) {
+        if let Some(there) = self.exchanges.get_mut(&exchange)
+            && let Some(binding) = there.remove(number)
+        {
             self.edges.remove(exchange, number, binding.to);
-            self.labels.remove(&LabelsOf::Binding(exchange, number));
+            self.labels
+                .remove(&there.row.namespace, &LabelsOf::Binding(exchange, number));
             self.count_bindings(exchange, -1);
             self.note_if_unbound(exchange);
         }
@@ -92,8 +96,8 @@ impl State {
         let Some(producer) = self.producers.remove(&id) else {
             return;
         };
-        if producer.row.rests {
-            self.resting_producers = self.resting_producers.saturating_sub(1);
+        if !producer.row.rests {
+            self.awake_producers.take(&producer.row.namespace, 1);
         }
         if producer.row.name.is_some() {
             self.named_producers = self.named_producers.saturating_sub(1);

@@ -72,7 +72,9 @@ impl Queue {
 
     pub(crate) fn put_status(&self, at: Offset, record: StatusRecord, context: &mut ApplyContext) {
         let (statuses, store) = (&mut context.statuses, &mut context.messages);
-        statuses.change((self.id, self.source), at, store, |_| Some(record));
+        statuses.change((self.id, self.source, &*self.namespace), at, store, |_| {
+            Some(record)
+        });
     }
 
     /// Changes the details of a record. A message that has none gets one.
@@ -84,7 +86,7 @@ impl Queue {
     ) {
         let new = self.missing_status(at, context);
         let (statuses, store) = (&mut context.statuses, &mut context.messages);
-        statuses.change((self.id, self.source), at, store, |old| {
+        statuses.change((self.id, self.source, &*self.namespace), at, store, |old| {
             Some(old.or(new)?.with_details(change))
         });
     }
@@ -148,7 +150,7 @@ impl Queue {
         let failures = exit.death().and_then(|_| self.failures(at, context));
         let new = self.missing_status(at, context);
         let (statuses, store) = (&mut context.statuses, &mut context.messages);
-        statuses.change((self.id, self.source), at, store, |old| {
+        statuses.change((self.id, self.source, &*self.namespace), at, store, |old| {
             let mut record = old.or(new).filter(|_| retention_ms > 0)?;
             record.departure = Some(departure);
             Some(record.with_details(|details| {

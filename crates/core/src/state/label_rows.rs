@@ -1,5 +1,6 @@
 //! The labels of a cluster. They are stored in separate rows, because a queue's row is rewritten whenever a message arrives or leaves.
 
+use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::labels::{Labelled, Labels};
 use crate::data::outcome::Rejection;
@@ -10,34 +11,30 @@ use crate::state::State;
 #[derive(Default)]
 pub(crate) struct LabelRows {
     rows: Tracked<LabelsOf, Labels>,
-    /// The sum of [`Labels::weight`] over all rows.
-    weight: usize,
+    /// The sum of [`Labels::weight`] over the rows of each namespace.
+    pub(crate) weights: Tally,
 }
 
 impl LabelRows {
-    pub(crate) fn weight(&self) -> usize {
-        self.weight
-    }
-
-    pub(crate) fn set(&mut self, of: LabelsOf, labels: Labels) {
+    pub(crate) fn set(&mut self, namespace: &str, of: LabelsOf, labels: Labels) {
         if labels.is_empty() {
-            return self.remove(&of);
+            return self.remove(namespace, &of);
         }
         if self.rows.get(&of) != Some(&labels) {
-            self.weight += labels.weight();
-            let before = self.rows.insert(of, labels);
-            self.weight -= before.map_or(0, |before| before.weight());
+            let after = labels.weight();
+            let before = self.rows.insert(of, labels).map_or(0, |old| old.weight());
+            self.weights.change(namespace, before, after);
         }
     }
 
     /// Removes an object's labels. Must be called whenever a namespace, queue, exchange or binding is removed.
-    pub(crate) fn remove(&mut self, of: &LabelsOf) {
-        self.weight -= self.rows.remove(of).map_or(0, |gone| gone.weight());
+    pub(crate) fn remove(&mut self, namespace: &str, of: &LabelsOf) {
+        let weight = self.rows.remove(of).map_or(0, |gone| gone.weight());
+        self.weights.take(namespace, weight);
     }
 
-    /// Loads a stored row. Returns false if it is invalid.
+    /// Loads a stored row, which `State::weigh_labels` counts later. Returns false if it is invalid.
     pub(crate) fn load(&mut self, of: LabelsOf, labels: Labels) -> bool {
-        self.weight += labels.weight();
         !labels.is_empty() && self.rows.load(of, labels)
     }
 
@@ -97,16 +94,30 @@ impl State {
         })
     }
 
-    /// Whether every row of labels belongs to an existing object.
-    pub(crate) fn labels_have_owners(&self) -> bool {
-        self.labels.rows.keys().all(|of| match of {
-            LabelsOf::Namespace(name) => self.has_namespace(name),
-            LabelsOf::Queue(id) => self.queues.contains_key(id),
-            LabelsOf::Exchange(id) => self.exchanges.get(id).is_some(),
+    /// Counts the labels after a restore. Returns false if a row belongs to no existing object.
+    pub(crate) fn weigh_labels(&mut self) -> bool {
+        let mut weights: Tally = Tally::default();
+        for (of, labels) in self.labels.rows.iter() {
+            let Some(namespace) = self.namespace_of_labelled(of) else {
+                return false;
+            };
+            weights.add(namespace, labels.weight());
+        }
+        self.labels.weights = weights;
+        true
+    }
+
+    /// `None` if the object does not exist.
+    fn namespace_of_labelled<'a>(&'a self, of: &'a LabelsOf) -> Option<&'a str> {
+        match of {
+            LabelsOf::Namespace(name) => self.has_namespace(name).then_some(name.as_str()),
+            LabelsOf::Queue(id) => Some(&*self.queues.get(id)?.namespace),
+            LabelsOf::Exchange(id) => Some(self.exchanges.get(id)?.row.namespace.as_str()),
             LabelsOf::Binding(id, number) => {
-                let exchange = self.exchanges.get(id);
-                exchange.is_some_and(|exchange| exchange.bindings.get(number).is_some())
+                let exchange = self.exchanges.get(id)?;
+                let binding = exchange.bindings.get(number);
+                binding.map(|_| exchange.row.namespace.as_str())
             }
-        })
+        }
     }
 }

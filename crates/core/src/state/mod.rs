@@ -4,6 +4,7 @@
 
 mod audit;
 mod batch_keys;
+pub(crate) mod caps;
 pub(crate) mod label_rows;
 pub(crate) mod namespace;
 pub(crate) mod producer;
@@ -24,6 +25,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
+use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::context::ApplyContext;
 use crate::data::ancestor::Ancestor;
@@ -85,8 +87,8 @@ pub struct State {
     pub(crate) producer_uses: BTreeSet<(WallTime, ProducerId)>,
     /// Producers with a name.
     pub(crate) named_producers: usize,
-    /// How many named producers have been idle for so long that most of their records were dropped. They are not in `producer_uses`.
-    pub(crate) resting_producers: usize,
+    /// The producers that are not resting. Only these are in `producer_uses`.
+    pub(crate) awake_producers: Tally,
     /// Recent publishes by request id, for recognising retries.
     pub(crate) requests: Requests,
     /// Recent transactions by request id, for recognising retries.
@@ -183,12 +185,12 @@ impl State {
     /// How many deduplication ids all queues and streams remember.
     #[must_use]
     pub fn deduplication_ids(&self) -> u64 {
-        self.context.deduplication.count()
+        self.context.deduplication.counts.total()
     }
 
     /// How many deduplication ids each namespace remembers, by name. Namespaces without any are left out.
     pub fn deduplication_ids_by_namespace(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.context.deduplication.by_namespace()
+        self.context.deduplication.counts.holders()
     }
 
     /// Whether the cluster has reached this state machine version.

@@ -5,6 +5,7 @@ use alloc::collections::BTreeSet;
 use core::ops::Bound::{Excluded, Unbounded};
 
 use super::State;
+use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::id::WallTime;
 use crate::data::outcome::Rejection;
@@ -20,7 +21,7 @@ pub(crate) struct Schedules {
     failing: BTreeSet<ScheduleName>,
     paused: usize,
     /// The bytes of all their messages.
-    pub(crate) message_bytes: usize,
+    pub(crate) message_bytes: Tally,
 }
 
 impl Schedules {
@@ -38,7 +39,8 @@ impl Schedules {
         }
         self.failing.remove(name);
         self.paused -= usize::from(row.paused);
-        self.message_bytes -= row.settings.message.len();
+        self.message_bytes
+            .take(&name.namespace, row.settings.message.len());
         Some(row)
     }
 
@@ -52,7 +54,8 @@ impl Schedules {
         self.due.extend(row.due().map(|due| (due, name.clone())));
         self.failing.extend(row.failure().map(|_| name.clone()));
         self.paused += usize::from(row.paused);
-        self.message_bytes += row.settings.message.len();
+        self.message_bytes
+            .add(&name.namespace, row.settings.message.len());
     }
 }
 

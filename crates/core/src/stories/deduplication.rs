@@ -450,7 +450,10 @@ fn a_namespace_and_the_cluster_refuse_the_id_beyond_their_bounds() {
     script.store_all(elsewhere("b", with_ids("q", 1..=half)));
     let counts: Vec<_> = script.state.deduplication_ids_by_namespace().collect();
     assert_eq!(counts, [("b", half), ("default", half)]);
-    let one = elsewhere("c", with_ids("q", [1]));
+    // A third namespace gets half of the cluster's reserve.
+    let share = DEDUPLICATION_IDS_MAX / limits::RESERVE_PART / 2;
+    script.store_all(elsewhere("c", with_ids("q", 1..=share)));
+    let one = elsewhere("c", with_ids("q", [share + 1]));
     let full = too_many(None, DEDUPLICATION_IDS_MAX, false);
     assert_eq!(script.why_not(one.clone()), full);
     script.pass(20_000);

@@ -154,7 +154,7 @@ fn a_label_is_no_use_of_a_queue_and_ends_with_an_unused_one() {
     );
     script.pass(1_000);
     assert!(script.state.queue("default", "q").is_none());
-    assert_eq!(script.state.labels.weight(), 0);
+    assert_eq!(script.state.labels.weights.total(), 0);
 }
 
 #[test]

@@ -5,6 +5,7 @@ mod auto_delete;
 mod batch_keys;
 mod cancellation;
 mod capacity;
+mod caps;
 mod careful_delivery;
 mod consumers;
 mod deduplication;

@@ -283,7 +283,7 @@ impl State {
         };
         producer.rest();
         self.producer_uses.remove(&(producer.row.used_at, id));
-        self.resting_producers = self.resting_producers.saturating_add(1);
+        self.awake_producers.take(&producer.row.namespace, 1);
     }
 }
 

@@ -299,6 +299,9 @@ fn too_many(what: &str, limit: u64) -> Problem {
         "producers" => "open one for many messages, not one for each",
         "jobs" => "wait until one has ended, or cancel one",
         "producer names" => "delete some with DeleteProducer",
+        "sessions" => "close some consumers",
+        "groups with members" | "members" | "members of one group" => "stop some Kafka consumers",
+        "bytes of members" => "stop some Kafka consumers, or subscribe them to fewer topics",
         _ => "remove some first",
     };
     let reason = match what {

@@ -1,8 +1,8 @@
 //! Dead letters, jobs and leases by the thousand.
 
 use ticketrail_core::command::{
-    ChangeJob, Command, CreateBinding, EndLeases, ForwardDeadLetters, JobChange, SettleKind,
-    UpdateQueue,
+    ChangeJob, Command, CreateBinding, CreateNamespace, CreateQueue, EndLeases, ForwardDeadLetters,
+    JobChange, SettleKind, StartJob, UpdateQueue,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
@@ -105,6 +105,26 @@ pub(super) fn all_jobs() -> Played {
     }))?;
     stage.one(start())?;
     assert!(!stage.pair.model.jobs.contains_key(&ended), "forgotten");
+
+    // Another namespace gets half of the reserve.
+    let (namespace, queue) = (|| "other".to_owned(), || "orders".to_owned());
+    stage.one(Command::CreateNamespace(CreateNamespace {
+        namespace: namespace(),
+    }))?;
+    stage.one(Command::CreateQueue(CreateQueue {
+        namespace: namespace(),
+        queue: queue(),
+        settings: QueueSettings::default(),
+    }))?;
+    let elsewhere = Command::StartJob(StartJob {
+        namespace: namespace(),
+        queue: queue(),
+        task: JobTask::Delete,
+        filter: Vec::new(),
+        rate: None,
+    });
+    let outcomes = stage.play(vec![elsewhere; 130])?;
+    assert_eq!(outcomes.iter().position(|it| *it == refused), Some(125));
     stage.end()
 }
 

@@ -71,17 +71,19 @@ impl PendingKeys {
         let Some(first) = queues.first().and_then(|id| state.queues.get(id)) else {
             return Ok(());
         };
-        let ids = &state.context.deduplication;
-        let exceeds = |count: u64, limit: u64| {
-            let count = count.saturating_add_signed(self.more_ids);
-            count.saturating_add(queues.len() as u64) > limit
-        };
-        let in_namespace = ids.count_in(&first.namespace);
-        let of_namespace = exceeds(in_namespace, NAMESPACE_DEDUPLICATION_IDS_MAX);
+        let (counts, more) = (&state.context.deduplication.counts, queues.len());
+        let pending = |count: u64| count.saturating_add_signed(self.more_ids);
+        let (all, in_namespace) = (
+            pending(counts.total()),
+            pending(counts.of(&first.namespace)),
+        );
+        let of_namespace = in_namespace + more as u64 > NAMESPACE_DEDUPLICATION_IDS_MAX;
         let limit = match of_namespace {
             true => NAMESPACE_DEDUPLICATION_IDS_MAX,
-            false if exceeds(ids.count(), DEDUPLICATION_IDS_MAX) => DEDUPLICATION_IDS_MAX,
-            false => return Ok(()),
+            false if state.fits_under(DEDUPLICATION_IDS_MAX, all, more, || in_namespace) => {
+                return Ok(());
+            }
+            false => DEDUPLICATION_IDS_MAX,
         };
         Err(Rejection::TooManyDeduplicationIds {
             queue: (*first.name).into(),

@@ -12,13 +12,13 @@ use alloc::string::String;
 use self::rehearsal::Rehearsal;
 use super::expire::check_time;
 use super::push::{check_publish, not_found};
-use super::{Answer, check, check_cap};
+use super::{Answer, check};
 use crate::command::{Command, ConsumerAction, Together};
+use crate::data::cap::Cap;
 use crate::data::exchange::MessageHeaders;
 use crate::data::group_name::join_group;
 use crate::data::id::Position;
 use crate::data::labels::Labels;
-use crate::data::limits::{ALL_LABELS_BYTES_MAX, QUEUES_MAX, SESSIONS_MAX};
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::version::REFUSED_TOGETHER;
 use crate::queue::Queue;
@@ -201,21 +201,11 @@ impl State {
 
     fn check_creations(&self, namespace: &str, new: &Creations<'_>) -> Result<(), Rejection> {
         if let Some(others) = new.queues.len().checked_sub(1) {
-            check_cap("queues", self.queues.len() + others, QUEUES_MAX)?;
+            self.check_share(Cap::Queues, namespace, new.queues.len())?;
             self.check_queue_quota_after(namespace, others as u64)?;
         }
-        if let Some(others) = new.label_bytes.checked_sub(1) {
-            let bytes = self.labels.weight() + others;
-            check_cap("bytes of labels", bytes, ALL_LABELS_BYTES_MAX)?;
-        }
-        if let Some(others) = new.consumers.len().checked_sub(1) {
-            check_cap(
-                "sessions",
-                self.context.sessions.len() + others,
-                SESSIONS_MAX,
-            )?;
-        }
-        Ok(())
+        self.check_share(Cap::LabelBytes, namespace, new.label_bytes)?;
+        self.check_share(Cap::Sessions, namespace, new.consumers.len())
     }
 }
 

@@ -7,6 +7,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::id::LeaseTime;
 use crate::data::membership::{
@@ -21,8 +22,10 @@ pub(crate) struct Memberships {
     pub(crate) members: Tracked<(GroupName, String), MemberRow>,
     /// The ends of phases and, with an id, of members' sessions. None is stale.
     timers: BTreeSet<(LeaseTime, GroupName, Option<String>)>,
+    pub(crate) group_counts: Tally,
+    pub(crate) member_counts: Tally,
     /// The size of all profiles and assignments.
-    pub(crate) bytes: usize,
+    pub(crate) bytes: Tally,
     /// See [`crate::State::membership_changes`].
     pub(crate) changes: u64,
     /// The groups that have just lost their last member.
@@ -145,13 +148,17 @@ impl Memberships {
     }
 
     fn index(&mut self, group: &GroupName, id: &str, member: &MemberRow) {
-        self.bytes += member.profile.bytes() + member.assignment.len();
+        let bytes = member.profile.bytes() + member.assignment.len();
+        self.bytes.add(&group.namespace, bytes);
+        self.member_counts.add(&group.namespace, 1);
         self.timers
             .insert((member.expires_at, group.clone(), Some(id.into())));
     }
 
     fn unindex(&mut self, group: &GroupName, id: &str, member: &MemberRow) {
-        self.bytes -= member.profile.bytes() + member.assignment.len();
+        let bytes = member.profile.bytes() + member.assignment.len();
+        self.bytes.take(&group.namespace, bytes);
+        self.member_counts.take(&group.namespace, 1);
         self.timers
             .remove(&(member.expires_at, group.clone(), Some(id.into())));
     }
@@ -165,11 +172,13 @@ impl Memberships {
         self.timers
             .extend(row.until.map(|until| (until, group.clone(), None)));
         self.groups.insert(group.clone(), row);
+        self.group_counts.add(&group.namespace, 1);
     }
 
     /// Removes a group's row, but not its members.
     pub(crate) fn forget(&mut self, group: &GroupName) -> Option<MembershipRow> {
         let row = self.groups.remove(group)?;
+        self.group_counts.take(&group.namespace, 1);
         if let Some(until) = row.until {
             self.timers.remove(&(until, group.clone(), None));
         }
@@ -183,6 +192,7 @@ impl Memberships {
     pub(crate) fn load_group(&mut self, group: GroupName, row: MembershipRow) -> bool {
         self.timers
             .extend(row.until.map(|until| (until, group.clone(), None)));
+        self.group_counts.add(&group.namespace, 1);
         self.groups.load(group, row)
     }
 

@@ -67,7 +67,8 @@ impl Memberships {
                 .get(&id)
                 .map_or_else(Arc::default, |bytes| Arc::clone(bytes));
             if let Some(member) = self.members.get_mut(&(group.clone(), id)) {
-                self.bytes = self.bytes + assignment.len() - member.assignment.len();
+                self.bytes
+                    .change(&group.namespace, member.assignment.len(), assignment.len());
                 member.assignment = assignment;
             }
         }

@@ -10,6 +10,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use self::chunk::{Chunk, start_of};
+use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::id::{DeduplicationHash, MessageId, Offset, QueueId, WallTime};
 use crate::data::limits::{FORGOTTEN_STATUSES_PER_ENTRY_MAX, STATUS_TICK_MS};
@@ -27,13 +28,14 @@ pub(crate) struct Statuses {
     /// Queues whose chunks changed since rows were last drained.
     dirty: BTreeSet<QueueId>,
     /// The bytes of all progress notes.
-    pub(crate) note_bytes: usize,
+    pub(crate) note_bytes: Tally,
 }
 
 /// The status records of one queue.
 pub(crate) struct QueueStatuses {
     /// The queue's messages, with which its outputs are counted.
     source: Source,
+    namespace: Box<str>,
     chunks: Tracked<Offset, Chunk>,
     /// Each chunk, by the id of its first record that is in order.
     chunks_by_id: BTreeMap<MessageId, Offset>,
@@ -63,22 +65,22 @@ impl Statuses {
     /// Replaces the record at an offset by what `change` makes of it. All changes go through here, which keeps the indexes right.
     pub(crate) fn change(
         &mut self,
-        (queue, source): (QueueId, Source),
+        (queue, source, namespace): (QueueId, Source, &str),
         at: Offset,
         store: &mut MessageStore,
         change: impl FnOnce(Option<StatusRecord>) -> Option<StatusRecord>,
     ) {
         self.dirty.insert(queue);
         let statuses = self.queues.entry(queue);
-        let statuses = statuses.or_insert_with(|| QueueStatuses::new(source));
+        let statuses = statuses.or_insert_with(|| QueueStatuses::new(source, namespace));
         let start = start_of(at);
         let old = statuses.chunks.get_mut(&start).and_then(|it| it.take(at));
         if let Some(old) = &old {
-            self.note_bytes -= old.note_bytes();
+            self.note_bytes.take(&statuses.namespace, old.note_bytes());
             statuses.unindex(at, old, store);
         }
         if let Some(new) = change(old) {
-            self.note_bytes += new.note_bytes();
+            self.note_bytes.add(&statuses.namespace, new.note_bytes());
             statuses.index(at, &new, store);
             if statuses.chunks.get(&start).is_none() {
                 statuses.chunks.insert(start, Chunk::default());
@@ -110,7 +112,7 @@ impl Statuses {
                 Some((statuses.source, at))
             });
             match found {
-                Some((source, at)) => self.change((queue, source), at, store, |_| None),
+                Some((source, at)) => self.forget(queue, source, at, store),
                 None => drop(self.due.pop_first()),
             }
         }
@@ -126,8 +128,13 @@ impl Statuses {
             let Some((source, at)) = first else {
                 return;
             };
-            self.change((queue, source), at, store, |_| None);
+            self.forget(queue, source, at, store);
         }
+    }
+
+    fn forget(&mut self, queue: QueueId, source: Source, at: Offset, store: &mut MessageStore) {
+        // Only a queue's first record needs to name the namespace.
+        self.change((queue, source, ""), at, store, |_| None);
     }
 
     /// Forgets all records of a deleted queue, and adds the keys of their stored rows to `gone`.
@@ -179,7 +186,7 @@ impl Statuses {
     /// Loads a stored row. Returns false if it is invalid.
     pub(crate) fn load(
         &mut self,
-        (queue, source): (QueueId, Source),
+        (queue, source, namespace): (QueueId, Source, &str),
         start: Offset,
         records: Vec<(Offset, StatusRecord)>,
         store: &mut MessageStore,
@@ -194,10 +201,10 @@ impl Statuses {
             return false;
         }
         let statuses = self.queues.entry(queue);
-        let statuses = statuses.or_insert_with(|| QueueStatuses::new(source));
+        let statuses = statuses.or_insert_with(|| QueueStatuses::new(source, namespace));
         let mut chunk = Chunk::default();
         for (at, record) in records {
-            self.note_bytes += record.note_bytes();
+            self.note_bytes.add(namespace, record.note_bytes());
             statuses.index(at, &record, store);
             chunk.put(at, record);
         }
@@ -208,9 +215,10 @@ impl Statuses {
 }
 
 impl QueueStatuses {
-    fn new(source: Source) -> Box<Self> {
+    fn new(source: Source, namespace: &str) -> Box<Self> {
         Box::new(Self {
             source,
+            namespace: namespace.into(),
             chunks: Tracked::new(),
             chunks_by_id: BTreeMap::new(),
             out_of_order: BTreeSet::new(),
