@@ -11,7 +11,7 @@
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
 //! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows,
 //! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
-//! The caps on queues, labels, members, positions and the producers of partitions are out of its reach, too.
+//! The caps on queues, labels, consumer names, members, positions and the producers of partitions are out of its reach, too.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 

@@ -28,7 +28,7 @@ impl Model {
             let (what, limit) = ("sessions", limits::SESSIONS_MAX as u64);
             return Err(Rejection::TooMany { what, limit });
         }
-        if created {
+        if created && self.version < 5 {
             self.check_one_more_session(&c.namespace)?;
         }
         self.use_queue(id);
@@ -52,8 +52,20 @@ impl Model {
             }
             ConsumerAction::Claim(ref claim) => self.claim(id, session, claim),
         };
+        let is_needed = match c.action {
+            ConsumerAction::Read { .. } | ConsumerAction::Claim(_) => {
+                messages.iter().any(|m| m.body.is_some())
+            }
+            ConsumerAction::Reread { from, .. } => from < TimedOffset::MAX,
+            ConsumerAction::Join | ConsumerAction::Leave => true,
+        };
+        let stays = is_needed || self.version < 5;
+        if created && !stays {
+            self.sessions.remove(&session);
+            self.named.remove(&session);
+        }
         Ok(Outcome::Held {
-            created,
+            created: created && stays,
             messages,
             next,
         })

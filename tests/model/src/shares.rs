@@ -31,12 +31,16 @@ impl Model {
 
     /// Refuses a new session.
     pub(super) fn check_one_more_session(&self, namespace: &str) -> Result<(), Rejection> {
-        let all = self.sessions.values();
-        let own = all.filter(|session| self.queues[&session.queue].namespace == namespace);
-        self.check_one_more(
-            ("sessions", limits::SESSIONS_MAX),
-            self.sessions.len(),
-            || own.count(),
-        )
+        let names = if self.version >= 5 {
+            self.named.len()
+        } else {
+            0
+        };
+        let own = self.sessions.iter().filter(|(id, session)| {
+            let is_name = names > 0 && self.named.contains_key(*id);
+            !is_name && self.queues[&session.queue].namespace == namespace
+        });
+        let all = self.sessions.len().saturating_sub(names);
+        self.check_one_more(("sessions", limits::SESSIONS_MAX), all, || own.count())
     }
 }

@@ -3,7 +3,7 @@
 import time
 
 import pytest
-from resp import Error, as_map, refused
+from resp import Client, Error, as_map, refused
 from support import wait_for
 
 
@@ -114,6 +114,30 @@ def test_an_entry_that_is_claimed_often_is_never_given_up(r, ids):
     read(r, "ada", 1)
     r.pipeline(*[f"XCLAIM orders billing ada 0 {ids[0]}"] * 30)
     assert pending(r) == [(ids[0], "ada", 31)]
+
+
+def test_a_read_or_claim_that_gets_nothing_creates_no_consumer(r, ids):
+    read(r, "ada")
+    assert read(r, "polls") == []
+    assert r("XREADGROUP GROUP billing waits BLOCK 1 STREAMS orders >") is None
+    assert r(f"XCLAIM orders billing claims 3600000 {ids[0]}") == []
+    assert read(r, "rereads", after="0") == []
+    assert [as_map(one)["name"] for one in r("XINFO CONSUMERS orders billing")] == ["ada", "rereads"]
+
+
+@pytest.mark.slow
+@pytest.mark.differs
+@pytest.mark.timeout(1800)
+def test_idle_names_make_room_and_shut_out_no_consumer(new_cluster):
+    cluster, names_max = new_cluster(), 100_000
+    with Client(cluster.nodes[0]) as r:
+        r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1", "XADD orders * item pen")
+        read(r, "ada", 1)
+        for first in range(0, names_max + 1000, 1000):
+            assert set(r.pipeline(*(f"XGROUP CREATECONSUMER orders billing c{first + n}" for n in range(1000)))) == {1}
+        (group,) = map(as_map, r("XINFO GROUPS orders"))
+        assert (group["consumers"], [consumer for _, consumer, _ in pending(r)]) == (names_max, ["ada"])
+    assert "pen" in cluster.cli("consume", "orders", "--group", "billing", "--count", "1", "--ack").stdout
 
 
 def test_a_deleted_consumer_takes_its_pending_entries_along(r, ids):

@@ -50,21 +50,10 @@ def exchange(client, commands):
 
 
 def for_redis(command, our_answer):
-    """The commands that have the same effect there. The first must give the same answer."""
+    """The command that has the same effect there."""
     if command.startswith("XADD") and our_answer.kind == "$" and our_answer.value:
-        return [command.replace("*", our_answer.value)]
-    return [command, *(joins(command) if our_answer.kind != "-" else [])]
-
-
-def joins(command):
-    """We make a consumer even if it gets nothing, as Redis does since 7.2."""
-    match command.split():
-        case ["XREADGROUP", _, group, consumer, *rest]:
-            keys = rest[rest.index("STREAMS") + 1 :]
-            return [f"XGROUP CREATECONSUMER {stream} {group} {consumer}" for stream in keys[: len(keys) // 2]]
-        case ["XCLAIM" | "XAUTOCLAIM", stream, group, consumer, *_]:
-            return [f"XGROUP CREATECONSUMER {stream} {group} {consumer}"]
-    return []
+        return command.replace("*", our_answer.value)
+    return command
 
 
 class Round:
@@ -97,10 +86,8 @@ class Round:
             self.refused.append(commands)
             self.compare_contents()
             return
-        parts = list(map(for_redis, commands, ours))
-        theirs = iter(exchange(self.redis, [command for part in parts for command in part]))
-        for command, answer, part in zip(commands, ours, parts, strict=True):
-            expected, *_ = (next(theirs) for _ in part)
+        theirs = exchange(self.redis, list(map(for_redis, commands, ours)))
+        for command, answer, expected in zip(commands, ours, theirs, strict=True):
             # Of two mistakes we tell the one in the arguments, and Redis sometimes the one about the key.
             is_twice_wrong = answer.plain() == Error("ERR") and expected.plain() in (
                 Error("NOGROUP"),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ticketrail_core::command::ConsumerAction;
 use ticketrail_core::row::LabelsOf;
+use ticketrail_core::version::CONSUMER_NAMES;
 use ticketrail_core::{
     LeaseTime, Located, PendingView, QueueView, Rejection, State, TimedOffset, join_group,
     split_group,
@@ -160,8 +161,11 @@ impl Reader {
                     },
             } => {
                 let group = self.group(state, name, group).ok().filter(is_dry)?;
-                let seen_at = state.named_consumer(group.id, consumer)?.named.seen_at;
-                (self.since(state, seen_at) < SEEN_EVERY).then(|| Answer::Held {
+                let changes_nothing = match state.named_consumer(group.id, consumer) {
+                    Some(known) => self.since(state, known.named.seen_at) < SEEN_EVERY,
+                    None => state.version() >= CONSUMER_NAMES,
+                };
+                changes_nothing.then(|| Answer::Held {
                     created: false,
                     messages: nothing(),
                     next: None,

@@ -3,7 +3,7 @@
 use alloc::borrow::Cow;
 
 use super::set_prefetch::check_prefetch_bytes;
-use super::{Answer, check, check_name};
+use super::{Answer, check, check_cap, check_name};
 use crate::command::{AttachConsumer, QueueDeclaration};
 use crate::context::session::Session;
 use crate::context::timer::Timer;
@@ -15,7 +15,7 @@ use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Alone, LabelsOf, SessionRow};
 use crate::data::settings::QueueKind;
-use crate::data::version::{ENDING_QUEUES, KEYS, PRIORITIES};
+use crate::data::version::{CONSUMER_NAMES, ENDING_QUEUES, KEYS, PRIORITIES};
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -108,7 +108,14 @@ impl State {
     }
 
     pub(super) fn check_session_count(&self, namespace: &str) -> Result<(), Rejection> {
-        self.check_share(Cap::Sessions, namespace, 1)
+        match self.has(CONSUMER_NAMES) {
+            true => self.check_share(Cap::Sessions, namespace, 1),
+            false => check_cap(
+                "sessions",
+                self.context.sessions.len(),
+                limits::SESSIONS_MAX,
+            ),
+        }
     }
 
     fn add_session(&mut self, queue: QueueId, command: &AttachConsumer) -> Answer {
@@ -136,7 +143,9 @@ impl State {
             named: None,
         });
         if let Some((queue, context)) = self.change(queue) {
-            context.session_counts.add(&queue.namespace, 1);
+            context
+                .session_counts
+                .add(&queue.namespace, command.session, &session.row);
             let group = &mut queue.group;
             group.add_session(command.session, &session.row);
             context.sessions.insert(command.session, session);

@@ -13,8 +13,10 @@ use crate::data::group_name::join_group;
 use crate::data::id::{Owner, Position, QueueId, SessionId, UserId};
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
+use crate::data::places::{Located, TimedOffset};
 use crate::data::row::{Alone, Named, SessionRow};
 use crate::data::session_mode::SessionMode;
+use crate::data::version::CONSUMER_NAMES;
 use crate::state::State;
 
 impl State {
@@ -40,14 +42,31 @@ impl State {
             }
             ConsumerAction::Claim(claim) => queue.claim(session, claim, context),
         };
-        if command.action != ConsumerAction::Join
-            && let Some(session) = context.sessions.get_mut(&session)
-            && let Some(named) = &mut session.row.named
+        let is_taken_back = known.is_none()
+            && context.has(CONSUMER_NAMES)
+            && !needs_name(&command.action, &messages);
+        let counts = &mut context.session_counts;
+        if is_taken_back {
+            if let Some(gone) = context.sessions.remove(&session) {
+                queue.group.remove_session(session, &gone.row);
+                counts.remove(&queue.namespace, session, &gone.row);
+            }
+        } else if command.action != ConsumerAction::Join
+            && let Some(seen) = context.sessions.get_mut(&session)
         {
-            named.seen_at = context.lease_now;
+            // A named consumer gets leases only here. `ConsumerGroup::note_end` notes when it has lost the last one.
+            counts.set_idle(session, &seen.row, false);
+            if let Some(named) = &mut seen.row.named {
+                named.seen_at = context.lease_now;
+            }
+            counts.set_idle(session, &seen.row, seen.held == 0);
+        }
+        let created = known.is_none() && !is_taken_back;
+        if created {
+            self.forget_an_idle_name(session);
         }
         Ok(Outcome::Held {
-            created: known.is_none(),
+            created,
             messages,
             next,
         })
@@ -60,6 +79,38 @@ impl State {
         Ok(counted(
             queue.acknowledge_pending(&command.messages, context),
         ))
+    }
+
+    /// Idle names make room, so only the others count as used.
+    pub(super) fn check_room_for_names(
+        &self,
+        namespace: &str,
+        more: usize,
+    ) -> Result<(), Rejection> {
+        let counts = &self.context.session_counts;
+        let busy = counts
+            .names
+            .total()
+            .saturating_sub(counts.idle_names.len() as u64);
+        self.check_fit(Cap::ConsumerNames, busy, more, || {
+            counts.names.of(namespace)
+        })
+    }
+
+    /// Makes up for a new name that exceeds the cap.
+    fn forget_an_idle_name(&mut self, new: SessionId) {
+        let counts = &self.context.session_counts;
+        if !self.has(CONSUMER_NAMES) || counts.names.total() <= Cap::ConsumerNames.max() {
+            return;
+        }
+        let oldest = counts
+            .idle_names
+            .iter()
+            .map(|(_, id)| *id)
+            .find(|id| *id != new);
+        if let Some(oldest) = oldest {
+            self.end_session(oldest, SessionEnd::Closed, true);
+        }
     }
 
     fn find_group(&self, namespace: &str, stream: &str, group: &str) -> Result<QueueId, Rejection> {
@@ -88,7 +139,11 @@ impl State {
             let (what, limit) = (Cap::Sessions.name(), Cap::Sessions.max());
             return Err(Rejection::TooMany { what, limit });
         }
-        self.check_session_count(&command.namespace)?;
+        if !self.has(CONSUMER_NAMES) {
+            self.check_session_count(&command.namespace)?;
+        } else if !self.context.is_admitted {
+            self.check_room_for_names(&command.namespace, 1)?;
+        }
         let row = SessionRow {
             queue,
             owner: Owner::default(),
@@ -116,7 +171,7 @@ impl State {
         };
         if let Some((queue, context)) = self.change(queue) {
             queue.group.add_session(id, &row);
-            context.session_counts.add(&queue.namespace, 1);
+            context.session_counts.add(&queue.namespace, id, &row);
             context.sessions.insert(id, Session::new(row));
         }
         Ok(id)
@@ -136,6 +191,17 @@ impl State {
             self.end_session(session, SessionEnd::Closed, true);
         }
         Outcome::Deleted { messages, bindings }
+    }
+}
+
+/// Whether an action with this answer creates its consumer in Redis 7.0.
+fn needs_name(action: &ConsumerAction, messages: &[Located]) -> bool {
+    match action {
+        ConsumerAction::Join | ConsumerAction::Leave => true,
+        ConsumerAction::Reread { from, .. } => *from != TimedOffset::MAX,
+        ConsumerAction::Read { .. } | ConsumerAction::Claim(_) => {
+            messages.iter().any(|it| it.body.is_some())
+        }
     }
 }
 

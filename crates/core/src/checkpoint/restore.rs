@@ -501,7 +501,10 @@ fn put_session(state: &mut State, id: SessionId, session: Session) -> bool {
         return false;
     };
     queue.group.add_session(id, &session.row);
-    state.context.session_counts.add(&queue.namespace, 1);
+    state
+        .context
+        .session_counts
+        .add(&queue.namespace, id, &session.row);
     if let Some(lapse) = session.row.lapse {
         queue.group.lapsed.insert(lapse.last_fence, (id, lapse));
     }
@@ -556,6 +559,7 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
                 session.held = session.held.saturating_add(u64::from(row.count));
                 session.last_fence = session.last_fence.max(row.last_fence());
                 session.leases.insert(at);
+                context.session_counts.set_idle(holder, &session.row, false);
             }
             group.leases.load(at, row)
         }

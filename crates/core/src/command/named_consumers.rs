@@ -17,10 +17,15 @@ use crate::data::places::TimedOffset;
 /// * `InvalidName` for `consumer`, which must "be 1 to 255 bytes without control characters".
 /// * `InvalidField`: each `count` and list of `messages` must "be 1 to 10,000".
 /// * The lookup of the stream, as for a [`super::TrimStream`], and `GroupNotFound`.
-/// * `TooMany` sessions, if the consumer is new, or a session has the id that it would get. `Leave` makes no consumer.
+/// * For a new consumer, unless the action is `Leave`: `TooMany` `sessions` if a session has the id that it would get. Then `TooMany` at
+///   [`crate::Cap::ConsumerNames`], where only the names that hold a lease count as used; before version 5, at [`crate::Cap::Sessions`].
 ///
 /// Every action is a use of the group, and first cuts its stream by age as a `Receive` does. All but `Leave` make a missing consumer, and all but
 /// `Leave` and `Join` record the time as when it was last seen. No action emits `Event::Delivered`.
+///
+/// From version 5 on, a missing consumer is not made by a `Read` or `Claim` whose answer has no message with a body, nor by a `Reread` from
+/// [`TimedOffset::MAX`]. If a new consumer takes the cluster above [`crate::limits::CONSUMER_NAMES_MAX`], another one ends as `Closed` after
+/// the action: of those that hold no lease, the first by the time when it was last seen, and then by id.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AsConsumer {
     /// The stream's namespace.

@@ -16,12 +16,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::collections::deadlines::QueueTimes;
-use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::context::deduplication::RememberedIds;
 use crate::context::fates::Fates;
 use crate::context::reasons::Reasons;
-use crate::context::session::Session;
+use crate::context::session::{Session, SessionCounts};
 use crate::context::timer::{Cleanup, Timer};
 use crate::data::event::{Event, GivenUp};
 use crate::data::grant::Grant;
@@ -40,7 +39,7 @@ pub(crate) struct ApplyContext {
     pub(crate) wall_now: WallTime,
     pub(crate) hash_seed: u64,
     pub(crate) sessions: Tracked<SessionId, Session>,
-    pub(crate) session_counts: Tally,
+    pub(crate) session_counts: SessionCounts,
     /// The pending timers, by firing time. A timer is removed as soon as it is no longer needed, so none is stale.
     pub(crate) timers: BTreeSet<(LeaseTime, Timer)>,
     /// When each idle queue will be deleted unless it is used first. No item is stale.

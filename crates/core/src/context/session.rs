@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeSet;
 
+use crate::collections::tally::Tally;
 use crate::data::id::{Fence, LeaseTime, Offset, Owner, SessionId};
 use crate::data::row::SessionRow;
 use crate::data::view::SessionView;
@@ -17,6 +18,45 @@ pub(crate) struct Session {
     pub(crate) leases: BTreeSet<Offset>,
     /// The fence of the session's latest lease; guaranteed exact only while the session holds that lease.
     pub(crate) last_fence: Fence,
+}
+
+/// What the caps on sessions need to know of them.
+#[derive(Default)]
+pub(crate) struct SessionCounts {
+    /// The sessions that nodes serve.
+    pub(crate) attached: Tally,
+    pub(crate) names: Tally,
+    /// The named consumers that hold no lease, by when they were last seen.
+    pub(crate) idle_names: BTreeSet<(LeaseTime, SessionId)>,
+}
+
+impl SessionCounts {
+    /// Counts a session that holds nothing yet.
+    pub(crate) fn add(&mut self, namespace: &str, id: SessionId, row: &SessionRow) {
+        match row.named {
+            Some(_) => self.names.add(namespace, 1),
+            None => self.attached.add(namespace, 1),
+        }
+        self.set_idle(id, row, true);
+    }
+
+    pub(crate) fn remove(&mut self, namespace: &str, id: SessionId, row: &SessionRow) {
+        match row.named {
+            Some(_) => self.names.take(namespace, 1),
+            None => self.attached.take(namespace, 1),
+        }
+        self.set_idle(id, row, false);
+    }
+
+    /// Does nothing for a session without a name.
+    #[inline]
+    pub(crate) fn set_idle(&mut self, id: SessionId, row: &SessionRow, is_idle: bool) {
+        match &row.named {
+            Some(named) if is_idle => _ = self.idle_names.insert((named.seen_at, id)),
+            Some(named) => _ = self.idle_names.remove(&(named.seen_at, id)),
+            None => {}
+        }
+    }
 }
 
 impl Session {

@@ -17,8 +17,10 @@ pub enum Cap {
     Bindings,
     /// The size of all labels.
     LabelBytes,
-    /// The sessions of consumers.
+    /// The sessions of consumers. Those of named consumers count only before version 5.
     Sessions,
+    /// Named consumers. [`crate::command::AsConsumer`] says how they make room.
+    ConsumerNames,
     /// The producers that are not resting.
     Producers,
     /// The producers that have a name.
@@ -59,6 +61,7 @@ impl Cap {
             Self::Bindings => ("bindings", limits::BINDINGS_MAX),
             Self::LabelBytes => ("bytes of labels", limits::ALL_LABELS_BYTES_MAX),
             Self::Sessions => ("sessions", limits::SESSIONS_MAX),
+            Self::ConsumerNames => ("consumer names", limits::CONSUMER_NAMES_MAX),
             Self::Producers => ("producers", limits::PRODUCERS_MAX),
             Self::ProducerNames => ("producer names", limits::PRODUCER_NAMES_MAX),
             Self::Jobs => ("jobs", limits::JOBS_MAX),

@@ -46,6 +46,8 @@ pub const PRIORITY_PUT_BACK: u8 = PRIORITY_MAX + 1;
 pub const PRIORITY_DEFAULT: u8 = 4;
 /// Consumers attached in a cluster.
 pub const SESSIONS_MAX: usize = 100_000;
+/// Named consumers in a cluster, from version 5 on; lower in this crate's tests.
+pub const CONSUMER_NAMES_MAX: usize = if cfg!(test) { 16 } else { 100_000 };
 /// Node ids that a cluster remembers, those of removed nodes included.
 pub const NODES_MAX: usize = 10_000;
 /// Maximum number of users in a cluster, excluding `anonymous`; lower in this crate's tests.

@@ -245,3 +245,6 @@ pub const PLACEHOLDERS: u32 = RELEASE_0_5_0;
 
 /// Each cap of the cluster has a reserve for the namespaces that hold little of it: see [`crate::Cap`].
 pub const SHARES: u32 = RELEASE_0_5_0;
+
+/// Named consumers have a cap of their own, at which idle ones are forgotten. A read or claim that gets nothing creates none.
+pub const CONSUMER_NAMES: u32 = RELEASE_0_5_0;

@@ -37,7 +37,9 @@ impl State {
         let Some(session) = self.context.sessions.remove(&id) else {
             return;
         };
-        self.context.session_counts.take(&queue.namespace, 1);
+        self.context
+            .session_counts
+            .remove(&queue.namespace, id, &session.row);
         if let Some(until) = session.row.grace_until {
             self.context.timers.remove(&(until, Timer::Grace(id)));
         }

@@ -177,7 +177,7 @@ impl State {
                 group.lapsed.remove(&lapse.last_fence);
             }
             group.remove_session(id, &row);
-            context.session_counts.take(&queue.namespace, 1);
+            context.session_counts.remove(&queue.namespace, id, &row);
         }
         let Some(session) = self.context.sessions.remove(&id) else {
             return;

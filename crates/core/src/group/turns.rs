@@ -48,6 +48,9 @@ impl ConsumerGroup {
             return;
         };
         session.held = session.held.saturating_sub(u64::from(ended.count));
+        if session.held == 0 {
+            context.session_counts.set_idle(id, &session.row, true);
+        }
         let counts_bytes = session.row.prefetch_bytes.is_some();
         match session.row.alone {
             Alone::Waits if session.held == 0 => self.stop_keeping_free(context),

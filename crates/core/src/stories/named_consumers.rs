@@ -1,8 +1,10 @@
 //! Consumers of a group that have a name and no connection.
 
+use std::format;
 use std::vec::Vec;
 
 use crate::command::*;
+use crate::limits::CONSUMER_NAMES_MAX;
 use crate::stories::lists::*;
 use crate::stories::script::*;
 use crate::*;
@@ -56,6 +58,12 @@ impl Script {
 
     fn own_group(&self) -> QueueView<'_> {
         self.queue(&join_group("s", "g"))
+    }
+
+    fn has_name(&self, consumer: &str) -> bool {
+        self.state
+            .named_consumer(self.own_group().id, consumer)
+            .is_some()
     }
 
     /// The offset, consumer and delivery count of each pending message.
@@ -132,4 +140,63 @@ fn a_consumer_outlives_every_node_and_takes_its_messages_along_when_it_leaves() 
         0
     );
     assert_eq!(offsets(&script.held("bob", read(9))), [2]);
+}
+
+#[test]
+fn only_a_join_a_read_of_the_history_or_a_delivery_creates_a_name() {
+    let mut script = with_messages(1);
+    let reread = |from| ConsumerAction::Reread { from, count: 1 };
+    for (consumer, action, is_created) in [
+        ("reads", read(1), true),
+        ("reads nothing", read(1), false),
+        ("claims nothing", claim(1, 1_000), false),
+        ("claims", claim(1, 0), true),
+        ("waits", reread(TimedOffset::MAX), false),
+        ("rereads", reread(TimedOffset::default()), true),
+        ("joins", ConsumerAction::Join, true),
+    ] {
+        script.held(consumer, action);
+        assert_eq!(script.has_name(consumer), is_created, "{consumer}");
+    }
+}
+
+#[test]
+fn at_the_cap_the_name_that_has_been_idle_longest_makes_room() {
+    let mut script = with_messages(2);
+    script.held("busy", read(1));
+    script.held("done", read(1));
+    for number in 2..CONSUMER_NAMES_MAX {
+        script.held(&format!("c{number}"), ConsumerAction::Join);
+    }
+    let messages = script.places(&[1]);
+    script.pass(1);
+    script.held("c2", read(1));
+    script.held("reads nothing", read(1));
+    script.held("new", ConsumerAction::Join);
+    let left = ["busy", "done", "c2", "c3", "c4"].map(|name| script.has_name(name));
+    assert_eq!(left, [true, true, true, false, true]);
+
+    script.state = State::restore(script.state.rows()).unwrap();
+    let acknowledge = Command::AcknowledgePending(AcknowledgePending {
+        namespace: "default".into(),
+        stream: "s".into(),
+        group: "g".into(),
+        messages,
+    });
+    script.run(acknowledge);
+    script.held("newer", ConsumerAction::Join);
+    let left = ["busy", "done", "c4"].map(|name| script.has_name(name));
+    assert_eq!(left, [true, false, true]);
+}
+
+#[test]
+fn names_with_pending_messages_are_never_forgotten() {
+    let mut script = with_messages(CONSUMER_NAMES_MAX as u32);
+    for number in 0..CONSUMER_NAMES_MAX {
+        script.held(&format!("c{number}"), read(1));
+    }
+    let (what, limit) = ("consumer names", CONSUMER_NAMES_MAX as u64);
+    let refusal = script.refused(acting("late", ConsumerAction::Join));
+    assert_eq!(refusal, Rejection::TooMany { what, limit });
+    assert_eq!(script.state.context.session_counts.attached.total(), 0);
 }

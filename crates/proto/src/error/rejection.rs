@@ -300,6 +300,9 @@ fn too_many(what: &str, limit: u64) -> Problem {
         "jobs" => "wait until one has ended, or cancel one",
         "producer names" => "delete some with DeleteProducer",
         "sessions" => "close some consumers",
+        "consumer names" => {
+            "acknowledge their pending entries, or delete some with XGROUP DELCONSUMER"
+        }
         "groups with members" | "members" | "members of one group" => "stop some Kafka consumers",
         "bytes of members" => "stop some Kafka consumers, or subscribe them to fewer topics",
         _ => "remove some first",

@@ -208,7 +208,7 @@ fn deliver(reads: Vec<Operation>, groups: Vec<Group>, is_history: Vec<bool>) -> 
 }
 
 fn wait_in(groups: &[Group], consumer: &str, attempt: Step, timeout: Option<Duration>) -> Plan {
-    // This finds no entry, but records that the consumer is there.
+    // This finds no entry and creates no consumer, but records that a known one is there.
     let nothing = ConsumerAction::Reread {
         from: TimedOffset::MAX,
         count: 1,

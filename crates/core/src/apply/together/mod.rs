@@ -205,7 +205,7 @@ impl State {
             self.check_queue_quota_after(namespace, others as u64)?;
         }
         self.check_share(Cap::LabelBytes, namespace, new.label_bytes)?;
-        self.check_share(Cap::Sessions, namespace, new.consumers.len())
+        self.check_room_for_names(namespace, new.consumers.len())
     }
 }
 
