@@ -1,4 +1,4 @@
-"""At a full quota or a short disk, a program waits or gets an error."""
+"""At a full quota, a cap or a short disk, a program waits or gets an error."""
 
 import pytest
 import rdkafka
@@ -24,6 +24,36 @@ def test_a_group_that_could_never_commit_cannot_join(new_cluster, connect):
         consumer.subscribe([topic])
         rdkafka.consume(consumer, 1)
     assert refusal.value.args[0].code() == KafkaError.POLICY_VIOLATION
+
+
+def commit_much_metadata(raw, group, topic):
+    """Commits 4 KiB in each of 1,000 partitions, and returns the error code."""
+    parts = [{"partition_index": n, "committed_offset": 1, "committed_metadata": "m" * 4096} for n in range(1000)]
+    answer = raw.call("OffsetCommit", group_id=group, topics=[{"name": topic, "partitions": parts}])
+    return answer.topics[0].partitions[0].error_code
+
+
+def test_an_answer_with_positions_leaves_the_groups_beyond_its_size_for_the_next_request(new_cluster, connect):
+    raw = connect(*new_cluster().nodes)
+    topic, groups = raw.create("wide", 1000), list("abcde")
+    assert [commit_much_metadata(raw, group, topic) for group in groups] == [0] * 5
+
+    def fetch(groups):
+        answer = raw.call("OffsetFetch", 8, groups=[{"group_id": group, "topics": None} for group in groups])
+        return [(one.error_code, sum(len(topic.partitions) for topic in one.topics)) for one in answer.groups]
+
+    assert fetch(groups) == [(0, 1000)] * 4 + [(Error.COORDINATOR_LOAD_IN_PROGRESS, 0)]
+    assert fetch(groups[4:]) == [(0, 1000)]
+
+
+@pytest.mark.slow
+def test_positions_that_fill_their_cap_stop_no_commit_in_another_topic(new_cluster, connect):
+    raw = connect(*new_cluster().nodes)
+    wide, other = raw.create("wide", 1000), raw.create("other", 1000)
+    codes = [commit_much_metadata(raw, f"group-{n}", wide) for n in range(22)]
+    assert codes == [0] * 21 + [Error.INVALID_COMMIT_OFFSET_SIZE]
+    assert commit_much_metadata(raw, "billing", other) == 0
+    ok(raw.commit("group-0", wide, 2, text="m" * 4096))
 
 
 @pytest.mark.slow

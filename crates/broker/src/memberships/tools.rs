@@ -158,6 +158,24 @@ impl Groups<'_> {
         }))
     }
 
+    /// The bytes of metadata that [`Self::positions`] would return.
+    #[must_use]
+    pub fn metadata_bytes(&self, group: &GroupName, stream: &str, partitions: &[u32]) -> usize {
+        let resource = Resource::group(&group.namespace, stream, &group.name);
+        if !self.0.caller().may(Right::Watch, resource) {
+            return 0;
+        }
+        self.0.replica().with_state(|state| {
+            let id = state
+                .find_queue(&group.namespace, &join_group(stream, &group.name))
+                .ok();
+            let rows = partitions
+                .iter()
+                .filter_map(|partition| state.position(id?, *partition));
+            rows.map(|row| row.metadata.len()).sum::<usize>()
+        })
+    }
+
     /// Deletes a group with its positions in all streams. Returns false if there is no such group.
     ///
     /// # Errors

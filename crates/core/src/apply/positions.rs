@@ -2,7 +2,8 @@
 
 use super::{Answer, check, check_cap, check_places};
 use crate::command::{CommitPositions, DeletePositions, NewPosition};
-use crate::context::positions::position_bytes;
+use crate::context::positions::{position_bytes, position_cost};
+use crate::data::cap::Cap;
 use crate::data::group_name::join_group;
 use crate::data::id::{Offset, QueueId};
 use crate::data::limits::{ALL_POSITIONS_BYTES_MAX, POSITION_METADATA_BYTES_MAX};
@@ -10,7 +11,7 @@ use crate::data::membership::MemberRefusal;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Counters, CursorRow};
 use crate::data::settings::QueueSettings;
-use crate::data::version::ORDERED_COMMITS;
+use crate::data::version::{ORDERED_COMMITS, SHARED_POSITIONS};
 use crate::state::State;
 
 impl State {
@@ -35,7 +36,7 @@ impl State {
         if found.is_some_and(|id| self.is_overtaken(id, command)) {
             return Err(MemberRefusal::OldConnection.into());
         }
-        self.check_room_for(found.unwrap_or(self.next_queue), positions)?;
+        self.check_room_for(stream, found.unwrap_or(self.next_queue), positions)?;
         let id = match found {
             Some(id) => self.of_group_type(id, true)?,
             None => {
@@ -87,7 +88,7 @@ impl State {
         };
         let partitions = self.partition_count(self.context.messages[queue.source].owner);
         let positions = queue.positions_at(to, partitions, &self.context);
-        self.check_room_for(id, &positions)?;
+        self.check_room_for(queue.own_stream(), id, &positions)?;
         self.set_positions(id, &positions, 0, |counters| &mut counters.skipped);
         Ok(())
     }
@@ -129,17 +130,29 @@ impl State {
         }
     }
 
-    fn check_room_for(&self, id: QueueId, positions: &[NewPosition]) -> Result<(), Rejection> {
-        let all = &self.context.positions;
-        let growth = positions.iter().map(|new| {
-            let old = all.rows.get(&(id, new.partition));
-            position_bytes(&new.metadata)
-                .saturating_sub(old.map_or(0, |old| position_bytes(&old.metadata)))
-        });
-        check_cap(
-            "bytes of positions",
-            all.bytes + growth.sum::<usize>(),
-            ALL_POSITIONS_BYTES_MAX,
-        )
+    fn check_room_for(
+        &self,
+        stream: QueueId,
+        id: QueueId,
+        positions: &[NewPosition],
+    ) -> Result<(), Rejection> {
+        let (all, cap) = (&self.context.positions, Cap::PositionBytes);
+        let growth = |size: fn(&str) -> usize| {
+            let each = positions.iter().map(|new| {
+                let old = all.rows.get(&(id, new.partition));
+                size(&new.metadata).saturating_sub(old.map_or(0, |old| size(&old.metadata)))
+            });
+            each.sum::<usize>()
+        };
+        if !self.has(SHARED_POSITIONS) {
+            return check_cap(
+                cap.name(),
+                all.bytes + growth(position_bytes),
+                ALL_POSITIONS_BYTES_MAX,
+            );
+        }
+        self.check_fit(cap, all.costs.total(), growth(position_cost), || {
+            all.costs.of(&stream)
+        })
     }
 }

@@ -608,7 +608,10 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
             })
         }
         Part::Position(partition, row) => {
-            queue.has_positions() && context.positions.load((id, partition), row)
+            queue.has_positions()
+                && context
+                    .positions
+                    .load(queue.own_stream(), (id, partition), row)
         }
         Part::WindowIds(number, chunk) => {
             let ids = &mut context.deduplication;

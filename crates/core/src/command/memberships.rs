@@ -128,7 +128,8 @@ pub struct DeleteMembership {
 /// * `OldConnection` if the member has a newer connection, and any offset is below the stored position. Without a member: if any offset is
 ///   below a stored position whose [`crate::PositionRow::committed_at`] exceeds `connected_at`. From version 5 on, an offset from 2^63 on
 ///   also counts as below any other.
-/// * `TooMany` for `bytes of positions`, if they would grow beyond the limit.
+/// * `TooMany` at [`crate::Cap::PositionBytes`], for the growth of the positions that grow. From version 5 on, metadata counts
+///   [`crate::limits::POSITION_METADATA_COPIES`] times.
 /// * `WrongGroupType` if the stream's group of this name leases. If there is none, the checks of [`super::CreateGroup`].
 ///
 /// # A group with positions

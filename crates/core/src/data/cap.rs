@@ -41,6 +41,8 @@ pub enum Cap {
     Members,
     /// The size of the members' profiles and assignments.
     MemberBytes,
+    /// The size of all positions. Kafka's clients are all in one namespace, so what counts is how much the position's stream holds.
+    PositionBytes,
 }
 
 impl Cap {
@@ -75,6 +77,7 @@ impl Cap {
             Self::Memberships => ("groups with members", limits::ALL_MEMBERS_MAX),
             Self::Members => ("members", limits::ALL_MEMBERS_MAX),
             Self::MemberBytes => ("bytes of members", limits::ALL_MEMBERS_BYTES_MAX),
+            Self::PositionBytes => ("bytes of positions", limits::POSITIONS_COST_MAX),
         }
     }
 }

@@ -392,8 +392,12 @@ pub const EMPTY_MEMBERSHIP_MS: u64 = 600_000;
 pub const POSITION_METADATA_BYTES_MAX: usize = 4_096;
 /// What each position counts beside its text.
 pub const POSITION_OVERHEAD_BYTES: usize = 96;
-/// The size of all positions stays below this.
+/// Before version 5, the size of all positions stays below this.
 pub const ALL_POSITIONS_BYTES_MAX: usize = 256 << 20;
+/// From version 5 on, a position's text counts so many times: a node also has it in the checkpoint that it writes and caches.
+pub const POSITION_METADATA_COPIES: usize = 3;
+/// From version 5 on, the cap on the size of all positions; lower in this crate's tests.
+pub const POSITIONS_COST_MAX: usize = if cfg!(test) { 64 << 10 } else { 256 << 20 };
 
 const _: () = {
     assert!(PRODUCER_WINDOW_MIN <= PRODUCER_WINDOW_MAX);

@@ -525,7 +525,7 @@ pub enum Rejection {
     /// A cap of the cluster is reached.
     TooMany {
         /// The limited resource: the [name of a cap](crate::Cap::name), `requests`, `namespaces`, `nodes`, `users`, `secrets` (of one user),
-        /// `members of one group`, or `bytes of positions`.
+        /// or `members of one group`.
         what: &'static str,
         /// The cap.
         limit: u64,

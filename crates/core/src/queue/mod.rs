@@ -301,7 +301,7 @@ impl Queue {
         }
         self.group.stored_keys(&mut context.gone);
         if self.is_group() {
-            context.positions.remove_group(self.id);
+            context.positions.remove_group(self.own_stream(), self.id);
             self.release_corrections(&mut context.messages);
             let held = self.leases_of_cut();
             return held.for_each(|(first, end)| self.let_go(first, end, context));

@@ -9,7 +9,7 @@ use super::Queue;
 use crate::command::NewPosition;
 use crate::context::ApplyContext;
 use crate::data::group_name::split_group;
-use crate::data::id::Offset;
+use crate::data::id::{Offset, QueueId};
 use crate::data::membership::GroupName;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::partitions::{PartitionView, PositionRow};
@@ -22,6 +22,12 @@ impl Queue {
             .cursor
             .as_deref()
             .is_some_and(|cursor| cursor.row.has_positions)
+    }
+
+    /// The stream of a group; for any other queue, its own id.
+    pub(crate) fn own_stream(&self) -> QueueId {
+        let cursor = self.group.cursor.as_deref();
+        cursor.map_or(self.id, |cursor| cursor.row.stream)
     }
 
     /// Fails unless the queue is of the kind that a command needs.
@@ -76,7 +82,10 @@ impl Queue {
             epoch: new.epoch,
             committed_at,
         });
-        let Some(old) = context.positions.set((self.id, partition), row) else {
+        let Some(old) = context
+            .positions
+            .set(self.own_stream(), (self.id, partition), row)
+        else {
             return 0;
         };
         let [from, to] = [old.offset, new.map_or(end, |(new, _)| new.offset)]

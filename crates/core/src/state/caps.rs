@@ -2,6 +2,7 @@
 
 use crate::collections::tally::Tally;
 use crate::data::cap::{Cap, fits_reserve};
+use crate::data::id::QueueId;
 use crate::data::outcome::Rejection;
 use crate::data::version::SHARES;
 use crate::state::State;
@@ -14,10 +15,11 @@ pub(crate) enum Counts<'a> {
     InNamespaces(usize, fn(&Namespace) -> usize),
     /// Counted just now, since there are few.
     Fresh(Tally),
+    ByStream(&'a Tally<QueueId>),
 }
 
 impl State {
-    /// Checks that a namespace may add `more` to the use of a cap.
+    /// Checks that a namespace may add `more` to the use of a cap. It gets no reserve of a cap that streams share.
     ///
     /// # Errors
     /// `TooMany`.
@@ -29,6 +31,7 @@ impl State {
             Counts::InNamespaces(used, part) => self.check_fit(cap, used as u64, more, || {
                 self.namespaces.get(namespace).map_or(0, part) as u64
             }),
+            Counts::ByStream(tally) => self.check_fit(cap, tally.total(), more, || tally.total()),
             Counts::Fresh(tally) => {
                 self.check_fit(cap, tally.total(), more, || tally.of(namespace))
             }
@@ -83,6 +86,7 @@ impl State {
             Cap::Memberships => Counts::Tally(&context.memberships.group_counts),
             Cap::Members => Counts::Tally(&context.memberships.member_counts),
             Cap::MemberBytes => Counts::Tally(&context.memberships.bytes),
+            Cap::PositionBytes => Counts::ByStream(&context.positions.costs),
         }
     }
 

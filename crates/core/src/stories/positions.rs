@@ -163,3 +163,29 @@ fn positions_outlast_the_last_member_by_their_whole_idle_expiry() {
     assert_eq!(script.pass(56_999), [""; 0]);
     assert_eq!(script.pass(1), [std::format!("q2 `{}` deleted", of_s("g"))]);
 }
+
+#[test]
+fn a_stream_whose_positions_fill_the_cap_stops_neither_its_own_commits_nor_other_streams() {
+    let mut script = topic(6, for_ever());
+    script.run(create("t", for_ever()));
+    let with = |stream: &str, partition, offset, bytes| {
+        let Command::CommitPositions(mut commit) = commit(None, partition, offset) else {
+            unreachable!()
+        };
+        commit.stream = stream.into();
+        commit.positions[0].metadata = "m".repeat(bytes);
+        Command::CommitPositions(commit)
+    };
+    let most = limits::POSITION_METADATA_BYTES_MAX;
+    for partition in 0..5 {
+        assert_eq!(script.run(with("s", partition, 0, most)), Outcome::Done);
+    }
+    let (what, limit) = ("bytes of positions", limits::POSITIONS_COST_MAX as u64);
+    let too_many = Rejection::TooMany { what, limit };
+    assert_eq!(script.refused(with("s", 5, 0, most)), too_many);
+    assert_eq!(script.run(with("t", 0, 0, 2_000)), Outcome::Done);
+
+    script.state = State::restore(script.state.rows()).unwrap();
+    assert_eq!(script.refused(with("s", 5, 0, 0)), too_many);
+    assert_eq!(script.run(with("s", 0, 7, most)), Outcome::Done);
+}

@@ -6,12 +6,14 @@ use futures::{StreamExt as _, stream};
 use ticketrail_broker::{Groups, Problem};
 use ticketrail_core::command::{CommitPositions, DeletePositions, NewPosition};
 use ticketrail_core::limits::POSITION_METADATA_BYTES_MAX;
-use ticketrail_core::{MemberRef, Right};
+use ticketrail_core::{GroupName, MemberRef, Right};
 
 use super::members::{closing_code_of, code_of, group_name, member_ref, note_if_lost};
 use crate::call::Call;
 use crate::error::{Code, Error};
-use crate::limits::{COMMITS_TOGETHER, DESCRIBED_PARTITION_BYTES, SMALL_FRAME_BYTES_MAX};
+use crate::limits::{
+    COMMITS_TOGETHER, DESCRIBED_PARTITION_BYTES, METADATA_COPIES, OFFSETS_ANSWER_BYTES_MAX,
+};
 use crate::wire::*;
 
 pub(crate) async fn commit(call: &Call, request: OffsetCommitRequest) -> OffsetCommitResponse {
@@ -64,7 +66,11 @@ async fn commit_topic(
         call.broker
             .commit_positions(commit, call.deadline)
             .await
-            .map_err(|error| closing_code_of(call, error))
+            .map_err(|error| match closing_code_of(call, error) {
+                // The only such cap that a commit meets is that of positions.
+                Code::GroupMaxSizeReached => Code::InvalidCommitOffsetSize,
+                code => code,
+            })
     };
     let committed = committed.await;
     if is_member {
@@ -115,30 +121,36 @@ pub(crate) async fn fetch(
             .map(|it| (&it.group_id, &it.topics))
             .collect(),
     };
-    let read = || {
-        let answers = asked.iter().map(|(id, topics)| {
-            let (topics, error_code) = offsets_of(call, &groups, id, topics.as_deref())
-                .map_or_else(|code| (Vec::new(), code), |topics| (topics, Code::None));
-            GroupOffsets {
-                group_id: id.to_string(),
-                topics,
-                error_code,
-            }
+    let (mut chosen, mut bytes, mut is_full) = (Vec::new(), 0, false);
+    for (id, topics) in asked {
+        // Clients ask again for a group with this code.
+        let later = Code::CoordinatorLoadInProgress;
+        let wanted = match is_full {
+            true => Err(later),
+            false => Wanted::of(call, &groups, id, topics.as_deref()),
+        };
+        let more = wanted.as_ref().map_or(0, |wanted| wanted.bytes(&groups));
+        // The first group always fits, or its positions could never be read. The cluster's cap bounds them.
+        if bytes > 0 && more > 0 && bytes + more > OFFSETS_ANSWER_BYTES_MAX {
+            is_full = true;
+            chosen.push((id, Err(later)));
+        } else {
+            bytes += more;
+            chosen.push((id, wanted));
+        }
+    }
+    call.reserve_answer(bytes).await?;
+    let mut answers = Vec::new();
+    for (id, wanted) in chosen {
+        let (topics, error_code) = match wanted.and_then(|wanted| wanted.read(&groups)) {
+            Ok(topics) => (topics, Code::None),
+            Err(code) => (Vec::new(), code),
+        };
+        answers.push(GroupOffsets {
+            group_id: id.to_string(),
+            topics,
+            error_code,
         });
-        answers.collect::<Vec<_>>()
-    };
-    let mut answers = read();
-    let all = answers
-        .iter()
-        .flat_map(|group| &group.topics)
-        .flat_map(|topic| &topic.partitions);
-    let bytes = all
-        .map(|it| DESCRIBED_PARTITION_BYTES + it.metadata.len())
-        .sum();
-    if bytes > SMALL_FRAME_BYTES_MAX {
-        drop(answers);
-        call.reserve_answer(bytes).await?;
-        answers = read();
     }
     Ok(match answers.pop_if(|_| call.version < 8) {
         Some(GroupOffsets {
@@ -157,50 +169,73 @@ pub(crate) async fn fetch(
     })
 }
 
-/// Without `topics`, all positions of the group.
-fn offsets_of(
-    call: &Call,
-    groups: &Groups<'_>,
-    id: &str,
-    topics: Option<&[Topic<i32>]>,
-) -> Result<Vec<Topic<CommittedOffset>>, Code> {
-    let (group, mut seen) = (group_name(call, id)?, BTreeSet::new());
-    let mut wanted =
-        topics.map_or_else(|| groups.partitions_with_positions(&group), |_| Vec::new());
-    for Topic { name, partitions } in topics.unwrap_or_default() {
-        let partitions = partitions
-            .iter()
-            .filter(|index| seen.insert((name, **index)));
-        wanted.push((
-            name.clone(),
-            partitions.map(|index| *index as u32).collect(),
-        ));
+/// The positions that a request wants of one group.
+struct Wanted {
+    group: GroupName,
+    /// Topics with their partitions.
+    topics: Vec<(String, Vec<u32>)>,
+}
+
+impl Wanted {
+    /// Without `asked`, all positions of the group.
+    fn of(
+        call: &Call,
+        groups: &Groups<'_>,
+        id: &str,
+        asked: Option<&[Topic<i32>]>,
+    ) -> Result<Self, Code> {
+        let (group, mut seen) = (group_name(call, id)?, BTreeSet::new());
+        let mut topics =
+            asked.map_or_else(|| groups.partitions_with_positions(&group), |_| Vec::new());
+        for Topic { name, partitions } in asked.unwrap_or_default() {
+            let partitions = partitions
+                .iter()
+                .filter(|index| seen.insert((name, **index)));
+            topics.push((
+                name.clone(),
+                partitions.map(|index| *index as u32).collect(),
+            ));
+        }
+        if asked.is_none() && topics.is_empty() {
+            groups.describe(&group, Right::Watch).map_err(code_of)?;
+        }
+        Ok(Self { group, topics })
     }
-    if topics.is_none() && wanted.is_empty() {
-        groups.describe(&group, Right::Watch).map_err(code_of)?;
-    }
-    let answer = |(name, partitions): (String, Vec<u32>)| {
-        let found = groups
-            .positions(&group, &name, &partitions)
-            .map_err(code_of)?;
-        let partitions = partitions.into_iter().zip(found).map(|(index, position)| {
-            let epoch = position.as_ref().and_then(|it| it.epoch);
-            let (offset, metadata) =
-                position.map_or((-1, String::new()), |it| (it.offset as i64, it.metadata));
-            CommittedOffset {
-                index: index as i32,
-                offset,
-                leader_epoch: epoch.map_or(-1, u32::cast_signed),
-                metadata,
-                ..Default::default()
-            }
+
+    /// The memory that [`Self::read`] and its part of the answer will take.
+    fn bytes(&self, groups: &Groups<'_>) -> usize {
+        let each = self.topics.iter().map(|(name, partitions)| {
+            let metadata = groups.metadata_bytes(&self.group, name, partitions);
+            DESCRIBED_PARTITION_BYTES * partitions.len() + METADATA_COPIES * metadata
         });
-        Ok(Topic {
-            name,
-            partitions: partitions.collect(),
-        })
-    };
-    wanted.into_iter().map(answer).collect()
+        each.sum()
+    }
+
+    fn read(self, groups: &Groups<'_>) -> Result<Vec<Topic<CommittedOffset>>, Code> {
+        let Self { group, topics } = self;
+        let answer = |(name, partitions): (String, Vec<u32>)| {
+            let found = groups
+                .positions(&group, &name, &partitions)
+                .map_err(code_of)?;
+            let partitions = partitions.into_iter().zip(found).map(|(index, position)| {
+                let epoch = position.as_ref().and_then(|it| it.epoch);
+                let (offset, metadata) =
+                    position.map_or((-1, String::new()), |it| (it.offset as i64, it.metadata));
+                CommittedOffset {
+                    index: index as i32,
+                    offset,
+                    leader_epoch: epoch.map_or(-1, u32::cast_signed),
+                    metadata,
+                    ..Default::default()
+                }
+            });
+            Ok(Topic {
+                name,
+                partitions: partitions.collect(),
+            })
+        };
+        topics.into_iter().map(answer).collect()
+    }
 }
 
 pub(crate) async fn delete(call: &Call, request: OffsetDeleteRequest) -> OffsetDeleteResponse {

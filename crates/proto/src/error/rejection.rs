@@ -304,6 +304,9 @@ fn too_many(what: &str, limit: u64) -> Problem {
             "acknowledge their pending entries, or delete some with XGROUP DELCONSUMER"
         }
         "groups with members" | "members" | "members of one group" => "stop some Kafka consumers",
+        "bytes of positions" => {
+            "delete Kafka groups that are no longer used, or commit less metadata"
+        }
         "bytes of members" => "stop some Kafka consumers, or subscribe them to fewer topics",
         _ => "remove some first",
     };
