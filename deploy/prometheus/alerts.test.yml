@@ -567,6 +567,8 @@ tests:
       - {series: 'ticketrail_deduplication_ids_max{job="ticketrail",instance="a",scope="cluster"}', values: "4000000x20"}
       - {series: 'ticketrail_deduplication_ids_max{job="ticketrail",instance="a",scope="namespace"}', values: "2000000x20"}
       - {series: 'ticketrail_namespace_deduplication_ids{job="ticketrail",instance="a",namespace="shop"}', values: "999999x4 1000000x4 900000x4 0x4"}
+      - {series: 'ticketrail_namespace_deduplication_ids{job="ticketrail",instance="a",namespace="raised"}', values: "1500000x20"}
+      - {series: 'ticketrail_namespace_quota_max{job="ticketrail",instance="a",namespace="raised",quota="max_deduplication_ids"}', values: "4000000x20"}
       - {series: 'ticketrail_deduplication_ids{job="ticketrail",instance="a"}', values: "1999999x4 1000000x4 2400000x4 0x4"}
     alert_rule_test:
       - {eval_time: 4m, alertname: TicketrailDeduplicationIds}

@@ -187,7 +187,8 @@ groups:
         # Without the label `namespace` it is about the limit of the cluster.
         expr: >-
           max by (job, namespace) (
-            ticketrail_namespace_deduplication_ids / on (job, instance) group_left () ticketrail_deduplication_ids_max{scope="namespace"}
+            ticketrail_namespace_deduplication_ids / on (job, instance, namespace) group_left () ticketrail_namespace_quota_max{quota="max_deduplication_ids"}
+            or ticketrail_namespace_deduplication_ids / on (job, instance) group_left () ticketrail_deduplication_ids_max{scope="namespace"}
             or ticketrail_deduplication_ids / on (job, instance) ticketrail_deduplication_ids_max{scope="cluster"}
           ) >= 0.5
         for: 1m

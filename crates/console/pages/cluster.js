@@ -1,6 +1,7 @@
 // The cluster: who belongs to it, who leads, what happened; and a proof that nothing confirmed is missing, whatever one stops.
 
 import { charts } from "./chart.js";
+import { capsTable } from "./cluster-caps.js";
 import { tlsTable } from "./cluster-tls.js";
 import { action, confirmed, fill, h, refill, scroll } from "./dom.js";
 import { bytes, clock, count, many } from "./format.js";
@@ -21,7 +22,7 @@ export function clusterPage() {
     refill(events, last.length > 0 ? last.map((event) => h("li", { class: event.kind }, h("time", {}, clock(event.at)), ` ${event.text}`)) : h("li", {}, "No node events were recorded in this period."));
   });
   speed.follow(null);
-  const tls = tlsTable();
+  const [tls, caps] = [tlsTable(), capsTable()];
   let startsNodes = false;
   get("console").then((told) => {
     startsNodes = told.starts_nodes;
@@ -72,6 +73,7 @@ export function clusterPage() {
       ["Node", "State", "Address", "Entries behind", "Disk used", "Disk free", "Change"].map((title, place) =>
         h("th", { scope: "col", class: [place > 2 && place < 6 ? "number" : "", [2, 4, 5].includes(place) ? "wide" : ""].join(" ").trim() || null }, title)))), body)),
     tls.element,
+    caps.element,
     !lacks("admin") && h("p", {}, h("a", { href: "/cluster/connections" }, "See the connections of clients")),
     // The demonstration is a playground, and creates a namespace.
     !lacks("admin") && [h("h2", {}, "Is anything lost when a node dies?"), proof.element],
@@ -79,6 +81,7 @@ export function clusterPage() {
   const close = watch(show);
   return { title: "Cluster", element, close: () => {
     close();
+    caps.close();
     proof.close();
     speed.close();
   } };

@@ -15,7 +15,7 @@ const LOOK_EVERY_MS = 5_000;
 /** A browser may begin a download some time after the click. */
 const DOWNLOAD_KEPT_MS = 60_000;
 
-/** @typedef {Record<"queues" | "bytes" | "routes", {used: number, max: number}>} Quota a `max` of 0 is no limit */
+/** @typedef {Record<"queues" | "bytes" | "routes" | "deduplication_ids", {used: number, max: number}>} Quota a `max` of 0 is no limit */
 
 /** @param {URLSearchParams} params */
 export function topologyPage(params) {
@@ -68,7 +68,8 @@ function namespacePart({ namespace, namespaces, labels, quota }) {
 /** @param {Quota} quota */
 function quotaPart(quota) {
   /** @type {[Quota["bytes"], string, (value: number) => string][]} */
-  const limits = [[quota.queues, "queues, streams and groups", count], [quota.bytes, "size of all messages and results", bytes], [quota.routes, "exchanges, bindings and schedules", count]];
+  const limits = [[quota.queues, "queues, streams and groups", count], [quota.bytes, "size of all messages and results", bytes], [quota.routes, "exchanges, bindings and schedules", count],
+    [quota.deduplication_ids, "deduplication ids", count]];
   return [h("h2", {}, "Quota"), h("dl", { class: "counts" }, limits.filter(([{ max }]) => max > 0).map(([{ used, max }, words, shown]) =>
     h("div", {}, h("dt", {}, words), h("dd", { class: used >= max ? "bad" : null }, `${shown(used)} of ${shown(max)}`))))];
 }

@@ -111,6 +111,7 @@ pub use data::{
     digest, event, exchange, failure, group_name, id, job, labels, limits, outcome, row, settings,
     trace, version, view,
 };
+pub use queries::caps::{CapHolder, CapView};
 pub use queries::holders::{HolderCount, HolderView};
 pub use queries::places::{NamedView, PendingView};
 pub use queries::runs::MessageRun;

@@ -46,11 +46,7 @@ const WANTED: &[(&str, &[&str])] = &[
 ];
 
 /// What takes millions of messages. The core's own tests have lower bounds, and reach it.
-const OUT_OF_REACH: [(&str, &str); 3] = [
-    ("skip", "Refused"),
-    ("rejection", "TooManyKeys"),
-    ("rejection", "TooManyDeduplicationIds"),
-];
+const OUT_OF_REACH: [(&str, &str); 2] = [("skip", "Refused"), ("rejection", "TooManyKeys")];
 
 /// Defines the names of all variants of an enum, and a function that gives the name of one. The compiler refuses a list that lacks a variant.
 macro_rules! names {

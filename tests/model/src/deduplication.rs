@@ -1,5 +1,6 @@
 //! Deduplication ids: a list in each queue for its window, and a mark on each message that is not done.
 
+use ticketrail_core::outcome::Rejection;
 use ticketrail_core::{DeduplicationHash, LeaseTime, MessageId, Offset, QueueId, limits};
 
 use super::settings::window_ms;
@@ -26,6 +27,32 @@ impl Queue {
 }
 
 impl Model {
+    /// Refuses a new id in these queues, after its command has added so many. Only a quota is within reach.
+    pub(super) fn check_quota_of_ids(
+        &self,
+        queues: &[QueueId],
+        added: usize,
+    ) -> Result<(), Rejection> {
+        let Some(first) = queues.first().map(|id| &self.queues[id]) else {
+            return Ok(());
+        };
+        let (quota, used) = self.quota(&first.namespace).unwrap_or_default();
+        let (limit, new) = (quota.max_deduplication_ids, added + queues.len());
+        let own = queues
+            .iter()
+            .map(|id| self.queues[id].deduplication_ids().count());
+        let all = used.deduplication_ids as usize + new;
+        if limit == 0 || self.is_within(limit, all, || own.sum::<usize>() + new) {
+            return Ok(());
+        }
+        Err(Rejection::TooManyDeduplicationIds {
+            queue: first.name.clone(),
+            window_ms: window_ms(&first.settings),
+            limit,
+            of_namespace: true,
+        })
+    }
+
     /// A queue has just stored a message with an id. In a work queue it is at this offset.
     pub(super) fn remember_id(
         &mut self,

@@ -9,7 +9,7 @@
 //! a run has seen enough to count.
 //!
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
-//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids, transactions, users and audit rows,
+//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids without a quota, transactions, users and audit rows,
 //! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
 //! The caps on queues, labels, consumer names, members, positions and the producers of partitions are out of its reach, too.
 //!

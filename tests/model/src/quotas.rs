@@ -64,6 +64,10 @@ impl Model {
             max_queues: c.max_queues.unwrap_or(before.max_queues),
             max_bytes: c.max_bytes.unwrap_or(before.max_bytes),
             max_routes: c.max_routes.unwrap_or(before.max_routes),
+            max_deduplication_ids: c
+                .max_deduplication_ids
+                .filter(|_| self.version >= 5)
+                .unwrap_or(before.max_deduplication_ids),
         };
         if quota != Quota::default() {
             self.quotas.insert(c.namespace.clone(), quota);
@@ -87,6 +91,7 @@ impl Model {
             queues: queues().count() as u64,
             bytes: u64::try_from(bytes).unwrap_or(u64::MAX),
             routes: routes + self.schedules_in(namespace),
+            deduplication_ids: queues().map(|q| q.deduplication_ids().count() as u64).sum(),
         };
         Some((quota, used))
     }

@@ -17,11 +17,13 @@ mod streams;
 mod times;
 
 use ticketrail_core::command::{
-    AttachConsumer, Command, CreateNamespace, DetachConsumer, Publish, Settle, SettleKind,
-    SettleRange, Transact, UpdateQueue,
+    AttachConsumer, Command, CreateNamespace, DetachConsumer, Publish, SetQuota, Settle,
+    SettleKind, SettleRange, Transact, UpdateQueue,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{Fence, KeyHash, Offset, QueueChanges, QueueSettings, SessionId, limits};
+use ticketrail_core::{
+    DeduplicationHash, Fence, KeyHash, Offset, QueueChanges, QueueSettings, SessionId, limits,
+};
 
 use self::stage::{Stage, attach, dead_letters_to, owner};
 pub use self::stage::{publish, receive};
@@ -61,6 +63,7 @@ pub const SCENES: &[(&str, Scene)] = &[
         streams::cut_within_a_settle,
     ),
     ("all namespaces", all_namespaces),
+    ("a quota of deduplication ids", quota_of_ids),
     (
         "a producer that goes far, and rests",
         programs::long_producer,
@@ -157,6 +160,29 @@ pub const SCENES: &[(&str, Scene)] = &[
     ("outputs at a quota", statuses::full_quota),
     ("a schedule that cannot publish", statuses::failing_schedule),
 ];
+
+/// One queue uses the whole quota, and each further one half of what is left of the reserve.
+fn quota_of_ids() -> Played {
+    let mut stage = Stage::new()?;
+    stage.one(Command::SetQuota(SetQuota {
+        namespace: limits::DEFAULT_NAMESPACE.to_owned(),
+        max_deduplication_ids: Some(40),
+        ..SetQuota::default()
+    }))?;
+    for (name, expected) in [("first", 40), ("second", 5), ("third", 2)] {
+        let queue = stage.queue(name, QueueSettings::default())?;
+        let mut command = publish(name, 50, None);
+        if let Command::Publish(c) = &mut command {
+            c.atomic = false;
+            c.deduplication_ids = (1..=50)
+                .map(|id| Some(DeduplicationHash::new(id)))
+                .collect();
+        }
+        stage.one(command)?;
+        assert_eq!(stage.pair.model.queues[&queue].messages.len(), expected);
+    }
+    stage.end()
+}
 
 fn all_namespaces() -> Played {
     let mut stage = Stage::new()?;

@@ -4,10 +4,12 @@ import datetime
 import hashlib
 import json
 
+import aws
 import pytest
 from aws import refused
-from queues import attribute, bodies, entries, outcomes
-from topics import envelope
+from botocore.exceptions import ClientError
+from queues import Queue, attribute, bodies, entries, outcomes
+from topics import Topic, envelope
 
 ATTRIBUTES = {"city": attribute("Zürich"), "price": attribute("1.50", "Number.euro"), "image": attribute(b"\x00\xff")}
 
@@ -173,3 +175,19 @@ def test_two_fifo_topics_do_not_share_their_deduplication_ids(create_topic, queu
         topic.subscribe(queue)
         topic.publish(name, MessageGroupId="a", MessageDeduplicationId="order-7")
     assert queue.counts() == (2, 0, 0)
+
+
+def test_a_fifo_topic_that_uses_all_deduplication_ids_stops_no_other_queue(new_cluster):
+    cluster = new_cluster()
+    sqs, sns = (aws.client(service, cluster.nodes[0].sqs_url) for service in ("sqs", "sns"))
+    topic, other = Topic.create(sns, "orders.fifo"), Queue.create(sqs, "other.fifo")
+    for number in range(10):
+        topic.subscribe(Queue.create(sqs, f"subscriber-{number}.fifo"))
+    cluster.cli("namespace", "quota", "default", "--max-deduplication-ids", 100)
+    for number in range(10):
+        topic.publish(MessageGroupId="a", MessageDeduplicationId=str(number))
+    with pytest.raises(ClientError, match="--max-deduplication-ids"):
+        topic.publish(MessageGroupId="a", MessageDeduplicationId="one-more")
+    other.send(MessageGroupId="a", MessageDeduplicationId="1")
+    cluster.cli("namespace", "quota", "default", "--max-deduplication-ids", "none")
+    topic.publish(MessageGroupId="a", MessageDeduplicationId="one-more")

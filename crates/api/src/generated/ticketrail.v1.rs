@@ -80,6 +80,38 @@ pub struct GetClusterResponse {
     /// for a node that has no file to check.
     #[prost(message, optional, tag = "22")]
     pub restart_check: ::core::option::Option<RestartCheck>,
+    /// The use of what all namespaces share. Empty unless the caller has the permission `admin`. Since release 0.5.0.
+    #[prost(message, repeated, tag = "23")]
+    pub caps: ::prost::alloc::vec::Vec<Cap>,
+}
+/// A limit of the whole cluster that clients can fill.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Cap {
+    /// What is limited, such as `queues`. The name of a size begins with `bytes`.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// How much there is. A reserve for namespaces that hold little may take it above the limit.
+    #[prost(uint64, tag = "2")]
+    pub used: u64,
+    /// The limit, without that reserve.
+    #[prost(uint64, tag = "3")]
+    pub limit: u64,
+    /// Those that hold the most, the largest first; at most 5. Empty for a cap whose holders the cluster does not record.
+    #[prost(message, repeated, tag = "4")]
+    pub holders: ::prost::alloc::vec::Vec<CapHolder>,
+}
+/// One of those that hold the most of a Cap.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CapHolder {
+    /// The namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// The stream, for Kafka's positions. Empty for all other caps.
+    #[prost(string, tag = "2")]
+    pub stream: ::prost::alloc::string::String,
+    /// How much it holds.
+    #[prost(uint64, tag = "3")]
+    pub used: u64,
 }
 /// The result of validating a node's configuration file and certificates as they are on disk. The
 /// node checks them every second.
@@ -6375,6 +6407,10 @@ pub struct Quota {
     /// Its exchanges, bindings and schedules.
     #[prost(uint64, tag = "3")]
     pub max_routes: u64,
+    /// The deduplication ids that its queues and streams remember. 0 means the default, 2,000,000. A higher limit raises that of the
+    /// cluster by the difference. Since release 0.5.0.
+    #[prost(uint64, tag = "4")]
+    pub max_deduplication_ids: u64,
 }
 /// The usage of a namespace, counted as for its Quota.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6388,6 +6424,9 @@ pub struct QuotaUse {
     /// Its exchanges, bindings and schedules.
     #[prost(uint64, tag = "3")]
     pub routes: u64,
+    /// The deduplication ids that its queues and streams remember. Since release 0.5.0.
+    #[prost(uint64, tag = "4")]
+    pub deduplication_ids: u64,
 }
 /// Asks to set a quota. A limit that is absent stays as it is, and 0 removes it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6404,6 +6443,9 @@ pub struct SetQuotaRequest {
     /// See Quota.
     #[prost(uint64, optional, tag = "4")]
     pub max_routes: ::core::option::Option<u64>,
+    /// See Quota. A node of a release before 0.5.0 ignores it.
+    #[prost(uint64, optional, tag = "5")]
+    pub max_deduplication_ids: ::core::option::Option<u64>,
 }
 /// The quota is set.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -213,6 +213,7 @@ fn quota(set: &SetQuota) -> impl Iterator<Item = String> {
         ("max_queues", set.max_queues),
         ("max_bytes", set.max_bytes),
         ("max_routes", set.max_routes),
+        ("max_deduplication_ids", set.max_deduplication_ids),
     ];
     let given = limits.into_iter();
     given.filter_map(|(name, limit)| Some(format!("{name} {}", limit?)))

@@ -6,11 +6,11 @@ use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, CREDENTIAL_CHANGES, DEDUPLICATION,
-    DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, GROUP_REPAIRS, KEYS, LABELS,
-    LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES,
-    QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES,
-    RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS,
-    TIMES_AND_LIMITS, TRANSACTIONS, USERS, WRAPPING_RANGES,
+    DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
+    GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS,
+    PRIORITIES, PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0,
+    RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
+    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -59,7 +59,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::AddSecret(AddSecret { user: _, secret, end_others_after_ms: _ }) => of_secret(secret),
         Command::EndSecret(EndSecret { user: _, secret: _, after_ms: _ })
         | Command::DeleteUser(DeleteUser { name: _ }) => A_USER,
-        Command::SetQuota(SetQuota { namespace: _, max_queues: _, max_bytes: _, max_routes: _ }) => since(USERS, "a quota"),
+        Command::SetQuota(SetQuota { namespace: _, max_queues: _, max_bytes: _, max_routes: _, max_deduplication_ids }) => since(USERS, "a quota").and(since(DEDUPLICATION_QUOTAS, "`max_deduplication_ids`").when(max_deduplication_ids.is_some())),
         Command::Note => since(USERS, "the audit log"),
 
         Command::DeleteQueue(DeleteQueue { namespace: _, queue, if_empty: _, if_unused, ignores_leased }) => of_name(queue).and(since(RABBITMQ_RULES, "deleting a queue on RabbitMQ's conditions").when(*if_unused || *ignores_leased)),

@@ -25,11 +25,13 @@ pub(super) fn namespace(state: &State, name: &str) -> Found<v1::Namespace> {
             max_queues: quota.max_queues,
             max_bytes: quota.max_bytes,
             max_routes: quota.max_routes,
+            max_deduplication_ids: quota.max_deduplication_ids,
         }),
         quota_use: used.map(|used| v1::QuotaUse {
             queues: used.queues,
             bytes: used.bytes,
             routes: used.routes,
+            deduplication_ids: used.deduplication_ids,
         }),
     };
     let labels = state.labels(&LabelsOf::Namespace(name.to_owned()));

@@ -247,6 +247,15 @@ fn a_namespace_has_a_quota(shell: &Shell) {
         [&quota["queues"], &quota["max_queues"], &quota["max_bytes"]],
         [&json!(1), &json!(1), &json!(null)]
     );
+    let caps = shell.json(&format!("{ADMIN} cluster caps"));
+    assert_eq!(
+        [&caps[0]["cap"], &caps[0]["limit"]],
+        [&json!("queues"), &json!(1_000_000)]
+    );
+    shell.says(
+        &format!("{ADMIN} cluster caps"),
+        &["MOST HELD BY", "shop (1)"],
+    );
     shell.ok(&format!("{ADMIN} publish first tea --namespace shop"));
     for command in [
         "namespace quota shop --max-bytes 1",

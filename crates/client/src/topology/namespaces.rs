@@ -5,6 +5,7 @@ use ticketrail_api::v1;
 use super::{Labels, PAGE_SIZE};
 use crate::client::Client;
 use crate::client::call::{Repeat, all_pages};
+use crate::client::compatibility::not_yet;
 use crate::error::Result;
 
 impl Client {
@@ -71,12 +72,21 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// `NAMESPACE_NOT_FOUND`; `NOT_YET` until all nodes run release 0.3.0; and the errors common to all calls: see [`Error`](crate::Error).
+    /// `NAMESPACE_NOT_FOUND`; `NOT_YET` until all nodes run release 0.3.0, or 0.5.0 for `max_deduplication_ids`; and the errors common to all
+    /// calls: see [`Error`](crate::Error).
     pub async fn set_quota(&self, mut request: v1::SetQuotaRequest) -> Result<v1::Namespace> {
         self.fill_namespace(&mut request.namespace);
-        let what = "setting a quota";
+        let (what, max_ids) = ("setting a quota", request.max_deduplication_ids);
         let answer = self.call_newer(what, Repeat::Always, request);
-        Ok(answer.await?.namespace.unwrap_or_default())
+        let namespace = answer.await?.namespace.unwrap_or_default();
+        // An older node ignores this limit, and sets the others.
+        let is_set = namespace
+            .quota
+            .is_some_and(|it| it.max_deduplication_ids > 0);
+        if max_ids > Some(0) && !is_set {
+            return Err(not_yet("`max_deduplication_ids`").with_field("max_deduplication_ids"));
+        }
+        Ok(namespace)
     }
 
     /// Deletes an empty namespace.

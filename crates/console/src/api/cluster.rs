@@ -1,10 +1,11 @@
-//! The cluster: its leadership and, where the console can, starting and stopping nodes.
+//! The cluster: its caps, its leadership and, where the console can, starting and stopping nodes.
 
 use axum::http::StatusCode;
 use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
+use ticketrail_views::json::node;
 use tokio::sync::oneshot;
 
 use super::done;
@@ -14,6 +15,7 @@ use crate::shared::{NodeOrder, UserState};
 pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/console", get(console))
+        .route("/api/caps", get(caps))
         .route("/api/leader", post(lead))
         .route("/api/node", post(order))
 }
@@ -25,6 +27,13 @@ async fn console(shared: UserState) -> Answer {
         "starts_nodes": shared.console.nodes.is_some(),
         "version": env!("CARGO_PKG_VERSION"),
     })))
+}
+
+/// The list is empty unless the user is an administrator.
+async fn caps(shared: UserState) -> Answer {
+    let caps = shared.client.cluster().await?.caps;
+    let caps: Vec<_> = caps.iter().map(node::cap).collect();
+    Ok(Json(json!({ "caps": caps })))
 }
 
 #[derive(Deserialize)]

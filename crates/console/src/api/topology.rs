@@ -88,6 +88,7 @@ fn quota(namespace: &Namespace) -> Option<Value> {
         "queues": { "used": used.queues, "max": quota.max_queues },
         "bytes": { "used": used.bytes, "max": quota.max_bytes },
         "routes": { "used": used.routes, "max": quota.max_routes },
+        "deduplication_ids": { "used": used.deduplication_ids, "max": quota.max_deduplication_ids },
     }))
 }
 

@@ -34,6 +34,9 @@ impl State {
         }
         let removed = self.namespaces.remove(name).unwrap_or_default();
         self.context.messages.meters.close(removed.meter);
+        if removed.row.quota.max_deduplication_ids > 0 {
+            self.count_extra_ids();
+        }
         for producer in removed.producers {
             self.forget_producer(producer);
         }

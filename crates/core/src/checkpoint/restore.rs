@@ -374,6 +374,7 @@ impl Restoring {
             return Err(error("a reason belongs to no message"));
         }
         state.count_held_bytes();
+        state.count_extra_ids();
         for id in state.queues.keys().copied().collect::<Vec<_>>() {
             state.meter_queue(id);
             state.wait_for_target(id);

@@ -90,7 +90,8 @@ pub struct DeleteProducer {
 ///    accepted as `duplicate` with `queues` 0 and the lowest message id that they remember for it. It takes no new id. It uses up its
 ///    sequence, which is remembered with that id.
 /// 3. Each remaining queue will remember the message's deduplication id, if it has one. `TooManyDeduplicationIds` if the namespace would
-///    have more than [`crate::data::limits::NAMESPACE_DEDUPLICATION_IDS_MAX`], or else at [`crate::Cap::DeduplicationIds`].
+///    have more than its [limit](crate::Quota::max_deduplication_ids), or else at [`crate::Cap::DeduplicationIds`]. The namespace's limit
+///    has a reserve like a cap. For that, a message holds the ids of all its remaining queues, and those that its command has added so far.
 /// 4. `TooManyKeys` for the first work queue that does not have its key, and has [`crate::data::limits::KEYS_MAX`] or more keys. This check
 ///    is skipped with `takes`. A delayed message is refused in the same way, but does not add its key.
 /// 5. Capacity. Consecutive messages of a run that are stored in the same queues form a *piece*, unless a headers exchange looked at them.

@@ -159,6 +159,9 @@ pub struct DeleteUser {
 /// `max_routes` limits exchanges, bindings and schedules in the same way. The quota is checked directly after the cluster's own limit
 /// (`TooMany` `queues`, `exchanges` or `bindings`), so redeclaring an existing resource is never refused.
 ///
+/// `max_deduplication_ids` takes the place of the namespace's default limit: see [`super::Publish`]. What it has above that default is added
+/// to [`crate::Cap::DeduplicationIds`].
+///
 /// # Bytes
 ///
 /// Only published messages, results and tracebacks are checked. Dead letters, redrives, moves and corrections in a group are not, but they
@@ -184,6 +187,8 @@ pub struct SetQuota {
     pub max_bytes: Option<u64>,
     /// See [`crate::Quota::max_routes`].
     pub max_routes: Option<u64>,
+    /// See [`crate::Quota::max_deduplication_ids`]. Ignored before version 5.
+    pub max_deduplication_ids: Option<u64>,
 }
 
 impl fmt::Debug for CreateUser {

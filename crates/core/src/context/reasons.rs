@@ -17,7 +17,7 @@ pub(crate) struct Reasons {
     /// Ids available for reuse. Together with the keys of `by_id`, they form a contiguous range from 1.
     free: BTreeSet<ReasonId>,
     /// The bytes that the texts count against [`ALL_REASONS_BYTES_MAX`].
-    bytes: usize,
+    pub(crate) bytes: usize,
 }
 
 struct Reason {

@@ -46,6 +46,27 @@ pub enum Cap {
 }
 
 impl Cap {
+    /// All of them, in the order in which operators see them.
+    pub const ALL: [Self; 17] = [
+        Self::Queues,
+        Self::Exchanges,
+        Self::Bindings,
+        Self::LabelBytes,
+        Self::Sessions,
+        Self::ConsumerNames,
+        Self::Producers,
+        Self::ProducerNames,
+        Self::Jobs,
+        Self::Schedules,
+        Self::ScheduleBytes,
+        Self::NoteBytes,
+        Self::DeduplicationIds,
+        Self::Memberships,
+        Self::Members,
+        Self::MemberBytes,
+        Self::PositionBytes,
+    ];
+
     /// What it limits, as a rejection names that.
     #[must_use]
     pub fn name(self) -> &'static str {

@@ -8,6 +8,8 @@ pub const RESERVED_PREFIX: &str = "tr.";
 pub const DEFAULT_NAMESPACE: &str = "default";
 /// The reserve above a [`crate::Cap`] is the cap divided by this number.
 pub const RESERVE_PART: u64 = 4;
+/// How many of those that hold the most of a cap are listed.
+pub const HOLDERS_TOLD_MAX: usize = 5;
 /// Namespaces in a cluster.
 pub const NAMESPACES_MAX: usize = 10_000;
 /// Maximum number of queues in a cluster; lower in this crate's tests.
@@ -206,7 +208,7 @@ pub const DEDUPLICATION_WINDOW_MS_DEFAULT: u64 = 300_000;
 /// Maximum number of deduplication ids that a cluster remembers, about 70 bytes each. Enough for 13,000 a second with the default window.
 /// Lower in this crate's tests.
 pub const DEDUPLICATION_IDS_MAX: u64 = if cfg!(test) { 600 } else { 4_000_000 };
-/// Deduplication ids that one namespace remembers.
+/// Deduplication ids that one namespace remembers, unless its quota says otherwise.
 pub const NAMESPACE_DEDUPLICATION_IDS_MAX: u64 = DEDUPLICATION_IDS_MAX / 2;
 /// Maximum number of expired deduplication ids that one entry forgets; lower in this crate's tests.
 pub const FORGOTTEN_IDS_PER_ENTRY_MAX: usize = if cfg!(test) { 100 } else { 10_000 };

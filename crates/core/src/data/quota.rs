@@ -9,6 +9,8 @@ pub struct Quota {
     pub max_bytes: u64,
     /// See [`QuotaUse::routes`].
     pub max_routes: u64,
+    /// See [`QuotaUse::deduplication_ids`]. With 0, [`crate::limits::NAMESPACE_DEDUPLICATION_IDS_MAX`] applies.
+    pub max_deduplication_ids: u64,
 }
 
 /// A namespace's current usage, as counted against its quota.
@@ -20,4 +22,6 @@ pub struct QuotaUse {
     pub bytes: u64,
     /// Its exchanges, bindings and schedules.
     pub routes: u64,
+    /// The deduplication ids that its queues and streams remember.
+    pub deduplication_ids: u64,
 }

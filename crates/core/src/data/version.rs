@@ -251,3 +251,6 @@ pub const CONSUMER_NAMES: u32 = RELEASE_0_5_0;
 
 /// Positions count with the memory that their metadata takes, and the streams share their cap.
 pub const SHARED_POSITIONS: u32 = RELEASE_0_5_0;
+
+/// A quota can replace a namespace's limit on deduplication ids.
+pub const DEDUPLICATION_QUOTAS: u32 = RELEASE_0_5_0;

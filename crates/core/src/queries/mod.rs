@@ -2,6 +2,7 @@
 
 mod ancestors;
 mod batch_keys;
+pub(crate) mod caps;
 pub(crate) mod explain_route;
 mod groups;
 pub(crate) mod holders;

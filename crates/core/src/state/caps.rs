@@ -46,10 +46,19 @@ impl State {
         more: usize,
         held: impl FnOnce() -> u64,
     ) -> Result<(), Rejection> {
-        let (what, limit) = (cap.name(), cap.max());
+        let (what, limit) = (cap.name(), self.limit_of(cap));
         match self.fits_under(limit, used, more, held) {
             true => Ok(()),
             false => Err(Rejection::TooMany { what, limit }),
+        }
+    }
+
+    /// The limit of a cap, without its reserve.
+    #[must_use]
+    pub fn limit_of(&self, cap: Cap) -> u64 {
+        match cap {
+            Cap::DeduplicationIds => cap.max().saturating_add(self.extra_ids),
+            _ => cap.max(),
         }
     }
 

@@ -89,6 +89,8 @@ pub struct State {
     pub(crate) named_producers: usize,
     /// The producers that are not resting. Only these are in `producer_uses`.
     pub(crate) awake_producers: Tally,
+    /// How many deduplication ids the quotas of all namespaces allow beyond the default.
+    pub(crate) extra_ids: u64,
     /// Recent publishes by request id, for recognising retries.
     pub(crate) requests: Requests,
     /// Recent transactions by request id, for recognising retries.

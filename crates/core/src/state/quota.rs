@@ -1,6 +1,7 @@
 //! Quota usage of namespaces. The counts are updated incrementally, so no command has to scan a namespace.
 
 use crate::data::id::{ExchangeId, QueueId};
+use crate::data::limits::NAMESPACE_DEDUPLICATION_IDS_MAX;
 use crate::data::outcome::Rejection;
 use crate::data::quota::{Quota, QuotaUse};
 use crate::state::State;
@@ -15,6 +16,7 @@ impl State {
             queues: (space.queues.len() + space.groups.len()) as u64,
             bytes: u64::try_from(self.bytes_in(space)).unwrap_or(u64::MAX),
             routes: space.bindings + space.exchanges.len() as u64 + space.schedules,
+            deduplication_ids: self.context.deduplication.counts.of(namespace),
         };
         (space.row.quota != Quota::default()).then_some((space.row.quota, used))
     }
@@ -49,6 +51,16 @@ impl State {
         check_count(namespace, "max_routes", quota.max_routes, used.routes)
     }
 
+    /// Must be called when a quota of deduplication ids changes.
+    pub(crate) fn count_extra_ids(&mut self) {
+        let limits = self
+            .namespaces
+            .values()
+            .map(Namespace::deduplication_ids_max);
+        let extras = limits.map(|limit| limit.saturating_sub(NAMESPACE_DEDUPLICATION_IDS_MAX));
+        self.extra_ids = extras.fold(0, u64::saturating_add);
+    }
+
     /// Starts counting a new or restored queue's messages towards its namespace's quota. Skips consumer groups, which own no messages.
     pub(crate) fn meter_queue(&mut self, id: QueueId) {
         let Some(queue) = self.queues.get(&id).filter(|queue| !queue.is_group()) else {
@@ -71,6 +83,15 @@ impl State {
             && let Some(namespace) = self.namespaces.get_unmarked(&exchange.row.namespace)
         {
             namespace.bindings = namespace.bindings.saturating_add_signed(more);
+        }
+    }
+}
+
+impl Namespace {
+    pub(crate) fn deduplication_ids_max(&self) -> u64 {
+        match self.row.quota.max_deduplication_ids {
+            0 => NAMESPACE_DEDUPLICATION_IDS_MAX,
+            limit => limit,
         }
     }
 }

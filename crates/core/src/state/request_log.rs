@@ -114,17 +114,20 @@ impl<R: Answered> RequestLog<R> {
         rows.get((number % REQUEST_CHUNK) as usize)
     }
 
-    /// Whether the log holds at least `max` unexpired requests. Expired requests do not count, even if they are still stored.
+    /// Whether the log holds at least `max` unexpired requests.
     fn is_full(&self, max: u64, is_over: impl Fn(&R) -> bool) -> bool {
-        let Some((first, _)) = self.chunks.first() else {
-            return false;
-        };
-        let there = self
-            .next
-            .saturating_sub(first.saturating_mul(REQUEST_CHUNK));
-        if there < max {
-            return false;
-        }
+        self.stored() >= max && self.count(is_over) >= max
+    }
+
+    fn stored(&self) -> u64 {
+        self.chunks.first().map_or(0, |(first, _)| {
+            self.next
+                .saturating_sub(first.saturating_mul(REQUEST_CHUNK))
+        })
+    }
+
+    /// The number of requests, without those that have expired but are still stored.
+    pub(crate) fn count(&self, is_over: impl Fn(&R) -> bool) -> u64 {
         let mut over: u64 = 0;
         for rows in self.chunks.values() {
             if rows.last().is_some_and(&is_over) {
@@ -135,7 +138,7 @@ impl<R: Answered> RequestLog<R> {
             over = over.saturating_add(old.count() as u64);
             break;
         }
-        there.saturating_sub(over) >= max
+        self.stored().saturating_sub(over)
     }
 }
 

@@ -33,6 +33,10 @@ impl Requests {
         newest.is_some_and(|newest| !is_over(newest, self.reprieve, now))
     }
 
+    pub(crate) fn count(&self, now: WallTime) -> u64 {
+        self.log.count(|row| is_over(row, self.reprieve, now))
+    }
+
     /// Notes the step of wall time from one entry to the next, to detect an outage.
     pub(crate) fn note_step(&mut self, before: WallTime, now: WallTime) {
         if now <= before.plus_ms(OUTAGE_MS) || !self.any_known(before) {

@@ -30,6 +30,11 @@ impl State {
             .answer(request, created_at, TRANSACTIONS_MAX, is_over)
     }
 
+    pub(crate) fn count_transactions(&self) -> u64 {
+        self.transactions
+            .count(|row| row.until <= self.context.lease_now)
+    }
+
     pub(crate) fn remember_transaction(
         &mut self,
         request: PublishRequest,

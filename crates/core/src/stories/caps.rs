@@ -68,3 +68,20 @@ fn above_a_cap_of_bytes_anybody_may_replace_what_it_has() {
     script.refused(labelled("default", 3, "x", 1));
     assert!(is_done(script.run(labelled("default", 0, "y", full))));
 }
+
+#[test]
+fn the_view_of_a_cap_names_who_holds_the_most() {
+    let mut script = with_neighbours(5);
+    script.fill_with_queues("c");
+    script.fill_with_queues("b");
+    let queues = script.state.caps().remove(0);
+    assert_eq!(
+        (queues.name, queues.used, queues.limit),
+        ("queues", 225, 200)
+    );
+    let holders = queues
+        .holders
+        .iter()
+        .map(|it| (it.namespace.as_str(), it.used));
+    assert_eq!(Vec::from_iter(holders), [("c", 200), ("b", 25)]);
+}

@@ -461,6 +461,43 @@ fn a_namespace_and_the_cluster_refuse_the_id_beyond_their_bounds() {
 }
 
 #[test]
+fn a_topic_that_uses_all_ids_of_its_namespace_stops_no_other_queue() {
+    let mut script = with_queue(QueueSettings::default());
+    let subscribers = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
+    for name in subscribers {
+        script.run(create(name, QueueSettings::default()));
+    }
+    script.fan_out(&subscribers);
+    let most = NAMESPACE_DEDUPLICATION_IDS_MAX / 10;
+    script.store_all(to_all(with_ids("", 1..=most)));
+    let refusal = script.why_not(to_all(with_ids("", [most + 1])));
+    assert!(matches!(
+        refusal,
+        Rejection::TooManyDeduplicationIds {
+            of_namespace: true,
+            ..
+        }
+    ));
+    script.store_all(with_ids("q", 1..=most));
+}
+
+#[test]
+fn a_quota_raises_the_limit_of_its_namespace_and_that_of_the_cluster() {
+    let mut script = with_queue(QueueSettings::default());
+    let raised = DEDUPLICATION_IDS_MAX + 200;
+    script.run(Command::SetQuota(SetQuota {
+        namespace: "default".into(),
+        max_deduplication_ids: Some(raised),
+        ..SetQuota::default()
+    }));
+    script.store_all(with_ids("q", 1..=raised / 2));
+    script.state = State::restore(script.state.rows()).unwrap();
+    script.store_all(with_ids("q", raised / 2 + 1..=raised));
+    let refusal = script.why_not(with_ids("q", [raised + 1]));
+    assert!(matches!(refusal, Rejection::TooManyDeduplicationIds { limit, .. } if limit == raised));
+}
+
+#[test]
 fn a_work_queue_refuses_the_key_beyond_its_bound_and_a_stream_none() {
     let mut script = with_queue(QueueSettings::default());
     script.run(create("s", for_ever()));

@@ -22,6 +22,7 @@ pub(super) fn set(
         max_queues,
         max_bytes,
         max_routes,
+        max_deduplication_ids: None,
     })
 }
 

@@ -125,6 +125,9 @@ impl Script {
         assert_eq!(restored.rows(), rows);
         check_use(&self.state);
         check_use(&restored);
+        assert_eq!(restored.caps(), self.state.caps());
+        let [ours, theirs] = [&self.state, &restored].map(|it| &it.context.session_counts);
+        assert_eq!(ours.idle_names, theirs.idle_names);
         let live = |state: &State| state.live_in(0, u64::MAX, usize::MAX).0.messages;
         assert_eq!(live(&restored), live(&self.state), "live bodies");
         // The deadlines need not be equal: the live state may report a wall-time deadline too early, once.

@@ -475,6 +475,7 @@ fn restore_at_random_points(has_streams: bool, wanted: &str) {
                 }
                 let restored = State::restore(rows).expect("rows of a state");
                 check_routes(&state, &restored, seed);
+                assert_eq!(restored.caps(), state.caps(), "seed {seed}, round {round}");
                 twin = Some(restored);
                 check_views(&state, seed);
                 check_survey(&mut state, seed, has_streams);

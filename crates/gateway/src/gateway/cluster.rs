@@ -3,7 +3,7 @@
 use ticketrail_broker::{
     AuthorizedBroker, Caller, MembersAnswer, QueueWorkers, Valid, WorkerQuery, WorkerReport,
 };
-use ticketrail_core::{NodeId, TlsPolicy, WallTime};
+use ticketrail_core::{CapView, NodeId, State, TlsPolicy, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -35,10 +35,16 @@ impl WorkerReports {
 }
 
 impl Gateway {
-    /// The cluster as this node sees it. Any caller that passes the login check may ask.
+    /// The cluster as this node sees it. Any caller that passes the login check may ask. Only an administrator sees the caps, since
+    /// they name namespaces.
     pub fn cluster_status(&self, caller: &Caller) -> Result<v1::GetClusterResponse, Problem> {
         caller.check_login()?;
-        Ok(self.control.status(self.health()))
+        let mut status = self.control.status(self.health());
+        if caller.is_admin() {
+            let caps = self.broker.replica().with_state(State::caps);
+            status.caps = caps.into_iter().map(public_cap).collect();
+        }
+        Ok(status)
     }
 
     /// Changes the members for an administrator, or for a node that adds or promotes itself.
@@ -95,5 +101,19 @@ impl Gateway {
             query,
             reports,
         }
+    }
+}
+
+fn public_cap(cap: CapView) -> v1::Cap {
+    let holders = cap.holders.into_iter().map(|holder| v1::CapHolder {
+        namespace: holder.namespace,
+        stream: holder.stream,
+        used: holder.used,
+    });
+    v1::Cap {
+        name: cap.name.to_owned(),
+        used: cap.used,
+        limit: cap.limit,
+        holders: holders.collect(),
     }
 }

@@ -119,7 +119,8 @@ pub(super) fn too_many_deduplication_ids(
     };
     let message = format!(
         "the {scope} remembers {limit} deduplication ids, its limit, so the message for queue `{queue}` was refused; that queue remembers \
-         each id {how_long}; try again after a pause, {way_out}, or publish with a producer instead of a `deduplication_id`"
+         each id {how_long}; try again after a pause, {way_out}, or publish with a producer instead of a `deduplication_id`; an \
+         administrator can raise the limit with `ticketrail namespace quota --max-deduplication-ids`"
     );
     Problem::new(Reason::TooManyDeduplicationIds, message)
         .with("queue", queue)

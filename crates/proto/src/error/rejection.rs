@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use ticketrail_core::settings::Setting;
-use ticketrail_core::{Rejection, split_group};
+use ticketrail_core::{Cap, Rejection, split_group};
 
 use super::{Problem, Reason, capacity, routing, streams, users};
 
@@ -322,9 +322,13 @@ fn too_many(what: &str, limit: u64) -> Problem {
         "schedules" | "bytes of scheduled messages" => Reason::TooManySchedules,
         _ => Reason::TooManySessions,
     };
+    let whose = match Cap::ALL.iter().any(|cap| cap.name() == what) {
+        true => "; `ticketrail cluster caps` shows an administrator who holds the most",
+        false => "",
+    };
     Problem::new(
         reason,
-        format!("the cluster has {limit} {what}, its limit; {way_out}"),
+        format!("the cluster has {limit} {what}, its limit; {way_out}{whose}"),
     )
     .with("limit", limit)
     .quota(what, format!("at most {limit} {what} in a cluster"))

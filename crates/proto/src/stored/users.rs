@@ -48,6 +48,7 @@ pub(super) fn set_quota(command: &SetQuota) -> store::SetQuota {
         max_queues: command.max_queues,
         max_bytes: command.max_bytes,
         max_routes: command.max_routes,
+        max_deduplication_ids: command.max_deduplication_ids,
     }
 }
 
@@ -57,5 +58,6 @@ pub(super) fn set_quota_from(stored: store::SetQuota) -> SetQuota {
         max_queues: stored.max_queues,
         max_bytes: stored.max_bytes,
         max_routes: stored.max_routes,
+        max_deduplication_ids: stored.max_deduplication_ids,
     }
 }

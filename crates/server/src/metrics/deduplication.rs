@@ -2,8 +2,8 @@
 
 use std::cmp::Reverse;
 
-use ticketrail_core::State;
-use ticketrail_core::limits::{DEDUPLICATION_IDS_MAX, NAMESPACE_DEDUPLICATION_IDS_MAX};
+use ticketrail_core::limits::NAMESPACE_DEDUPLICATION_IDS_MAX;
+use ticketrail_core::{Cap, State};
 
 use super::names as n;
 use super::text::Text;
@@ -13,6 +13,7 @@ use crate::limits;
 #[derive(Debug, Default)]
 pub(super) struct DeduplicationIds {
     all: u64,
+    max: u64,
     /// The counts of the namespaces that have the most ids.
     largest: Vec<(String, u64)>,
 }
@@ -25,6 +26,7 @@ impl DeduplicationIds {
         let owned = |(namespace, ids): (&str, u64)| (namespace.to_owned(), ids);
         Self {
             all: state.deduplication_ids(),
+            max: state.limit_of(Cap::DeduplicationIds),
             largest: largest.into_iter().map(owned).collect(),
         }
     }
@@ -32,7 +34,7 @@ impl DeduplicationIds {
     pub(super) fn write(&self, text: &mut Text) {
         text.one(&n::DEDUPLICATION_IDS, self.all);
         let scopes = [
-            ("cluster", DEDUPLICATION_IDS_MAX),
+            ("cluster", self.max),
             ("namespace", NAMESPACE_DEDUPLICATION_IDS_MAX),
         ];
         text.each(&n::DEDUPLICATION_IDS_MAX, scopes);

@@ -131,8 +131,14 @@ metrics! {
         "Unroutable messages dropped, for up to 1,000 exchanges.";
     PRODUCERS = Gauge "ticketrail_producers" []
         "Idempotent producers remembered.";
+    CAP_USED = Gauge "ticketrail_cap_used" ["cap"]
+        "Use of a cap that all namespaces share; its reserve may take it above the limit.";
+    CAP_MAX = Gauge "ticketrail_cap_max" ["cap"]
+        "The limit of that cap.";
+    CAP_HELD = Gauge "ticketrail_cap_held" ["cap", "namespace", "stream"]
+        "The use by the 5 namespaces that hold the most, or for positions by the 5 streams.";
     QUOTA_USED = Gauge "ticketrail_namespace_quota_used" ["namespace", "quota"]
-        "Usage of `max_bytes`, `max_queues` or `max_routes`, for the 1,000 fullest quotas.";
+        "Usage of `max_bytes`, `max_queues`, `max_routes` or `max_deduplication_ids`, for the 1,000 fullest quotas.";
     QUOTA_MAX = Gauge "ticketrail_namespace_quota_max" ["namespace", "quota"]
         "The quota, if set.";
     DEDUPLICATION_IDS = Gauge "ticketrail_deduplication_ids" []
@@ -140,7 +146,7 @@ metrics! {
     NAMESPACE_DEDUPLICATION_IDS = Gauge "ticketrail_namespace_deduplication_ids" ["namespace"]
         "Deduplication ids remembered, for the top 100 namespaces.";
     DEDUPLICATION_IDS_MAX = Gauge "ticketrail_deduplication_ids_max" ["scope"]
-        "Limit on deduplication ids per `cluster` or `namespace`.";
+        "Limit on deduplication ids of the `cluster`, and of a `namespace` without such a quota.";
     ATTACHED_SESSIONS = Gauge "ticketrail_attached_sessions" []
         "Consumer sessions of the whole cluster.";
 

@@ -25,6 +25,11 @@ impl Quotas {
                 ("max_bytes", used.bytes, max.max_bytes),
                 ("max_queues", used.queues, max.max_queues),
                 ("max_routes", used.routes, max.max_routes),
+                (
+                    "max_deduplication_ids",
+                    used.deduplication_ids,
+                    max.max_deduplication_ids,
+                ),
             ];
             for (quota, used, max) in parts.into_iter().filter(|(.., max)| *max > 0) {
                 let namespace = namespace.to_owned();

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use ticketrail_core::State;
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::metrics::Connections;
 use tokio::sync::{Mutex, mpsc};
@@ -20,7 +21,7 @@ use super::schedules::Schedules;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
-use super::{names as n, workers};
+use super::{caps, names as n, workers};
 use crate::host::data_folder::DataFolder;
 use crate::limits;
 use crate::node::SharedNode;
@@ -93,6 +94,7 @@ impl MetricSources {
         sums(&queues, &mut text);
         queues.jobs.write(&mut text);
         queues.deduplication_ids.write(&mut text);
+        caps::write(&replica.with_state(State::caps), &mut text);
         replica.with_state(Quotas::of).write(&mut text);
         replica.with_state(Schedules::of).write(now_ms, &mut text);
         text.one(&n::EXCHANGES, exchanges.count);

@@ -30,6 +30,8 @@ pub(crate) enum Cluster {
         #[arg(long)]
         ignore_files: bool,
     },
+    /// Show how much of each cap that all namespaces share is used, and who holds the most
+    Caps,
     /// List the connected clients: their address, their node, and what they publish to and consume
     Clients {
         /// List only clients that consume this queue

@@ -60,6 +60,9 @@ pub(crate) struct Quota {
     /// The maximum number of exchanges, bindings and schedules
     #[arg(long, value_parser = parse_limit, value_name = "N")]
     pub(crate) max_routes: Option<u64>,
+    /// The maximum number of deduplication ids, in place of the default of 2,000,000. Each takes about 70 bytes of every node's memory
+    #[arg(long, value_parser = parse_limit, value_name = "N")]
+    pub(crate) max_deduplication_ids: Option<u64>,
 }
 
 fn parse_limit(text: &str) -> Result<u64, String> {

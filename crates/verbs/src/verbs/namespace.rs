@@ -84,21 +84,28 @@ fn object(namespace: &proto::Namespace) -> Value {
         let limit = |limit: u64| (limit > 0).then_some(limit);
         object["quota"] = json!({
             "max_queues": limit(quota.max_queues), "max_bytes": limit(quota.max_bytes), "max_routes": limit(quota.max_routes),
-            "queues": used.queues, "bytes": used.bytes, "routes": used.routes,
+            "max_deduplication_ids": limit(quota.max_deduplication_ids),
+            "queues": used.queues, "bytes": used.bytes, "routes": used.routes, "deduplication_ids": used.deduplication_ids,
         });
     }
     object
 }
 
 async fn quota(context: &Context, args: Quota) -> Result {
-    let namespace = match (args.max_queues, args.max_bytes, args.max_routes) {
-        (None, None, None) => context.client.get_namespace(&args.name).await?,
-        (max_queues, max_bytes, max_routes) => {
+    let namespace = match (
+        args.max_queues,
+        args.max_bytes,
+        args.max_routes,
+        args.max_deduplication_ids,
+    ) {
+        (None, None, None, None) => context.client.get_namespace(&args.name).await?,
+        (max_queues, max_bytes, max_routes, max_deduplication_ids) => {
             let request = proto::SetQuotaRequest {
                 namespace: args.name,
                 max_queues,
                 max_bytes,
                 max_routes,
+                max_deduplication_ids,
             };
             context.client.set_quota(request).await?
         }
@@ -147,12 +154,23 @@ fn limits(namespace: &proto::Namespace) -> impl Iterator<Item = (&'static str, S
         0 => (what, shown(used), "none".to_owned()),
         limit => (what, shown(used), shown(limit)),
     };
+    // Without a quota the ids have a default limit, so `none` would be wrong.
+    let max_ids = quota.max_deduplication_ids;
+    let ids = (max_ids > 0).then(|| {
+        part(
+            "deduplication ids",
+            used.deduplication_ids,
+            max_ids,
+            show_count,
+        )
+    });
     [
         part("queues", used.queues, quota.max_queues, show_count),
         part("bytes", used.bytes, quota.max_bytes, show_bytes),
         part("routes", used.routes, quota.max_routes, show_count),
     ]
     .into_iter()
+    .chain(ids)
 }
 
 async fn delete(context: &Context, name: String) -> Result {

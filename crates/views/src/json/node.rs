@@ -1,6 +1,7 @@
-//! Nodes.
+//! Nodes, and the caps of their cluster.
 
-use ticketrail_client::proto::NodeRole;
+use serde_json::{Value, json};
+use ticketrail_client::proto::{Cap, NodeRole};
 
 /// The one-word name of a node's Raft role.
 pub fn role(role: NodeRole) -> &'static str {
@@ -11,4 +12,12 @@ pub fn role(role: NodeRole) -> &'static str {
         NodeRole::Learner => "learner",
         NodeRole::Unspecified => "unknown",
     }
+}
+
+/// A cap with its use, and those that hold the most of it.
+pub fn cap(cap: &Cap) -> Value {
+    let holders = cap.holders.iter().map(|holder| {
+        json!({ "namespace": holder.namespace, "stream": super::text(&holder.stream), "used": holder.used })
+    });
+    json!({ "cap": cap.name, "used": cap.used, "limit": cap.limit, "holders": holders.collect::<Vec<_>>() })
 }

@@ -55,6 +55,7 @@ impl Generator {
                 max_queues: Some(max_queues),
                 max_bytes: Some(max_bytes),
                 max_routes: None,
+                max_deduplication_ids: None,
             })
         };
         let max_queues = *self.dice.pick(&[0, 0, 0, count, count + 1]);

@@ -156,5 +156,6 @@ fn quota(dice: &mut Dice, model: &Model) -> Command {
         max_queues: up_to(6),
         max_bytes: up_to(bytes.min(1 << 40) * 2 + 200),
         max_routes: up_to(8),
+        max_deduplication_ids: None,
     })
 }

@@ -77,12 +77,15 @@ pub(super) fn command(dice: &mut Dice) -> Command {
         14 => {
             // Mostly none: beside a tiny limit little else would happen.
             let limit = |dice: &mut Dice| dice.maybe(3, number).unwrap_or(0);
-            Command::SetQuota(SetQuota {
+            let mut quota = SetQuota {
                 namespace: name(dice),
                 max_queues: dice.maybe(2, limit),
                 max_bytes: dice.maybe(2, limit),
                 max_routes: dice.maybe(2, limit),
-            })
+                max_deduplication_ids: None,
+            };
+            quota.max_deduplication_ids = quota.max_routes.map(|n| n.saturating_mul(1_000_000));
+            Command::SetQuota(quota)
         }
         _ => Command::Note,
     }

@@ -34,9 +34,18 @@ impl Model {
                 return Ok((queues, known));
             }
             let stop = trial.room.as_ref().and_then(|room| room.refusal.clone());
-            stop.filter(|_| run.options.stops_at_quota)
-                .map_or(Ok(()), Err)?;
+            let stop = stop.filter(|_| run.options.stops_at_quota);
             let together = (c.atomic, c.atomic || run.count == 1);
+            if stored.deduplication_id.is_some() {
+                let may_skip = run.options.skips_full_queues && stop.is_none();
+                let mut open = queues.clone();
+                open.retain(|id| {
+                    !may_skip || self.check_queue(*id, stored, together, trial).is_ok()
+                });
+                let storing = if open.is_empty() { &queues } else { &open };
+                self.check_quota_of_ids(storing, trial.ids.len())?;
+            }
+            stop.map_or(Ok(()), Err)?;
             if stored.is_judged_alone || !(run.exchange.is_empty() || trial.copies.is_counted) {
                 trial.first_full = None;
             }

@@ -156,6 +156,7 @@ class GetClusterResponse(google.protobuf.message.Message):
     OPENNESS_FIELD_NUMBER: builtins.int
     WENT_ON_WITHOUT_NODE_IDS_FIELD_NUMBER: builtins.int
     RESTART_CHECK_FIELD_NUMBER: builtins.int
+    CAPS_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -236,6 +237,10 @@ class GetClusterResponse(google.protobuf.message.Message):
         for a node that has no file to check.
         """
 
+    @property
+    def caps(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Cap]:
+        """The use of what all namespaces share. Empty unless the caller has the permission `admin`. Since release 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -261,11 +266,70 @@ class GetClusterResponse(google.protobuf.message.Message):
         openness: global___Openness | None = ...,
         went_on_without_node_ids: collections.abc.Iterable[builtins.int] | None = ...,
         restart_check: global___RestartCheck | None = ...,
+        caps: collections.abc.Iterable[global___Cap] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "caps", b"caps", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
+
+@typing.final
+class Cap(google.protobuf.message.Message):
+    """A limit of the whole cluster that clients can fill."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    USED_FIELD_NUMBER: builtins.int
+    LIMIT_FIELD_NUMBER: builtins.int
+    HOLDERS_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """What is limited, such as `queues`. The name of a size begins with `bytes`."""
+    used: builtins.int
+    """How much there is. A reserve for namespaces that hold little may take it above the limit."""
+    limit: builtins.int
+    """The limit, without that reserve."""
+    @property
+    def holders(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___CapHolder]:
+        """Those that hold the most, the largest first; at most 5. Empty for a cap whose holders the cluster does not record."""
+
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        used: builtins.int = ...,
+        limit: builtins.int = ...,
+        holders: collections.abc.Iterable[global___CapHolder] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["holders", b"holders", "limit", b"limit", "name", b"name", "used", b"used"]) -> None: ...
+
+global___Cap = Cap
+
+@typing.final
+class CapHolder(google.protobuf.message.Message):
+    """One of those that hold the most of a Cap."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAMESPACE_FIELD_NUMBER: builtins.int
+    STREAM_FIELD_NUMBER: builtins.int
+    USED_FIELD_NUMBER: builtins.int
+    namespace: builtins.str
+    """The namespace."""
+    stream: builtins.str
+    """The stream, for Kafka's positions. Empty for all other caps."""
+    used: builtins.int
+    """How much it holds."""
+    def __init__(
+        self,
+        *,
+        namespace: builtins.str = ...,
+        stream: builtins.str = ...,
+        used: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["namespace", b"namespace", "stream", b"stream", "used", b"used"]) -> None: ...
+
+global___CapHolder = CapHolder
 
 @typing.final
 class RestartCheck(google.protobuf.message.Message):

@@ -335,6 +335,7 @@ class Quota(google.protobuf.message.Message):
     MAX_QUEUES_FIELD_NUMBER: builtins.int
     MAX_BYTES_FIELD_NUMBER: builtins.int
     MAX_ROUTES_FIELD_NUMBER: builtins.int
+    MAX_DEDUPLICATION_IDS_FIELD_NUMBER: builtins.int
     max_queues: builtins.int
     """Its queues, streams and consumer groups."""
     max_bytes: builtins.int
@@ -343,14 +344,19 @@ class Quota(google.protobuf.message.Message):
     """
     max_routes: builtins.int
     """Its exchanges, bindings and schedules."""
+    max_deduplication_ids: builtins.int
+    """The deduplication ids that its queues and streams remember. 0 means the default, 2,000,000. A higher limit raises that of the
+    cluster by the difference. Since release 0.5.0.
+    """
     def __init__(
         self,
         *,
         max_queues: builtins.int = ...,
         max_bytes: builtins.int = ...,
         max_routes: builtins.int = ...,
+        max_deduplication_ids: builtins.int = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["max_bytes", b"max_bytes", "max_queues", b"max_queues", "max_routes", b"max_routes"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["max_bytes", b"max_bytes", "max_deduplication_ids", b"max_deduplication_ids", "max_queues", b"max_queues", "max_routes", b"max_routes"]) -> None: ...
 
 global___Quota = Quota
 
@@ -363,20 +369,24 @@ class QuotaUse(google.protobuf.message.Message):
     QUEUES_FIELD_NUMBER: builtins.int
     BYTES_FIELD_NUMBER: builtins.int
     ROUTES_FIELD_NUMBER: builtins.int
+    DEDUPLICATION_IDS_FIELD_NUMBER: builtins.int
     queues: builtins.int
     """Its queues, streams and consumer groups."""
     bytes: builtins.int
     """The bytes of its messages, results and tracebacks."""
     routes: builtins.int
     """Its exchanges, bindings and schedules."""
+    deduplication_ids: builtins.int
+    """The deduplication ids that its queues and streams remember. Since release 0.5.0."""
     def __init__(
         self,
         *,
         queues: builtins.int = ...,
         bytes: builtins.int = ...,
         routes: builtins.int = ...,
+        deduplication_ids: builtins.int = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["bytes", b"bytes", "queues", b"queues", "routes", b"routes"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["bytes", b"bytes", "deduplication_ids", b"deduplication_ids", "queues", b"queues", "routes", b"routes"]) -> None: ...
 
 global___QuotaUse = QuotaUse
 
@@ -390,6 +400,7 @@ class SetQuotaRequest(google.protobuf.message.Message):
     MAX_QUEUES_FIELD_NUMBER: builtins.int
     MAX_BYTES_FIELD_NUMBER: builtins.int
     MAX_ROUTES_FIELD_NUMBER: builtins.int
+    MAX_DEDUPLICATION_IDS_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The namespace."""
     max_queues: builtins.int
@@ -398,6 +409,8 @@ class SetQuotaRequest(google.protobuf.message.Message):
     """See Quota."""
     max_routes: builtins.int
     """See Quota."""
+    max_deduplication_ids: builtins.int
+    """See Quota. A node of a release before 0.5.0 ignores it."""
     def __init__(
         self,
         *,
@@ -405,11 +418,14 @@ class SetQuotaRequest(google.protobuf.message.Message):
         max_queues: builtins.int | None = ...,
         max_bytes: builtins.int | None = ...,
         max_routes: builtins.int | None = ...,
+        max_deduplication_ids: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_queues", b"_max_queues", "_max_routes", b"_max_routes", "max_bytes", b"max_bytes", "max_queues", b"max_queues", "max_routes", b"max_routes"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_queues", b"_max_queues", "_max_routes", b"_max_routes", "max_bytes", b"max_bytes", "max_queues", b"max_queues", "max_routes", b"max_routes", "namespace", b"namespace"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deduplication_ids", b"_max_deduplication_ids", "_max_queues", b"_max_queues", "_max_routes", b"_max_routes", "max_bytes", b"max_bytes", "max_deduplication_ids", b"max_deduplication_ids", "max_queues", b"max_queues", "max_routes", b"max_routes"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deduplication_ids", b"_max_deduplication_ids", "_max_queues", b"_max_queues", "_max_routes", b"_max_routes", "max_bytes", b"max_bytes", "max_deduplication_ids", b"max_deduplication_ids", "max_queues", b"max_queues", "max_routes", b"max_routes", "namespace", b"namespace"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_max_deduplication_ids", b"_max_deduplication_ids"]) -> typing.Literal["max_deduplication_ids"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_queues", b"_max_queues"]) -> typing.Literal["max_queues"] | None: ...
     @typing.overload

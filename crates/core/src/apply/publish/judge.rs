@@ -92,6 +92,8 @@ pub(super) struct Judge<'a> {
     /// Each message's key and deduplication id. A slice is empty if that feature does not apply to this publish.
     pub(super) keys: &'a [Option<KeyHash>],
     pub(super) ids: &'a [Option<DeduplicationHash>],
+    /// The namespace's limit on deduplication ids.
+    pub(super) ids_max: u64,
     /// Whether the publish takes the place of another message.
     pub(super) replaces: bool,
     pub(super) pending_keys: PendingKeys,
@@ -131,6 +133,7 @@ impl<'a> Judge<'a> {
             atomic: command.atomic,
             keys: state.keys_of(command),
             ids: state.deduplication_ids_of(command),
+            ids_max: namespace.deduplication_ids_max(),
             replaces: command.takes.is_some(),
             pending_keys: pending.pending_keys,
             copies_left: ROUTE_HOPS_MAX,

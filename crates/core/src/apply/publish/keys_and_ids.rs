@@ -65,7 +65,8 @@ impl Judge<'_> {
         }
         let (queues, skipped) = self.skip_for_one(run, queues);
         if hash.is_some() {
-            self.pending_keys.check_id(state, queues.ids())?;
+            self.pending_keys
+                .check_id(state, self.ids_max, queues.ids())?;
         }
         let key = self.keys.get(item as usize).copied().flatten();
         let key = key.filter(|_| !self.replaces);

@@ -3,10 +3,9 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 
 use super::router::Queues;
+use crate::data::cap::Cap;
 use crate::data::id::{DeduplicationHash, KeyHash, MessageId, QueueId};
-use crate::data::limits::{
-    DEDUPLICATION_IDS_MAX, KEYS_MAX, NAMESPACE_DEDUPLICATION_IDS_MAX, PUBLISH_MESSAGES_MAX,
-};
+use crate::data::limits::{KEYS_MAX, PUBLISH_MESSAGES_MAX};
 use crate::data::outcome::Rejection;
 use crate::delivery::preview::SettlementPreview;
 use crate::queue::Queue;
@@ -20,6 +19,10 @@ pub(crate) struct PendingKeys {
     ids: BTreeMap<(QueueId, DeduplicationHash), Option<MessageId>>,
     /// The net change in the number of ids.
     more_ids: i64,
+    /// How many ids the messages add.
+    added_ids: u64,
+    /// How many ids the settlements free in each queue.
+    freed_ids: BTreeMap<QueueId, u64>,
     /// Pending changes to each queue's keys. Tracked only for queues that are near the maximum number of keys.
     keys: BTreeMap<QueueId, KeyChanges>,
 }
@@ -39,6 +42,7 @@ impl PendingKeys {
         for freed in &settled.freed_ids {
             pending_keys.ids.insert(*freed, None);
             pending_keys.more_ids -= 1;
+            *pending_keys.freed_ids.entry(freed.0).or_default() += 1;
         }
         for ((id, key), gone) in &settled.out_of_line {
             let mut queue = near_their_bound(state, core::slice::from_ref(id));
@@ -67,23 +71,38 @@ impl PendingKeys {
     }
 
     /// Fails if one more deduplication id in each of `queues` would exceed the namespace's or the cluster's limit.
-    pub(super) fn check_id(&self, state: &State, queues: &[QueueId]) -> Result<(), Rejection> {
+    pub(super) fn check_id(
+        &self,
+        state: &State,
+        namespace_max: u64,
+        queues: &[QueueId],
+    ) -> Result<(), Rejection> {
         let Some(first) = queues.first().and_then(|id| state.queues.get(id)) else {
             return Ok(());
         };
-        let (counts, more) = (&state.context.deduplication.counts, queues.len());
-        let pending = |count: u64| count.saturating_add_signed(self.more_ids);
-        let (all, in_namespace) = (
-            pending(counts.total()),
-            pending(counts.of(&first.namespace)),
-        );
-        let of_namespace = in_namespace + more as u64 > NAMESPACE_DEDUPLICATION_IDS_MAX;
-        let limit = match of_namespace {
-            true => NAMESPACE_DEDUPLICATION_IDS_MAX,
-            false if state.fits_under(DEDUPLICATION_IDS_MAX, all, more, || in_namespace) => {
-                return Ok(());
-            }
-            false => DEDUPLICATION_IDS_MAX,
+        let (ids, more) = (&state.context.deduplication, queues.len());
+        let all = ids.counts.total().saturating_add_signed(self.more_ids);
+        let in_namespace = ids
+            .counts
+            .of(&first.namespace)
+            .saturating_add_signed(self.more_ids);
+        // The subscribers of a topic count together, or each would pass for a queue that holds little.
+        let in_queues = || {
+            let freed = |queue: &QueueId| self.freed_ids.get(queue).copied().unwrap_or(0);
+            let kept = queues
+                .iter()
+                .map(|queue| ids.count_of(*queue).saturating_sub(freed(queue)));
+            kept.sum::<u64>() + self.added_ids
+        };
+        let cluster_max = state.limit_of(Cap::DeduplicationIds);
+        let of_namespace = !state.fits_under(namespace_max, in_namespace, more, in_queues);
+        if !of_namespace && state.fits_under(cluster_max, all, more, || in_namespace) {
+            return Ok(());
+        }
+        let limit = if of_namespace {
+            namespace_max
+        } else {
+            cluster_max
         };
         Err(Rejection::TooManyDeduplicationIds {
             queue: (*first.name).into(),
@@ -97,6 +116,7 @@ impl PendingKeys {
         for queue in queues {
             self.ids.insert((*queue, hash), Some(id));
             self.more_ids += 1;
+            self.added_ids += 1;
         }
     }
 

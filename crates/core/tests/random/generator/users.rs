@@ -68,6 +68,7 @@ impl Generator {
                 max_queues: self.limit(6),
                 max_bytes: self.limit(100_000),
                 max_routes: self.limit(10),
+                max_deduplication_ids: None,
             }),
             _ => Command::Note,
         }

@@ -87,6 +87,7 @@ impl TopologyService for Topology {
             max_queues: request.max_queues,
             max_bytes: request.max_bytes,
             max_routes: request.max_routes,
+            max_deduplication_ids: request.max_deduplication_ids,
         };
         let committed = broker.set_quota(quota, deadline).await?;
         Ok(Response::new(v1::SetQuotaResponse {

@@ -60,11 +60,14 @@ pub(crate) fn act() -> BoxedStrategy<Act> {
 
 pub(super) fn quota() -> impl Strategy<Value = Quota> {
     let limit = || prop_oneof![Just(0), any::<u64>()];
-    (limit(), limit(), limit()).prop_map(|(max_queues, max_bytes, max_routes)| Quota {
-        max_queues,
-        max_bytes,
-        max_routes,
-    })
+    (limit(), limit(), limit(), limit()).prop_map(
+        |(max_queues, max_bytes, max_routes, max_deduplication_ids)| Quota {
+            max_queues,
+            max_bytes,
+            max_routes,
+            max_deduplication_ids,
+        },
+    )
 }
 
 pub(super) fn command() -> impl Strategy<Value = Command> {
@@ -121,13 +124,14 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
             })
         }),
         name().prop_map(|name| Command::DeleteUser(DeleteUser { name })),
-        (name(), number(), number(), number()).prop_map(
-            |(namespace, max_queues, max_bytes, max_routes)| {
+        (name(), number(), number(), number(), number()).prop_map(
+            |(namespace, max_queues, max_bytes, max_routes, max_deduplication_ids)| {
                 Command::SetQuota(SetQuota {
                     namespace,
                     max_queues,
                     max_bytes,
                     max_routes,
+                    max_deduplication_ids,
                 })
             }
         ),

@@ -88,6 +88,11 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         max_queues: Some(100),
         max_bytes: Some(1 << 40),
         max_routes: Some(0),
+        max_deduplication_ids: None,
+    };
+    let of_ids = SetQuota {
+        max_deduplication_ids: Some(20_000_000),
+        ..quota.clone()
     };
     let all = [
         ("create_user", Command::CreateUser(create)),
@@ -104,6 +109,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
             Command::DeleteUser(DeleteUser { name: name() }),
         ),
         ("set_quota", Command::SetQuota(quota)),
+        ("set_quota_of_deduplication_ids", Command::SetQuota(of_ids)),
         ("note", Command::Note),
     ];
     let all = all.map(|(name, command)| (name, command, Vec::new()));
@@ -167,9 +173,12 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             max_queues: 100,
             max_bytes: 1 << 40,
             max_routes: 1_000,
+            max_deduplication_ids: 0,
         },
         excess_bytes: 0,
     };
+    let mut with_ids = NamespaceRow::default();
+    with_ids.quota.max_deduplication_ids = 20_000_000;
     let meta = MetaRow {
         last_user: BILLING,
         ..meta()
@@ -193,6 +202,11 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             "audit",
             RowKey::Audit(audit.number),
             Row::Audit(Box::new(audit)),
+        ),
+        (
+            "namespace_with_a_quota_of_deduplication_ids",
+            RowKey::Namespace("shop".to_owned()),
+            Row::Namespace(with_ids),
         ),
         (
             "namespace_with_a_quota",

@@ -1,6 +1,7 @@
 //! `ticketrail cluster`: look at the nodes, change who belongs to them.
 
 mod can_stop;
+mod caps;
 mod clients;
 mod disconnect;
 mod members;
@@ -26,6 +27,7 @@ pub(super) async fn run(context: &Context, verb: Cluster) -> Result {
             wait,
             ignore_files,
         } => can_stop::run(context, node, wait, ignore_files).await,
+        Cluster::Caps => caps::run(context).await,
         Cluster::Clients {
             queue,
             publishes_to,

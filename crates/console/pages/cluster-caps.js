@@ -1,0 +1,36 @@
+// The caps that all namespaces share: how much of each is used, and who holds the most.
+
+import { h, refill, scroll } from "./dom.js";
+import { bytes, count } from "./format.js";
+import { get, poll } from "./server.js";
+
+/** @typedef {{cap: string, used: number, limit: number, holders: {namespace: string, stream: string | null, used: number}[]}} Cap */
+
+const LOOK_EVERY_MS = 5_000;
+const TITLES = ["Cap", "Used", "Limit", "Most held by"];
+
+/** A section that lists the caps in use. It is hidden while there are none, and from users who are no administrators. */
+export function capsTable() {
+  const body = h("tbody");
+  const head = TITLES.map((title) => h("th", { scope: "col", class: title === "Used" || title === "Limit" ? "number" : null }, title));
+  const content = [h("h2", {}, "Caps"), scroll("caps of the cluster", h("table", {}, h("thead", {}, h("tr", {}, head)), body))];
+  const element = h("div", { hidden: true });
+  const show = (/** @type {Cap[]} */ caps) => {
+    const used = caps.filter((cap) => cap.used > 0);
+    element.hidden = used.length === 0;
+    if (element.hidden) return;
+    if (!element.hasChildNodes()) element.append(...content);
+    refill(body, used.map(row));
+  };
+  // The page says itself when the cluster does not answer.
+  const close = poll(LOOK_EVERY_MS, () => get("caps").then((found) => show(found.caps), () => show([])));
+  return { element, close };
+}
+
+/** @param {Cap} cap */
+function row({ cap, used, limit, holders }) {
+  const shown = cap.startsWith("bytes") ? bytes : count;
+  const most = holders.map((one) => `${one.stream ? `${one.stream} in ` : ""}${one.namespace} (${shown(one.used)})`);
+  return h("tr", {}, h("th", { scope: "row" }, cap), h("td", { class: used >= limit ? "number bad" : "number" }, shown(used)),
+    h("td", { class: "number" }, shown(limit)), h("td", {}, most.join(", ")));
+}
