@@ -17,6 +17,7 @@ use super::load::{ANSWERED_MAX, READ_MESSAGES_MAX};
 use super::types::*;
 use crate::bodies::Bodies;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::contents::group_type::has_positions;
 use crate::hub::lines::takeable;
 use crate::log::visibility::Visibility;
 
@@ -161,6 +162,10 @@ impl Reader {
                     },
             } => {
                 let group = self.group(state, name, group).ok().filter(is_dry)?;
+                // A group with positions always looks dry, but its command is refused.
+                if has_positions(&group) {
+                    return None;
+                }
                 let changes_nothing = match state.named_consumer(group.id, consumer) {
                     Some(known) => self.since(state, known.named.seen_at) < SEEN_EVERY,
                     None => state.version() >= CONSUMER_NAMES,

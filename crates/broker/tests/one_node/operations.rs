@@ -5,8 +5,8 @@ use ticketrail_broker::{
     Action, Answer, FoundMessages, GroupAction, Operation, Problem, ReadStream, Terms, Waiter,
     Wanted,
 };
-use ticketrail_core::command::ConsumerAction;
-use ticketrail_core::{End, Offset, StreamPosition, TimedOffset};
+use ticketrail_core::command::{CommitPositions, ConsumerAction, NewPosition};
+use ticketrail_core::{End, GroupName, Offset, StreamPosition, TimedOffset};
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 
@@ -213,6 +213,31 @@ async fn calls_that_find_nothing_write_nothing_and_only_streams_are_audited() {
         actions[..actions.len() - known],
         ["DeleteMessages", "CreateGroup", "CreateQueue"]
     );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_read_of_a_group_with_positions_is_refused() {
+    let node = Node::start().await;
+    node.perform([on("s", push(None, &["a"]))]).await;
+    let commit = CommitPositions {
+        group: GroupName::new("default", "g"),
+        member: None,
+        stream: "s".to_owned(),
+        positions: vec![NewPosition {
+            partition: 0,
+            offset: 0,
+            metadata: String::new(),
+            epoch: None,
+        }],
+        idle_expiry_ms: None,
+        connected_at: u64::MAX,
+    };
+    node.broker.commit_positions(commit, soon()).await.unwrap();
+    let read = as_worker(ConsumerAction::Read {
+        count: 1,
+        acknowledge: false,
+    });
+    assert_eq!(node.perform([read]).await, "WrongGroupType");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
