@@ -50,10 +50,16 @@ def test_an_answer_with_positions_leaves_the_groups_beyond_its_size_for_the_next
 def test_positions_that_fill_their_cap_stop_no_commit_in_another_topic(new_cluster, connect):
     raw = connect(*new_cluster().nodes)
     wide, other = raw.create("wide", 1000), raw.create("other", 1000)
+    (late,) = form(Member(connect(raw.node), "late", wide))
     codes = [commit_much_metadata(raw, f"group-{n}", wide) for n in range(22)]
     assert codes == [0] * 21 + [Error.INVALID_COMMIT_OFFSET_SIZE]
     assert commit_much_metadata(raw, "billing", other) == 0
     ok(raw.commit("group-0", wide, 2, text="m" * 4096))
+
+    assert (late.commit(1), late.heartbeat()) == (Error.INVALID_COMMIT_OFFSET_SIZE, Error.UNKNOWN_MEMBER_ID)
+    assert late.join().error_code == Error.GROUP_MAX_SIZE_REACHED
+    for group, topic in [("group-0", wide), ("new", other)]:
+        ok(Member(connect(raw.node), group, topic).join())
 
 
 @pytest.mark.slow

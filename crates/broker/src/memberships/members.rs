@@ -289,8 +289,12 @@ fn session_ms(profile: &MemberProfile) -> u32 {
 }
 
 /// Refuses a member that could read but never commit. Clients report a refused join, but hardly a refused commit.
-fn check_can_commit(state: &State, group: &GroupName, streams: &[String]) -> Result<(), Rejection> {
-    let (namespace, mut missing) = (&group.namespace, 0);
+pub(super) fn check_can_commit(
+    state: &State,
+    group: &GroupName,
+    streams: &[String],
+) -> Result<(), Rejection> {
+    let (namespace, mut missing) = (&group.namespace, Vec::new());
     for stream in streams {
         match state.find_queue(namespace, &join_group(stream, &group.name)) {
             Ok(id) if state.positions(id).next().is_none() => {
@@ -301,9 +305,11 @@ fn check_can_commit(state: &State, group: &GroupName, streams: &[String]) -> Res
                 });
             }
             Ok(_) => {}
-            Err(_) => missing += usize::from(state.find_stream_id(namespace, stream).is_ok()),
+            Err(_) => missing.extend(state.find_stream_id(namespace, stream).ok()),
         }
     }
+    state.check_first_positions(&missing)?;
+    let missing = missing.len();
     state.check_share(Cap::Queues, namespace, missing)?;
     let (quota, used) = state.quota(namespace).unwrap_or_default();
     match missing {

@@ -2,11 +2,12 @@
 
 use ticketrail_core::command::{CommitPositions, DeletePositions, LeaveGroup, NewPosition};
 use ticketrail_core::version::RESTORE_EPOCHS;
-use ticketrail_core::{Command, Right, State, join_group};
+use ticketrail_core::{Command, GroupName, Right, State, join_group};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::Instant;
 
 use super::GroupError;
+use super::members::check_can_commit;
 use crate::access::Resource;
 use crate::broker::AuthorizedBroker;
 use crate::broker::state::done;
@@ -81,13 +82,19 @@ impl AuthorizedBroker {
             group: commit.group.clone(),
             member: member.id.clone(),
         });
+        let streams = [commit.stream.clone()];
         let submit = |command| self.submit_for_group(command, Urgency::Now, deadline);
         let answer = submit(Command::CommitPositions(commit)).await;
+        let can_never_commit = |problem: &Problem, group: &GroupName| match problem.reason() {
+            Reason::QuotaExceeded | Reason::TooManyQueues | Reason::WrongGroupType => true,
+            // At the cap on positions, a group may still move those that it has.
+            Reason::TooManySessions => self
+                .replica()
+                .with_state(|state| check_can_commit(state, group, &streams).is_err()),
+            _ => false,
+        };
         if let (Err(GroupError::Problem(problem)), Some(leave)) = (&answer, leave)
-            && matches!(
-                problem.reason(),
-                Reason::QuotaExceeded | Reason::TooManyQueues | Reason::WrongGroupType
-            )
+            && can_never_commit(problem, &leave.group)
         {
             submit(Command::LeaveGroup(leave)).await?;
         }

@@ -1,17 +1,15 @@
 //! `CommitPositions`, `DeletePositions`, and the seek of a group with positions. The tests are in `stories/positions.rs`.
 
-use super::{Answer, check, check_cap, check_places};
+use super::{Answer, check, check_places};
 use crate::command::{CommitPositions, DeletePositions, NewPosition};
-use crate::context::positions::{position_bytes, position_cost};
-use crate::data::cap::Cap;
 use crate::data::group_name::join_group;
 use crate::data::id::{Offset, QueueId};
-use crate::data::limits::{ALL_POSITIONS_BYTES_MAX, POSITION_METADATA_BYTES_MAX};
+use crate::data::limits::POSITION_METADATA_BYTES_MAX;
 use crate::data::membership::MemberRefusal;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::row::{Counters, CursorRow};
 use crate::data::settings::QueueSettings;
-use crate::data::version::{ORDERED_COMMITS, SHARED_POSITIONS};
+use crate::data::version::ORDERED_COMMITS;
 use crate::state::State;
 
 impl State {
@@ -136,23 +134,11 @@ impl State {
         id: QueueId,
         positions: &[NewPosition],
     ) -> Result<(), Rejection> {
-        let (all, cap) = (&self.context.positions, Cap::PositionBytes);
-        let growth = |size: fn(&str) -> usize| {
-            let each = positions.iter().map(|new| {
-                let old = all.rows.get(&(id, new.partition));
-                size(&new.metadata).saturating_sub(old.map_or(0, |old| size(&old.metadata)))
-            });
-            each.sum::<usize>()
-        };
-        if !self.has(SHARED_POSITIONS) {
-            return check_cap(
-                cap.name(),
-                all.bytes + growth(position_bytes),
-                ALL_POSITIONS_BYTES_MAX,
-            );
-        }
-        self.check_fit(cap, all.costs.total(), growth(position_cost), || {
-            all.costs.of(&stream)
-        })
+        let growth = positions.iter().map(|new| {
+            let old = self.position(id, new.partition);
+            let before = old.map_or(0, |old| self.position_size(&old.metadata));
+            self.position_size(&new.metadata).saturating_sub(before)
+        });
+        self.check_position_growth(stream, growth.sum(), 0)
     }
 }

@@ -7,6 +7,7 @@ use core::ops::Bound::{Excluded, Unbounded};
 use crate::data::group_name::split_group;
 use crate::data::id::QueueId;
 use crate::data::membership::{GroupName, MemberRef, MemberRefusal, MemberRow, MembershipRow};
+use crate::data::outcome::Rejection;
 use crate::data::partitions::PositionRow;
 use crate::state::State;
 
@@ -57,6 +58,20 @@ impl State {
         member: Option<&MemberRef>,
     ) -> Result<(), MemberRefusal> {
         self.context.memberships.check_commit(group, member)
+    }
+
+    /// Whether a group that is new to these streams could commit a position without metadata in each of their partitions, in any order.
+    ///
+    /// # Errors
+    /// The `TooMany` that [`crate::command::CommitPositions`] would get.
+    pub fn check_first_positions(&self, streams: &[QueueId]) -> Result<(), Rejection> {
+        let size =
+            |stream: &QueueId| self.partition_count(*stream) as usize * self.position_size("");
+        let all: usize = streams.iter().map(size).sum();
+        streams.iter().try_for_each(|stream| {
+            let own = size(stream);
+            self.check_position_growth(*stream, own, all - own)
+        })
     }
 
     /// A number that changes whenever any group changes its phase or loses a member. It differs between nodes.

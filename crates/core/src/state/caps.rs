@@ -1,10 +1,12 @@
 //! How much of each [`Cap`] is used and by whom, and whether a command may add to it.
 
 use crate::collections::tally::Tally;
+use crate::context::positions::{position_bytes, position_cost};
 use crate::data::cap::{Cap, fits_reserve};
 use crate::data::id::QueueId;
+use crate::data::limits::ALL_POSITIONS_BYTES_MAX;
 use crate::data::outcome::Rejection;
-use crate::data::version::SHARES;
+use crate::data::version::{SHARED_POSITIONS, SHARES};
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -48,6 +50,33 @@ impl State {
     ) -> Result<(), Rejection> {
         let (what, limit) = (cap.name(), self.limit_of(cap));
         match self.fits_under(limit, used, more, held) {
+            true => Ok(()),
+            false => Err(Rejection::TooMany { what, limit }),
+        }
+    }
+
+    /// The size with which a position counts against its cap.
+    pub(crate) fn position_size(&self, metadata: &str) -> usize {
+        match self.has(SHARED_POSITIONS) {
+            true => position_cost(metadata),
+            false => position_bytes(metadata),
+        }
+    }
+
+    /// Checks that the positions of a stream may grow by `more`, after those of other streams have grown by `elsewhere`.
+    pub(crate) fn check_position_growth(
+        &self,
+        stream: QueueId,
+        more: usize,
+        elsewhere: usize,
+    ) -> Result<(), Rejection> {
+        let (all, cap) = (&self.context.positions, Cap::PositionBytes);
+        if self.has(SHARED_POSITIONS) {
+            let used = all.costs.total() + elsewhere as u64;
+            return self.check_fit(cap, used, more, || all.costs.of(&stream));
+        }
+        let (what, limit) = (cap.name(), ALL_POSITIONS_BYTES_MAX as u64);
+        match all.bytes + elsewhere + more < ALL_POSITIONS_BYTES_MAX {
             true => Ok(()),
             false => Err(Rejection::TooMany { what, limit }),
         }

@@ -189,3 +189,40 @@ fn a_stream_whose_positions_fill_the_cap_stops_neither_its_own_commits_nor_other
     assert_eq!(script.refused(with("s", 5, 0, 0)), too_many);
     assert_eq!(script.run(with("s", 0, 7, most)), Outcome::Done);
 }
+
+#[test]
+fn the_check_of_first_positions_foretells_their_commit() {
+    let mut script = topic(600, for_ever());
+    let settings = QueueSettings {
+        partitions: Some(100),
+        ..for_ever()
+    };
+    script.run(create("t", settings));
+    let [s, t] = ["s", "t"].map(|name| script.state.find_stream_id("default", name).unwrap());
+    // Each fits alone, but `s` does not fit after `t`.
+    assert!(script.state.check_first_positions(&[s, t]).is_err());
+    for (name, stream, id, fits) in [
+        ("a", "s", s, true),
+        ("b", "s", s, false),
+        ("b", "t", t, true),
+        ("c", "t", t, false),
+    ] {
+        let Command::CommitPositions(mut first) = commit(None, 0, 0) else {
+            unreachable!()
+        };
+        let position = |partition| NewPosition {
+            partition,
+            ..first.positions[0].clone()
+        };
+        first.positions = (0..script.state.partition_count(id))
+            .map(position)
+            .collect();
+        (first.group.name, first.stream) = (name.into(), stream.into());
+        let foretold = script.state.check_first_positions(&[id]);
+        assert_eq!(foretold.is_ok(), fits, "{name} in {stream}");
+        assert_eq!(
+            script.run(Command::CommitPositions(first)),
+            foretold.map_or_else(Outcome::Rejected, |()| Outcome::Done)
+        );
+    }
+}
