@@ -22,6 +22,9 @@ type ClusterServiceClient interface {
 	// Streams the result of GetCluster: once immediately, then after each `interval` in which it changed. It contains times and
 	// indexes, so it changes in nearly every interval. Only the leader knows the replication progress of the other nodes.
 	WatchCluster(ctx context.Context, in *WatchClusterRequest, opts ...grpc.CallOption) (ClusterService_WatchClusterClient, error)
+	// Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+	// `admin`, and a majority. Since release 0.5.0.
+	ListCaps(ctx context.Context, in *ListCapsRequest, opts ...grpc.CallOption) (*ListCapsResponse, error)
 	// Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
 	// connections.
 	ListClients(ctx context.Context, in *ListClientsRequest, opts ...grpc.CallOption) (*ListClientsResponse, error)
@@ -119,6 +122,15 @@ func (x *clusterServiceWatchClusterClient) Recv() (*WatchClusterResponse, error)
 		return nil, err
 	}
 	return m, nil
+}
+
+func (c *clusterServiceClient) ListCaps(ctx context.Context, in *ListCapsRequest, opts ...grpc.CallOption) (*ListCapsResponse, error) {
+	out := new(ListCapsResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/ListCaps", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
 }
 
 func (c *clusterServiceClient) ListClients(ctx context.Context, in *ListClientsRequest, opts ...grpc.CallOption) (*ListClientsResponse, error) {
@@ -234,6 +246,9 @@ type ClusterServiceServer interface {
 	// Streams the result of GetCluster: once immediately, then after each `interval` in which it changed. It contains times and
 	// indexes, so it changes in nearly every interval. Only the leader knows the replication progress of the other nodes.
 	WatchCluster(*WatchClusterRequest, ClusterService_WatchClusterServer) error
+	// Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+	// `admin`, and a majority. Since release 0.5.0.
+	ListCaps(context.Context, *ListCapsRequest) (*ListCapsResponse, error)
 	// Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
 	// connections.
 	ListClients(context.Context, *ListClientsRequest) (*ListClientsResponse, error)
@@ -294,6 +309,9 @@ func (UnimplementedClusterServiceServer) GetCluster(context.Context, *GetCluster
 }
 func (UnimplementedClusterServiceServer) WatchCluster(*WatchClusterRequest, ClusterService_WatchClusterServer) error {
 	return status.Errorf(codes.Unimplemented, "method WatchCluster not implemented")
+}
+func (UnimplementedClusterServiceServer) ListCaps(context.Context, *ListCapsRequest) (*ListCapsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListCaps not implemented")
 }
 func (UnimplementedClusterServiceServer) ListClients(context.Context, *ListClientsRequest) (*ListClientsResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ListClients not implemented")
@@ -372,6 +390,24 @@ type clusterServiceWatchClusterServer struct {
 
 func (x *clusterServiceWatchClusterServer) Send(m *WatchClusterResponse) error {
 	return x.ServerStream.SendMsg(m)
+}
+
+func _ClusterService_ListCaps_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListCapsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).ListCaps(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/ListCaps",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).ListCaps(ctx, req.(*ListCapsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
 }
 
 func _ClusterService_ListClients_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
@@ -546,6 +582,10 @@ var _ClusterService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetCluster",
 			Handler:    _ClusterService_GetCluster_Handler,
+		},
+		{
+			MethodName: "ListCaps",
+			Handler:    _ClusterService_ListCaps_Handler,
 		},
 		{
 			MethodName: "ListClients",

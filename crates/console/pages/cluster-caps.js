@@ -2,6 +2,7 @@
 
 import { h, refill, scroll } from "./dom.js";
 import { bytes, count } from "./format.js";
+import { lacks } from "./rights.js";
 import { get, poll } from "./server.js";
 
 /** @typedef {{cap: string, used: number, limit: number, holders: {namespace: string, stream: string | null, used: number}[]}} Cap */
@@ -22,8 +23,8 @@ export function capsTable() {
     if (!element.hasChildNodes()) element.append(...content);
     refill(body, used.map(row));
   };
-  // The page says itself when the cluster does not answer.
-  const close = poll(LOOK_EVERY_MS, () => get("caps").then((found) => show(found.caps), () => show([])));
+  // Nodes before release 0.5.0 have no such list, and the page says itself when the cluster does not answer.
+  const close = lacks("admin") ? () => {} : poll(LOOK_EVERY_MS, () => get("caps").then((found) => show(found.caps), () => show([])));
   return { element, close };
 }
 

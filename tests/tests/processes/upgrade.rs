@@ -13,7 +13,7 @@ mod topics;
 
 use std::time::Duration;
 
-use ticketrail_core::version::{CREATION_TIMES, STATE_VERSION, STREAMS};
+use ticketrail_core::version::{CREATION_TIMES, SHARES, STATE_VERSION, STREAMS};
 use ticketrail_proto::v1::{GetQueueRequest, SettleKind, SettleOutcome};
 use ticketrail_tests::cluster::checks::{agreed, all_acknowledged};
 use ticketrail_tests::cluster::consumer::{receive, settle};
@@ -135,6 +135,13 @@ async fn upgrade_from(release: Release) {
     publish(&[cluster.on(1)], &batch(items.collect())).await;
     let held = receive(&cluster.on(1), SLOW_QUEUE, 20).await.unwrap();
     assert_eq!(held.len(), 20);
+    if release.state_version < SHARES {
+        let refusal = said(cluster.ticketrail(&["cluster", "caps"]).await).unwrap_err();
+        assert!(
+            refusal.contains("until the cluster is upgraded"),
+            "{refusal}"
+        );
+    }
 
     if release.state_version == 2 {
         letters::no_old_node_takes_two_for_one(&cluster).await;

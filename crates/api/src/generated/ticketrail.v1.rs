@@ -80,8 +80,15 @@ pub struct GetClusterResponse {
     /// for a node that has no file to check.
     #[prost(message, optional, tag = "22")]
     pub restart_check: ::core::option::Option<RestartCheck>,
-    /// The use of what all namespaces share. Empty unless the caller has the permission `admin`. Since release 0.5.0.
-    #[prost(message, repeated, tag = "23")]
+}
+/// Asks for the caps of the cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListCapsRequest {}
+/// The caps of the cluster.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListCapsResponse {
+    /// Each cap, also one of which nothing is used.
+    #[prost(message, repeated, tag = "1")]
     pub caps: ::prost::alloc::vec::Vec<Cap>,
 }
 /// A limit of the whole cluster that clients can fill.
@@ -944,6 +951,32 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "WatchCluster"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+        /// `admin`, and a majority. Since release 0.5.0.
+        pub async fn list_caps(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListCapsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListCapsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/ListCaps",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "ListCaps"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
         /// connections.
         pub async fn list_clients(
@@ -1241,6 +1274,15 @@ pub mod cluster_service_server {
             tonic::Response<Self::WatchClusterStream>,
             tonic::Status,
         >;
+        /// Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+        /// `admin`, and a majority. Since release 0.5.0.
+        async fn list_caps(
+            &self,
+            request: tonic::Request<super::ListCapsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListCapsResponse>,
+            tonic::Status,
+        >;
         /// Lists the client connections of the answering node, oldest first, with their consumers. Each node reports only its own
         /// connections.
         async fn list_clients(
@@ -1508,6 +1550,51 @@ pub mod cluster_service_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/ListCaps" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListCapsSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::ListCapsRequest>
+                    for ListCapsSvc<T> {
+                        type Response = super::ListCapsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListCapsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::list_caps(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListCapsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
@@ -18289,6 +18376,7 @@ pub mod user_service_server {
     }
 }
 crate::unary::call!("/ticketrail.v1.ClusterService/GetCluster", GetClusterRequest, GetClusterResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/ListCaps", ListCapsRequest, ListCapsResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/ListClients", ListClientsRequest, ListClientsResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/CloseConnection", CloseConnectionRequest, CloseConnectionResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/AddNode", AddNodeRequest, AddNodeResponse);

@@ -1,5 +1,5 @@
 //! The cluster's members, and membership changes. Any node accepts them. Each change except a leadership transfer is retried
-//! until it is answered: a change that is already done returns OK. Also the client connections of a node.
+//! until it is answered: a change that is already done returns OK. Also the cluster's caps, and the client connections of a node.
 
 use ticketrail_api::v1;
 
@@ -8,6 +8,16 @@ use crate::client::call::Repeat;
 use crate::error::Result;
 
 impl Client {
+    /// The caps that all namespaces share: how much of each is used, and who holds the most. It needs the permission `admin`.
+    ///
+    /// # Errors
+    ///
+    /// `NOT_YET` if the nodes run a release before 0.5.0; and the errors common to all calls: see [`Error`](crate::Error).
+    pub async fn caps(&self) -> Result<v1::ListCapsResponse> {
+        self.call_newer("listing the caps", Repeat::Always, v1::ListCapsRequest {})
+            .await
+    }
+
     /// The clients of one node: who is connected, and what each consumes.
     ///
     /// # Errors

@@ -29,11 +29,13 @@ async fn console(shared: UserState) -> Answer {
     })))
 }
 
-/// The list is empty unless the user is an administrator.
 async fn caps(shared: UserState) -> Answer {
-    let caps = shared.client.cluster().await?.caps;
-    let caps: Vec<_> = caps.iter().map(node::cap).collect();
-    Ok(Json(json!({ "caps": caps })))
+    let fetch = async {
+        let caps = shared.client.caps().await?.caps;
+        let caps: Vec<_> = caps.iter().map(node::cap).collect();
+        Ok(Json(json!({ "caps": caps })))
+    };
+    shared.cache.answer("caps".to_owned(), fetch).await
 }
 
 #[derive(Deserialize)]

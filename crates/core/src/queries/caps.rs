@@ -1,10 +1,8 @@
 //! How much of each cap of the cluster is used, and who holds the most.
 
 use alloc::string::String;
-use alloc::vec::Vec;
-use core::cmp::Reverse;
+use alloc::vec::{IntoIter, Vec};
 
-use crate::collections::tally::Tally;
 use crate::data::cap::Cap;
 use crate::data::limits;
 use crate::state::State;
@@ -72,19 +70,19 @@ impl State {
 
     fn cap_view(&self, cap: Cap) -> CapView {
         let (used, holders) = match self.counts_of(cap) {
-            Counts::Tally(tally) => by_namespace(tally),
-            Counts::Fresh(tally) => by_namespace(&tally),
+            Counts::Tally(tally) => (tally.total(), largest_namespaces(tally.holders())),
+            Counts::Fresh(tally) => (tally.total(), largest_namespaces(tally.holders())),
             Counts::InNamespaces(used, part) => {
                 let all = self.namespaces.iter();
-                let all = all.map(|(name, namespace)| (name.as_str(), "", part(namespace) as u64));
-                (used as u64, largest(all))
+                let all = all.map(|(name, namespace)| (name.as_str(), part(namespace) as u64));
+                (used as u64, largest_namespaces(all))
             }
             Counts::ByStream(tally) => {
-                let all = tally.holders().filter_map(|(id, used)| {
+                let holders = largest(tally.holders()).filter_map(|(id, used)| {
                     let stream = self.queues.get(id)?;
-                    Some((&*stream.namespace, &*stream.name, used))
+                    Some(holder(&stream.namespace, &stream.name, used))
                 });
-                (tally.total(), largest(all))
+                (tally.total(), holders.collect())
             }
         };
         CapView {
@@ -96,20 +94,40 @@ impl State {
     }
 }
 
-fn by_namespace(tally: &Tally) -> (u64, Vec<CapHolder>) {
-    let all = tally.holders().map(|(name, used)| (name, "", used));
-    (tally.total(), largest(all))
-}
-
-/// Each item is a namespace, a stream and an amount.
-fn largest<'a>(all: impl Iterator<Item = (&'a str, &'a str, u64)>) -> Vec<CapHolder> {
-    let mut all: Vec<_> = all.filter(|(.., used)| *used > 0).collect();
-    all.sort_by_key(|(.., used)| Reverse(*used));
-    let first = all.into_iter().take(limits::HOLDERS_TOLD_MAX);
-    let holders = first.map(|(namespace, stream, used)| CapHolder {
+fn holder(namespace: &str, stream: &str, used: u64) -> CapHolder {
+    CapHolder {
         namespace: namespace.into(),
         stream: stream.into(),
         used,
-    });
+    }
+}
+
+fn largest_namespaces<'a>(all: impl Iterator<Item = (&'a str, u64)>) -> Vec<CapHolder> {
+    let holders = largest(all).map(|(name, used)| holder(name, "", used));
     holders.collect()
+}
+
+/// Those that hold the most, the largest first; equal ones keep their order. The state is locked meanwhile, so the rest is not sorted.
+fn largest<K>(all: impl Iterator<Item = (K, u64)>) -> IntoIter<(K, u64)> {
+    let mut chosen: Vec<(K, u64)> = Vec::new();
+    for (key, used) in all.filter(|(_, used)| *used > 0) {
+        let place = chosen.partition_point(|(_, other)| *other >= used);
+        if place < limits::HOLDERS_TOLD_MAX {
+            chosen.insert(place, (key, used));
+            chosen.truncate(limits::HOLDERS_TOLD_MAX);
+        }
+    }
+    chosen.into_iter()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_largest_holders_are_chosen() {
+        let all = "abcdefgh".chars().zip([1, 4, 0, 2, 9, 4, 3, 2]);
+        let chosen: String = largest(all).map(|(name, _)| name).collect();
+        assert_eq!(chosen, "ebfgd");
+    }
 }

@@ -35,16 +35,22 @@ impl WorkerReports {
 }
 
 impl Gateway {
-    /// The cluster as this node sees it. Any caller that passes the login check may ask. Only an administrator sees the caps, since
-    /// they name namespaces.
+    /// The cluster as this node sees it. Any caller that passes the login check may ask.
     pub fn cluster_status(&self, caller: &Caller) -> Result<v1::GetClusterResponse, Problem> {
         caller.check_login()?;
-        let mut status = self.control.status(self.health());
-        if caller.is_admin() {
-            let caps = self.broker.replica().with_state(State::caps);
-            status.caps = caps.into_iter().map(public_cap).collect();
-        }
-        Ok(status)
+        Ok(self.control.status(self.health()))
+    }
+
+    /// The use of the cluster's caps. It names namespaces, so only an administrator may ask.
+    pub async fn list_caps(
+        &self,
+        caller: &Caller,
+        deadline: Instant,
+    ) -> Result<v1::ListCapsResponse, Problem> {
+        caller.require_admin().await?;
+        let caps = self.broker.read(deadline, State::caps).await?;
+        let caps = caps.into_iter().map(public_cap).collect();
+        Ok(v1::ListCapsResponse { caps })
     }
 
     /// Changes the members for an administrator, or for a node that adds or promotes itself.

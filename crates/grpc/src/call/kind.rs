@@ -48,6 +48,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "UserService/GetLoginActivity"
         | "ClusterService/GetCluster"
         | "ClusterService/WatchCluster"
+        | "ClusterService/ListCaps"
         | "ClusterService/Backup" => CallKind::Read,
         // Calls that change something, and unknown methods, which are refused later.
         _ => CallKind::Topology,

@@ -107,6 +107,7 @@ fn line(call: &str) -> Option<Need> {
         | "ClusterService/TransferLeadership"
         | "ClusterService/SetTlsPolicy"
         | "ClusterService/CloseConnection"
+        | "ClusterService/ListCaps"
         | "TopologyService/DeleteNamespace"
         | "TopologyService/SetQuota"
         | "UserService/CreateUser"

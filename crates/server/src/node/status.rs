@@ -48,8 +48,6 @@ impl Node {
             tls: self.tls_report(),
             openness: Some(self.openness()),
             restart_check: self.restart_check.report(),
-            // The gateway adds them for an administrator.
-            caps: Vec::new(),
             went_on_without_node_ids: view.status.went_on_without.iter().map(|id| id.0).collect(),
         }
     }

@@ -245,6 +245,7 @@ fn cluster() -> Vec<Line> {
     vec![
         call!(Cluster.get_cluster, GetClusterRequest {}).needs(&[]),
         first_of!(Cluster.watch_cluster, WatchClusterRequest::default()).needs(&[]),
+        call!(Cluster.list_caps, ListCapsRequest {}).needs(&[Admin]),
         call!(Cluster.list_clients, ListClientsRequest {}).needs(&[Admin]),
         call!(Cluster.close_connection, CloseConnectionRequest { address: "127.0.0.1:1" }).needs(&[Admin]),
         call!(Cluster.add_node, AddNodeRequest { node_id: 9_u64 }).needs(&[Admin]),

@@ -369,6 +369,8 @@ impl Asking {
         });
         let closed = self.clients.cluster.close_connection(close).await;
         self.expect(1, "closing a connection", closed);
+        let caps = self.clients.cluster.list_caps(ListCapsRequest {}).await;
+        self.expect(1, "the caps", caps);
     }
 
     async fn single_messages(&mut self) {

@@ -156,7 +156,6 @@ class GetClusterResponse(google.protobuf.message.Message):
     OPENNESS_FIELD_NUMBER: builtins.int
     WENT_ON_WITHOUT_NODE_IDS_FIELD_NUMBER: builtins.int
     RESTART_CHECK_FIELD_NUMBER: builtins.int
-    CAPS_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -237,10 +236,6 @@ class GetClusterResponse(google.protobuf.message.Message):
         for a node that has no file to check.
         """
 
-    @property
-    def caps(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Cap]:
-        """The use of what all namespaces share. Empty unless the caller has the permission `admin`. Since release 0.5.0."""
-
     def __init__(
         self,
         *,
@@ -266,12 +261,43 @@ class GetClusterResponse(google.protobuf.message.Message):
         openness: global___Openness | None = ...,
         went_on_without_node_ids: collections.abc.Iterable[builtins.int] | None = ...,
         restart_check: global___RestartCheck | None = ...,
-        caps: collections.abc.Iterable[global___Cap] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "caps", b"caps", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
+
+@typing.final
+class ListCapsRequest(google.protobuf.message.Message):
+    """Asks for the caps of the cluster."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+global___ListCapsRequest = ListCapsRequest
+
+@typing.final
+class ListCapsResponse(google.protobuf.message.Message):
+    """The caps of the cluster."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    CAPS_FIELD_NUMBER: builtins.int
+    @property
+    def caps(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Cap]:
+        """Each cap, also one of which nothing is used."""
+
+    def __init__(
+        self,
+        *,
+        caps: collections.abc.Iterable[global___Cap] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["caps", b"caps"]) -> None: ...
+
+global___ListCapsResponse = ListCapsResponse
 
 @typing.final
 class Cap(google.protobuf.message.Message):

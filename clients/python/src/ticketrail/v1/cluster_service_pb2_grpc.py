@@ -25,6 +25,11 @@ class ClusterServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.WatchClusterRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.WatchClusterResponse.FromString,
                 )
+        self.ListCaps = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/ListCaps',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListCapsRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListCapsResponse.FromString,
+                )
         self.ListClients = channel.unary_unary(
                 '/ticketrail.v1.ClusterService/ListClients',
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsRequest.SerializeToString,
@@ -86,6 +91,14 @@ class ClusterServiceServicer(object):
     def WatchCluster(self, request, context):
         """Streams the result of GetCluster: once immediately, then after each `interval` in which it changed. It contains times and
         indexes, so it changes in nearly every interval. Only the leader knows the replication progress of the other nodes.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListCaps(self, request, context):
+        """Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+        `admin`, and a majority. Since release 0.5.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -197,6 +210,11 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.WatchClusterRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.WatchClusterResponse.SerializeToString,
             ),
+            'ListCaps': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListCaps,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListCapsRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListCapsResponse.SerializeToString,
+            ),
             'ListClients': grpc.unary_unary_rpc_method_handler(
                     servicer.ListClients,
                     request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.ListClientsRequest.FromString,
@@ -284,6 +302,23 @@ class ClusterService(object):
         return grpc.experimental.unary_stream(request, target, '/ticketrail.v1.ClusterService/WatchCluster',
             ticketrail_dot_v1_dot_cluster__service__pb2.WatchClusterRequest.SerializeToString,
             ticketrail_dot_v1_dot_cluster__service__pb2.WatchClusterResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListCaps(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/ListCaps',
+            ticketrail_dot_v1_dot_cluster__service__pb2.ListCapsRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.ListCapsResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

@@ -40,6 +40,14 @@ class ClusterServiceStub:
     indexes, so it changes in nearly every interval. Only the leader knows the replication progress of the other nodes.
     """
 
+    ListCaps: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.ListCapsRequest,
+        ticketrail.v1.cluster_service_pb2.ListCapsResponse,
+    ]
+    """Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+    `admin`, and a majority. Since release 0.5.0.
+    """
+
     ListClients: grpc.UnaryUnaryMultiCallable[
         ticketrail.v1.cluster_service_pb2.ListClientsRequest,
         ticketrail.v1.cluster_service_pb2.ListClientsResponse,
@@ -148,6 +156,14 @@ class ClusterServiceAsyncStub:
     ]
     """Streams the result of GetCluster: once immediately, then after each `interval` in which it changed. It contains times and
     indexes, so it changes in nearly every interval. Only the leader knows the replication progress of the other nodes.
+    """
+
+    ListCaps: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.ListCapsRequest,
+        ticketrail.v1.cluster_service_pb2.ListCapsResponse,
+    ]
+    """Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+    `admin`, and a majority. Since release 0.5.0.
     """
 
     ListClients: grpc.aio.UnaryUnaryMultiCallable[
@@ -262,6 +278,16 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[collections.abc.Iterator[ticketrail.v1.cluster_service_pb2.WatchClusterResponse], collections.abc.AsyncIterator[ticketrail.v1.cluster_service_pb2.WatchClusterResponse]]:
         """Streams the result of GetCluster: once immediately, then after each `interval` in which it changed. It contains times and
         indexes, so it changes in nearly every interval. Only the leader knows the replication progress of the other nodes.
+        """
+
+    @abc.abstractmethod
+    def ListCaps(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.ListCapsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.ListCapsResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.ListCapsResponse]]:
+        """Lists the caps that all namespaces share, each with its use and those that hold the most of it. The call needs the permission
+        `admin`, and a majority. Since release 0.5.0.
         """
 
     @abc.abstractmethod

@@ -33,6 +33,15 @@ impl ClusterService for Cluster {
         Ok(Response::new(self.0.cluster_status(broker.caller())?))
     }
 
+    async fn list_caps(
+        &self,
+        request: Request<v1::ListCapsRequest>,
+    ) -> Answer<v1::ListCapsResponse> {
+        let (_, deadline, broker) = admitted(&self.0, request)?;
+        let listing = self.0.list_caps(broker.caller(), deadline);
+        Ok(Response::new(listing.await?))
+    }
+
     async fn list_clients(
         &self,
         request: Request<v1::ListClientsRequest>,

@@ -1,26 +1,15 @@
 //! `cluster caps`: how much of what all namespaces share is used, and by whom.
 
 use ticketrail_client::proto::Cap;
-use ticketrail_client::{Code, Reason};
 use ticketrail_views::json;
 use ticketrail_views::text::units::{show_bytes, show_count};
 
-use crate::failure::{Failure, Result};
+use crate::failure::Result;
 use crate::invocation::Context;
 use crate::show::{self, name};
 
 pub(super) async fn run(context: &Context) -> Result {
-    let caps = context.client.cluster().await?.caps;
-    if caps.is_empty() {
-        let sentence =
-            "the node shows no caps: that needs the permission `admin`, and release 0.5.0"
-                .to_owned();
-        return Err(Failure::of_reason(
-            Code::PermissionDenied,
-            Reason::NotAllowed.as_str(),
-            sentence,
-        ));
-    }
+    let caps = context.client.caps().await?.caps;
     if context.show.is_json() {
         return context.json_lines(caps.iter().map(json::node::cap));
     }

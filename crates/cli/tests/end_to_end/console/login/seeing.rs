@@ -130,12 +130,11 @@ fn administrators_see_users_acts_and_refusals(admin: &Browser, alice: &Browser) 
         "audit",
         "refusals?user=alice",
         "connections",
+        "caps",
     ] {
         assert_eq!(alice.get(path).code, 403, "{path}");
     }
-    let caps = |browser: &Browser| browser.get("caps").json(200)["caps"].take();
-    assert_eq!(caps(admin)[0]["cap"], "queues");
-    assert_eq!(caps(alice), json!([]));
+    assert_eq!(admin.get("caps").json(200)["caps"][0]["cap"], "queues");
     let connection = json!({ "node": 1, "address": "127.0.0.1:1" });
     assert_eq!(alice.post("connections/close", connection).code, 403);
 }
