@@ -46,15 +46,22 @@ def test_an_answer_with_positions_leaves_the_groups_beyond_its_size_for_the_next
     assert fetch(groups[4:]) == [(0, 1000)]
 
 
-@pytest.mark.slow
-def test_positions_that_fill_their_cap_stop_no_commit_in_another_topic(new_cluster, connect):
+def test_positions_that_fill_their_cap_stop_only_those_that_grow_in_their_topic(new_cluster, connect):
     raw = connect(*new_cluster().nodes)
     wide, other = raw.create("wide", 1000), raw.create("other", 1000)
     (late,) = form(Member(connect(raw.node), "late", wide))
+    for partition in (0, 1):
+        ok(raw.commit("small", wide, 1, partition))
     codes = [commit_much_metadata(raw, f"group-{n}", wide) for n in range(22)]
     assert codes == [0] * 21 + [Error.INVALID_COMMIT_OFFSET_SIZE]
     assert commit_much_metadata(raw, "billing", other) == 0
     ok(raw.commit("group-0", wide, 2, text="m" * 4096))
+
+    texts = enumerate(["", "more", ""])
+    parts = [{"partition_index": n, "committed_offset": 2, "committed_metadata": text} for n, text in texts]
+    answer = raw.call("OffsetCommit", group_id="small", topics=[{"name": wide, "partitions": parts}])
+    assert [part.error_code for part in answer.topics[0].partitions] == [0] + [Error.INVALID_COMMIT_OFFSET_SIZE] * 2
+    assert [part.committed_offset for part in raw.positions("small", wide, range(3))] == [2, 1, -1]
 
     assert (late.commit(1), late.heartbeat()) == (Error.INVALID_COMMIT_OFFSET_SIZE, Error.UNKNOWN_MEMBER_ID)
     assert late.join().error_code == Error.GROUP_MAX_SIZE_REACHED

@@ -26,7 +26,7 @@ pub(crate) async fn commit(call: &Call, request: OffsetCommitRequest) -> OffsetC
         )
     });
     let topics = stream::iter(request.topics)
-        .map(|topic| commit_topic(call, &request.group_id, member.clone(), topic));
+        .map(|topic| commit_topic(call, &request.group_id, member.as_ref(), topic));
     OffsetCommitResponse {
         topics: topics.buffered(COMMITS_TOGETHER).collect().await,
         ..Default::default()
@@ -36,49 +36,39 @@ pub(crate) async fn commit(call: &Call, request: OffsetCommitRequest) -> OffsetC
 async fn commit_topic(
     call: &Call,
     group: &str,
-    member: Option<MemberRef>,
+    member: Option<&MemberRef>,
     Topic { name, partitions }: Topic<CommitPartition>,
 ) -> Topic<PartitionResult> {
-    let (is_member, epoch) = (member.is_some(), call.broker.leader_epoch());
-    let committed = async {
-        // Some consumers that have lost their membership commit once more without it. After a restore, that offset would skip records.
-        let has_lost = || call.session.lost_group().as_deref() == Some(group);
-        if member.is_none() && has_lost() && epoch > 0 {
-            return Err(Code::UnknownMemberId);
-        }
-        let commit = CommitPositions {
-            group: group_name(call, group)?,
-            connected_at: match member {
-                Some(_) => call.session.connected_at,
-                None => call.received_at,
-            },
-            member,
-            stream: name.clone(),
-            positions: partitions
-                .iter()
-                .flat_map(|it| position_of(it, epoch))
-                .collect(),
-            idle_expiry_ms: call
-                .settings()
-                .position_retention
-                .map(|time| time.as_millis() as u64),
-        };
-        call.broker
-            .commit_positions(commit, call.deadline)
-            .await
-            .map_err(|error| match closing_code_of(call, error) {
-                // The only such cap that a commit meets is that of positions.
-                Code::GroupMaxSizeReached => Code::InvalidCommitOffsetSize,
-                code => code,
-            })
+    let epoch = call.broker.leader_epoch();
+    let all_but = |left_out: &BTreeSet<u32>| -> Vec<NewPosition> {
+        let all = partitions.iter().flat_map(|it| position_of(it, epoch));
+        all.filter(|new| !left_out.contains(&new.partition))
+            .collect()
     };
-    let committed = committed.await;
-    if is_member {
+    let mut growing = BTreeSet::new();
+    let mut committed = store(call, group, member, &name, all_but(&growing)).await;
+    // The cap refuses a command as a whole, but must not hold up the positions that take no more room.
+    if committed == Err(Code::InvalidCommitOffsetSize) {
+        committed = match growing_partitions(call, group, &name, all_but(&growing)).await {
+            Ok(found) => {
+                growing = found;
+                store(call, group, member, &name, all_but(&growing)).await
+            }
+            Err(code) => Err(code),
+        };
+    }
+    if member.is_some() {
         note_if_lost(call, group, committed.err());
     }
     let result = |it: &CommitPartition| {
-        let exists = committed? > position_of(it, epoch)?.partition;
-        exists.then_some(()).ok_or(Code::UnknownTopicOrPartition)
+        let (count, partition) = (committed?, position_of(it, epoch)?.partition);
+        if partition >= count {
+            Err(Code::UnknownTopicOrPartition)
+        } else if growing.contains(&partition) {
+            Err(Code::InvalidCommitOffsetSize)
+        } else {
+            Ok(())
+        }
     };
     let partitions = partitions.iter().map(|it| PartitionResult {
         index: it.index,
@@ -88,6 +78,64 @@ async fn commit_topic(
         name,
         partitions: partitions.collect(),
     }
+}
+
+/// Commits all of these positions or none. Returns the number of the topic's partitions.
+async fn store(
+    call: &Call,
+    group: &str,
+    member: Option<&MemberRef>,
+    topic: &str,
+    positions: Vec<NewPosition>,
+) -> Result<u32, Code> {
+    // Some consumers that have lost their membership commit once more without it. After a restore, that offset would skip records.
+    let has_lost = || call.session.lost_group().as_deref() == Some(group);
+    if member.is_none() && has_lost() && call.broker.leader_epoch() > 0 {
+        return Err(Code::UnknownMemberId);
+    }
+    let commit = CommitPositions {
+        group: group_name(call, group)?,
+        connected_at: match member {
+            Some(_) => call.session.connected_at,
+            None => call.received_at,
+        },
+        member: member.cloned(),
+        stream: topic.to_owned(),
+        positions,
+        idle_expiry_ms: call
+            .settings()
+            .position_retention
+            .map(|time| time.as_millis() as u64),
+    };
+    call.broker
+        .commit_positions(commit, call.deadline)
+        .await
+        .map_err(|error| match closing_code_of(call, error) {
+            // The only such cap that a commit meets is that of positions.
+            Code::GroupMaxSizeReached => Code::InvalidCommitOffsetSize,
+            code => code,
+        })
+}
+
+/// The partitions in which one of these positions would be the first, or have more metadata than the stored one.
+async fn growing_partitions(
+    call: &Call,
+    group: &str,
+    topic: &str,
+    positions: Vec<NewPosition>,
+) -> Result<BTreeSet<u32>, Code> {
+    let (group, mut growing) = (group_name(call, group)?, BTreeSet::new());
+    let groups = call.broker.groups_with_members(call.deadline).await;
+    let groups = groups.map_err(code_of)?;
+    // One at a time, since no memory is reserved for copies of the stored metadata.
+    for new in positions {
+        let found = groups.positions(&group, topic, &[new.partition]);
+        let old = found.map_err(code_of)?.pop().flatten();
+        if old.is_none_or(|old| old.metadata.len() < new.metadata.len()) {
+            growing.insert(new.partition);
+        }
+    }
+    Ok(growing)
 }
 
 fn position_of(it: &CommitPartition, epoch: i32) -> Result<NewPosition, Code> {
