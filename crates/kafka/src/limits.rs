@@ -45,7 +45,7 @@ pub(crate) const LARGE_FETCH_WAIT_MAX: Duration = Duration::from_secs(1);
 pub(crate) const SESSION_TIMEOUTS_MS: RangeInclusive<u32> = 1_000..=1_800_000;
 /// The topics of one commit that are on their way to the log at once.
 pub(crate) const COMMITS_TOGETHER: usize = 128;
-/// The memory that an answer with the positions of several groups may take. The client asks again for the other groups.
+/// The memory that an answer with the positions of several groups may take. The other groups need a request of their own.
 pub(crate) const OFFSETS_ANSWER_BYTES_MAX: usize = 32 << 20;
 /// The metadata of a position is in memory this often while it is answered: decoded, and in the frame.
 pub(crate) const METADATA_COPIES: usize = 2;

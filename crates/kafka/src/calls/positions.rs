@@ -171,7 +171,7 @@ pub(crate) async fn fetch(
     };
     let (mut chosen, mut bytes, mut is_full) = (Vec::new(), 0, false);
     for (id, topics) in asked {
-        // Clients ask again for a group with this code.
+        // Clients retry at this code. One that repeats the whole request, as franz-go does, never gets these groups.
         let later = Code::CoordinatorLoadInProgress;
         let wanted = match is_full {
             true => Err(later),
