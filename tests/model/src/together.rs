@@ -140,6 +140,7 @@ impl Model {
             Command::Pop(c) => {
                 c.queues.iter().try_for_each(|it| usable(it).map(drop))?;
                 if let Some(to) = &c.to
+                    && self.need_namespace(namespace).is_ok()
                     && usable(&to.queue)?.is_none()
                 {
                     missing(&to.queue, to.create)?;

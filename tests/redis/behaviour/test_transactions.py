@@ -27,6 +27,10 @@ def test_each_command_sees_those_before_it(r):
     assert rest == [2, ["a", "b"], "a", "PONG"]
 
 
+def test_a_move_in_a_database_that_was_never_used_finds_nothing(r):
+    assert r.multi("XDEL events 0-0", "DEL working", "BRPOPLPUSH jobs working 1") == [0, 0, None]
+
+
 def test_a_command_that_fails_undoes_no_other(r):
     assert r.multi("RPUSH jobs a", "XADD jobs * n 1", "RPUSH jobs b") == [1, Error("WRONGTYPE"), 2]
 

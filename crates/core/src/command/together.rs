@@ -13,7 +13,7 @@ use alloc::string::String;
 /// 3. Each member in turn is rejected as it would be for: an exclusive queue or a group with positions that it names, unless it deletes or
 ///    purges that; the fields of a `Push`; the time of an `Expire`, or a work queue that cannot expire; a list without elements in the way of a
 ///    push to a stream; busy keys in the way of a seek with `keeps_pending`; and a missing queue or group that it would create or write to, if the namespace is missing, the name is wrong, or
-///    neither it nor an earlier member may create it.
+///    neither it nor an earlier member may create it. A `Pop` writes to nothing in a missing namespace.
 /// 4. `TooMany` or `QuotaExceeded`, unless there is room for all missing queues, groups, labels and named consumers that members may create.
 /// 5. `InvalidField` if the trims of lists remove more than [`crate::limits::TRIMMED_TOGETHER_MAX`] elements.
 /// 6. `QueueFull` for the first queue by name that has no capacity for what the members leave in it, after what they remove from it, unless

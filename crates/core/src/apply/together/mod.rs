@@ -131,6 +131,7 @@ impl State {
                     usable(name)?;
                 }
                 if let Some(to) = &pop.to
+                    && self.has_namespace(namespace)
                     && usable(&to.queue)?.is_none()
                 {
                     let create = to.create.then(Labels::default);
