@@ -13,8 +13,7 @@ from steps import refused, round_trip
 from support import PATIENCE_S, Site, wait_for
 from support.fixtures import ports
 
-# The smallest cap at which a user who holds one slot counts as small.
-CAP = 32
+CAP = 16
 
 
 @pytest.fixture(scope="module")

@@ -15,7 +15,7 @@ use crate::runtime::lock;
 
 /// The reserve is the cap divided by this.
 const RESERVE_PART: u64 = 8;
-/// A holder is small while it has no more than the cap divided by this.
+/// A holder is small while it has no more than the cap divided by this, or one slot.
 const SMALL_PART: u64 = 32;
 /// How many of the largest holders are logged, and how often.
 const HOLDERS_LOGGED: usize = 3;
@@ -71,7 +71,8 @@ impl Cap {
     pub fn try_take(&self, holder: Holder<'_>, amount: usize) -> Option<Holding> {
         let key: Key = (holder.name.into(), holder.namespace.into());
         let amount = self.max.min(amount as u64);
-        let is_small = |has: Option<&u64>| has.unwrap_or(&0) + amount <= self.max / SMALL_PART;
+        let small_max = (self.max / SMALL_PART).max(1);
+        let is_small = |has: Option<&u64>| has.unwrap_or(&0) + amount <= small_max;
         let mut held = lock(&self.held);
         // A user can spread over many namespaces, so half of the reserve is for other users alone.
         let reserve = if is_small(held.by_name.get(&key.0)) {
@@ -194,6 +195,13 @@ mod tests {
         assert_eq!(cap.level(), (0, 320));
         let held = lock(&cap.held);
         assert!(held.by_name.is_empty() && held.by_namespace.is_empty());
+    }
+
+    #[test]
+    fn a_small_cap_has_a_slot_for_who_holds_none() {
+        let cap = Cap::new(Bound::Consumers, 20);
+        let all = ["leak", "mail", "bills", "late"].map(|name| fill(&cap, name, "shop"));
+        assert_eq!(all.map(|slots| slots.len()), [20, 1, 1, 0]);
     }
 
     #[test]
