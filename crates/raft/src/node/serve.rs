@@ -1,6 +1,7 @@
 //! The server half of the transport: what peers ask of this node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use openraft::errors::RaftError;
@@ -10,8 +11,8 @@ use openraft::raft::{
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{self, read_index_response};
 
-use super::Node;
 use super::install_snapshot::on_offer;
+use super::{Engine as _, Node};
 use crate::error::{PeerRefusal, ReadError};
 use crate::runtime::Runtime;
 use crate::transfer::too_new;
@@ -180,6 +181,9 @@ async fn handle_transfer<R: Runtime>(
             let place = request.place.ok_or_else(|| malformed("place"))?;
             let read = serving.read::<R>(sender, request.snapshot_id, place);
             let result = Some(read.await.unwrap_or_else(Refused));
+            if serving.must_give_way() {
+                give_way(&node, sender).await;
+            }
             let response = peer::ReadSnapshotResponse { header, result };
             Ok(PeerResponse::ReadSnapshot(response))
         }
@@ -189,6 +193,24 @@ async fn handle_transfer<R: Runtime>(
             Ok(PeerResponse::CloseSnapshot(response))
         }
         _ => Err(malformed("a snapshot's request")),
+    }
+}
+
+/// Passes the leadership on. A stop would do that, too, but might cost the majority while a node is replaced.
+async fn give_way<R: Runtime>(node: &Node<R>, reader: NodeId) {
+    let (status, silence_max) = (node.status(), node.config.election_timeout);
+    let able = status.members.iter().filter(|(id, member)| {
+        member.voter
+            && ![status.node_id, reader].contains(id)
+            && member.matched_index >= status.purged_index
+            && member
+                .answered_ms_ago
+                .is_some_and(|ms| Duration::from_millis(ms) < silence_max)
+    });
+    // In the order of the ids, so that several damaged nodes reach an intact one.
+    if let Some((&to, _)) = able.min_by_key(|(id, _)| (**id < status.node_id, **id)) {
+        tracing::warn!(%to, %reader, "this node's messages are damaged, so another one shall lead and send the snapshot");
+        node.transfer_leadership(to).await;
     }
 }
 

@@ -23,6 +23,9 @@ const OPEN_MAX: usize = 2;
 /// How long a snapshot may go unread before it is closed.
 const IDLE_MAX: Duration = Duration::from_secs(60);
 
+/// How often damaged bodies make this node give up its leadership. Two damaged nodes must not pass it back and forth all the time.
+const GIVE_WAY_EVERY: Duration = Duration::from_secs(60);
+
 const BUSY: &str = "SNAPSHOT_BUSY";
 const BEHIND: &str = "SNAPSHOT_BEHIND";
 const GONE: &str = "SNAPSHOT_GONE";
@@ -49,6 +52,9 @@ struct Table {
     /// Exports whose peers hung up before they were ready, kept for the peers' retries.
     asked: BTreeMap<NodeId, (Duration, PendingExport)>,
     open: BTreeMap<NodeId, Open>,
+    /// Whether a read has met a damaged body since [`Serving::must_give_way`] was last asked.
+    has_met_damage: bool,
+    gave_way_at: Option<Duration>,
 }
 
 struct Open {
@@ -229,6 +235,22 @@ impl Serving {
         Source::open(export, self.log.clone()).map_err(|error| refused(BROKEN, error))
     }
 
+    /// Whether a read has just met damage. Peers fetch from the leader, so none gets a snapshot until another node leads.
+    pub(crate) fn must_give_way(&self) -> bool {
+        let mut table = self.lock();
+        if !std::mem::take(&mut table.has_met_damage) {
+            return false;
+        }
+        let now = (self.now)();
+        let is_due = table
+            .gave_way_at
+            .is_none_or(|at| now.saturating_sub(at) >= GIVE_WAY_EVERY);
+        if is_due {
+            table.gave_way_at = Some(now);
+        }
+        is_due
+    }
+
     pub(crate) fn close(&self, reader: NodeId, id: u64) {
         let mut table = self.lock();
         let is_this = |open: &Open| open.opened.snapshot_id == id;
@@ -267,6 +289,8 @@ impl Serving {
         let piece = piece.map_err(|error| match error {
             SourceError::Gone => refused(GONE, error),
             error => {
+                let is_damage = matches!(&error, SourceError::Body(why) if why.is_data_loss());
+                self.lock().has_met_damage |= is_damage;
                 tracing::error!(%reader, %error, "a snapshot cannot be read for a peer");
                 refused(BROKEN, error)
             }

@@ -1,5 +1,8 @@
 //! Nodes that come back too late for the log, or without their state, or with a wrong one.
 
+use std::fs;
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -98,6 +101,39 @@ async fn a_node_that_was_away_beyond_the_log_comes_back_by_snapshot() {
     for node in cluster.nodes.values() {
         check_bodies(&node.replica);
     }
+}
+
+/// Changes a byte in one message of each publish, wherever that is stored.
+fn damage_bodies(folder: &Path) {
+    for path in fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+    {
+        if path.is_dir() {
+            damage_bodies(&path);
+        // The node may have removed the file meanwhile.
+        } else if let (Ok(bytes), Ok(file)) =
+            (fs::read(&path), fs::File::options().write(true).open(&path))
+        {
+            let places = (0..).zip(bytes.windows(200));
+            for (offset, _) in places.filter(|(_, part)| *part == [39; 200]) {
+                file.write_all_at(&[0], offset).unwrap();
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_with_damaged_bodies_lets_another_node_send_the_snapshot() {
+    let mut cluster = Cluster::start_with(3, small).await;
+    let away = away_beyond_the_log(&mut cluster).await;
+    cluster.agreed().await;
+    let damaged = cluster.leader().await;
+    damage_bodies(&cluster.folder(damaged));
+    cluster.boot(away).await;
+    has_installed(&cluster, away).await;
+    assert_ne!(cluster.leader().await, damaged);
+    assert!(check_bodies(cluster.replica(away)) > 1_000);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
