@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -131,7 +131,7 @@ def describe(error: Exception) -> str:
     return f"{type(error).__name__}: {error}"[:200]
 
 
-def run(works: list[Work], goes_on: Callable[[], bool], excused: tuple[type[Exception], ...]) -> None:
+def run(works: Sequence[Work], goes_on: Callable[[], bool], excused: tuple[type[Exception], ...]) -> None:
     """Repeats each work in a thread, with a new client of a random node each time. Any other error is a violation."""
 
     def repeat(work: Work) -> None:
