@@ -170,6 +170,7 @@ def work_on_batch(queue: str, results: str, client: Client, node: Node) -> None:
                     "value": history.value_of(message["Body"]),
                     "id": number_of(message["MessageId"]),
                     "offset": int(attributes["SequenceNumber"]) if is_fifo(queue) else None,
+                    "key": int(attributes["MessageGroupId"]) if is_fifo(queue) else None,
                     "count": int(attributes["ApproximateReceiveCount"]),
                     "lease": lease,
                     "until": until,

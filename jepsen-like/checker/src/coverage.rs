@@ -9,6 +9,8 @@ use crate::index::{Index, Message, Queue, Schedule};
 const ACKS_MIN: usize = 20;
 /// The occurrences of each schedule that count as [`Evidence::Occurrences`].
 const OCCURRENCES_MIN: u64 = 3;
+/// The crashes from which [`Evidence::Interruption`] is required. Fewer may all miss a queue's producers by chance.
+const CRASHES_MIN: usize = 10;
 
 /// How much happened in a run.
 #[derive(Clone, Copy, Debug, Default)]
@@ -127,6 +129,14 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
             "no commit of a fenced member",
         ),
         Evidence::Retry => (messages.any(was_retried), "no retry after a lost answer"),
+        Evidence::Interruption => {
+            let mut publishes = messages.flat_map(|message| &message.publishes);
+            let found = publishes.any(|(publish, _)| publish.outcome == Outcome::Info);
+            (
+                found || crashes(index) < CRASHES_MIN,
+                "no publish that a fault interrupted",
+            )
+        }
         Evidence::Redrive => (messages.any(was_redriven), "no redriven dead letter"),
         Evidence::Refusal => {
             let mut publishes = messages.flat_map(|message| &message.publishes);
@@ -181,6 +191,15 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
         }
     };
     (!found).then_some(lack)
+}
+
+fn crashes(index: &Index) -> usize {
+    let done = index.operations.iter().filter(|one| one.is_ok());
+    done.filter(|one| match &one.action {
+        Action::Fault { nemesis, .. } => ["kill", "power-cut", "reboot"].contains(&&**nemesis),
+        _ => false,
+    })
+    .count()
 }
 
 fn was_abandoned(message: &Message) -> bool {

@@ -189,6 +189,8 @@ pub enum Evidence {
     Fencing,
     /// A publish was confirmed after an attempt with an unknown outcome.
     Retry,
+    /// A publish had an unknown outcome. Only a run with many crashes must show it.
+    Interruption,
     /// A dead letter was delivered again.
     Redrive,
     /// A message was not stored because of its job id, a missing binding or a missing permission.
@@ -244,6 +246,9 @@ pub struct Delivery {
     pub id: u64,
     /// Its place in the queue, if the protocol shows that.
     pub offset: Option<u64>,
+    /// Its ordering key, if the protocol shows one.
+    #[serde(skip_serializing_if = "is_default")]
+    pub key: Option<u64>,
     /// The protocol says that nobody had it before.
     #[serde(skip_serializing_if = "is_default")]
     pub first: bool,

@@ -125,7 +125,7 @@ pub(super) async fn hand_over(load: &mut Load) {
 /// The rules of a queue whose workers fail now and then.
 fn work() -> Rules {
     Rules {
-        expects: vec![Evidence::Acks, Evidence::Redelivery],
+        expects: vec![Evidence::Acks, Evidence::Redelivery, Evidence::Interruption],
         ..Rules::default()
     }
 }

@@ -57,7 +57,13 @@ pub(super) fn phantom(index: &Index, findings: &mut Findings) {
         let Some(seen) = message.sightings.iter().map(|(seen, _)| seen.end).min() else {
             continue;
         };
+        let key = message.publishes.first().and_then(|(_, item)| item.key);
+        let mut sightings = message.sightings.iter();
+        let has_other_key = sightings.any(|(_, seen)| seen.key.is_some() && seen.key != key);
         let text = match message.first_attempt() {
+            Some(_) if has_other_key => {
+                format!("`{name}` delivered message {value} with another ordering key")
+            }
             Some(publish) if publish.start <= seen => continue,
             _ if value == CORRUPT => format!("`{name}` delivered a corrupt message"),
             _ => format!(

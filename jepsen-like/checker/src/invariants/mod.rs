@@ -40,7 +40,7 @@ pub struct Violation {
 #[rustfmt::skip]
 pub const INVARIANTS: &[Invariant] = &[
     invariant("lost", messages::lost, "A confirmed message is delivered until it is acknowledged or cancelled."),
-    invariant("phantom", messages::phantom, "A delivered message was published to that queue, with those bytes, and was not refused."),
+    invariant("phantom", messages::phantom, "A delivered message was published to that queue, with those bytes and that key, and was not refused."),
     invariant("duplicated", messages::duplicated, "A retried publish is stored once, and no id or offset is used twice."),
     invariant("unique-job", messages::unique_jobs, "Exactly one message is stored for each deduplication id."),
     invariant("reordered", order::offsets, "Messages are stored and handed out in the order in which they were published."),

@@ -32,6 +32,7 @@ const PHANTOM: &[&str] = &[
     "publish 1 {refused|}; receive 1",
     "publish {r:1|1}; receive 1",
     "receive 1 {|late}; publish 1",
+    "publish 1 key=7; receive 1 key={8|7}",
     // Corrupt bodies break no other promise.
     "publish 1 2; {receive 0; ack 0; receive 0|receive 1; ack 1; receive 2}",
 ];

@@ -73,7 +73,7 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
         &|queue, n| json!({"queue": queue, "value": n, "key": null, "sender": null, "job": null, "needs": null, "id": 0, "refused": false}),
     );
     let seen = each(
-        &|_, n| json!({"value": n, "id": n, "offset": n, "first": false, "count": 1, "lease": 1, "until": 0}),
+        &|_, n| json!({"value": n, "id": n, "offset": n, "key": null, "first": false, "count": 1, "lease": 1, "until": 0}),
     );
     let settled = each(
         &|queue, n| json!({"queue": queue, "value": n, "lease": 1, "kind": kind, "result": null, "refused": false}),

@@ -52,6 +52,11 @@ fn a_queue_must_show_what_its_workload_is_for() {
     assert_lacks("fencing", "a fenced member", story);
     let story = "; publish 1 {fail|info}; publish 1; receive 1; ack 1; drained";
     assert_lacks("retry", "no retry", story);
+    let crashes = "; fault; recover".repeat(10);
+    let story = format!("{crashes}; publish 1 {{fail|info}}; drained");
+    assert_lacks("interruption", "no publish that a fault", &story);
+    let story = format!("{crashes}; fault {{|fail}}; recover; drained").replacen("; fault", "", 1);
+    assert_lacks("interruption", "no publish that a fault", &story);
     let story = "max_deliveries=2; publish 1; receive 1; redrive;
         receive 1 {count|offset}=2 lease=2; ack 1 lease=2; drained";
     assert_lacks("redrive", "no redriven", story);
