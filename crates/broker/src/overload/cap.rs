@@ -21,7 +21,7 @@ const SMALL_PART: u64 = 32;
 const HOLDERS_LOGGED: usize = 3;
 const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
-/// Who takes a part of a [`Cap`].
+/// The user and namespace that a part of a [`Cap`] is counted against.
 #[derive(Clone, Copy, Debug)]
 pub struct Holder<'a> {
     /// A user's name. For a connection, which is counted before its login, it is the client's IP address.

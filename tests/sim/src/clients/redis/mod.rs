@@ -24,7 +24,7 @@ const PROCESSING: &str = "processing";
 pub(crate) const RESULTS: &str = "results";
 const STREAM: &str = "events";
 const GROUP: &str = "readers";
-/// So many of the producer's requests are confirmed, even if the cluster knows lists only after the faults.
+/// The least number of the producer's requests that are confirmed, even if the cluster knows lists only after the faults.
 const ROUNDS_MIN: u64 = 5;
 const ENDS: [End; 2] = [End::Left, End::Right];
 const READ: Action = Action::ReadList { start: 0, stop: -1 };
