@@ -1784,7 +1784,7 @@ type Client struct {
 	Calls uint64 `protobuf:"varint,4,opt,name=calls,proto3" json:"calls,omitempty"`
 	// It has published, or tried to.
 	Publishes bool `protobuf:"varint,5,opt,name=publishes,proto3" json:"publishes,omitempty"`
-	// Up to 10 of its consumers.
+	// Its consumers. Beyond the first 10 of each client, one response has at most 10,000.
 	Consumers []*ClientConsumer `protobuf:"bytes,6,rep,name=consumers,proto3" json:"consumers,omitempty"`
 	// The last 10 queues and exchanges that it published to, most recent first. One response has at most 4,000 of them for all
 	// clients together. Since release 0.3.0.

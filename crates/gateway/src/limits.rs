@@ -92,8 +92,10 @@ pub const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Maximum clients reported in one answer.
 pub(crate) const CLIENTS_TOLD_MAX: usize = 2_000;
-/// Maximum consumers reported per client.
-pub(crate) const CONSUMERS_TOLD_MAX: usize = 10;
+/// The consumers of each client that are always reported.
+pub(crate) const CONSUMERS_TOLD_MIN: usize = 10;
+/// Maximum further consumers reported in one answer, over all connections.
+pub(crate) const FURTHER_CONSUMERS_TOLD_MAX: usize = 10_000;
 /// Maximum destinations reported in one answer, over all connections.
 pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
 

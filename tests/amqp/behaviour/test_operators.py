@@ -26,6 +26,17 @@ def test_the_list_of_clients_shows_the_connections_name_and_the_prefetch(cli, vh
     assert {"PROTOCOL", "amqp", "grpc"} <= set(cli("cluster", "clients").stdout.split())
 
 
+def test_the_list_of_clients_finds_a_connection_by_each_of_its_many_queues(channel, cli, vhost):
+    queues = [f"{vhost}-{number}" for number in range(12)]
+    for queue in queues:
+        channel.queue_declare(queue)
+        channel.basic_consume(queue, print)
+    for queue in queues:
+        (client,) = objects(cli, "cluster", "clients", "--queue", queue)
+        assert {one["queue"] for one in client["consumers"]} == set(queues)
+    assert "and 2 more" in cli("cluster", "clients", "--queue", queues[0]).stdout
+
+
 def test_a_client_that_an_operator_disconnects_is_told_so_and_gives_back_its_messages(connect, channel, cli, vhost):
     worker = connect().channel()
     worker.queue_declare(vhost)

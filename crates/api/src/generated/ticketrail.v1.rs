@@ -363,7 +363,7 @@ pub struct Client {
     /// It has published, or tried to.
     #[prost(bool, tag = "5")]
     pub publishes: bool,
-    /// Up to 10 of its consumers.
+    /// Its consumers. Beyond the first 10 of each client, one response has at most 10,000.
     #[prost(message, repeated, tag = "6")]
     pub consumers: ::prost::alloc::vec::Vec<ClientConsumer>,
     /// The last 10 queues and exchanges that it published to, most recent first. One response has at most 4,000 of them for all

@@ -103,6 +103,7 @@ fn poller((namespace, queue): &(String, String)) -> v1::ClientConsumer {
 /// The consumers that this node serves, grouped by client address.
 fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1::ClientConsumer>> {
     let mut found: HashMap<_, Vec<_>> = HashMap::new();
+    let mut further = 0..limits::FURTHER_CONSUMERS_TOLD_MAX;
     let here = state
         .sessions()
         .filter(|session| session.connected && session.owner.node == gateway.node_id);
@@ -112,7 +113,7 @@ fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1:
             continue;
         };
         let consumers = found.entry(client).or_default();
-        if consumers.len() < limits::CONSUMERS_TOLD_MAX {
+        if consumers.len() < limits::CONSUMERS_TOLD_MIN || further.next().is_some() {
             let (name, group) = QueueName::of(&queue).into_fields();
             consumers.push(v1::ClientConsumer {
                 namespace: queue.namespace.to_owned(),

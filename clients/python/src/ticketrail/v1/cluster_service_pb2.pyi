@@ -855,7 +855,7 @@ class Client(google.protobuf.message.Message):
 
     @property
     def consumers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ClientConsumer]:
-        """Up to 10 of its consumers."""
+        """Its consumers. Beyond the first 10 of each client, one response has at most 10,000."""
 
     @property
     def destinations(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ClientDestination]:

@@ -17,6 +17,9 @@ use crate::show::{self, about, name, only_if, or_dash};
 /// The timeout for querying one node.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How many consumers a row of the table names. JSON has all.
+const CONSUMERS_SHOWN_MAX: usize = 10;
+
 const TITLES: [&str; 10] = [
     "#NODE",
     "CLIENT",
@@ -116,7 +119,11 @@ pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClient
 
 /// Builds a client's table row. `namespace` is this command's namespace, which the row leaves out.
 fn cells(node: u64, client: &Client, namespace: &str, columns: Columns) -> [String; 10] {
-    let consumes: Vec<String> = client.consumers.iter().map(consumer).collect();
+    let shown = client.consumers.iter().take(CONSUMERS_SHOWN_MAX);
+    let mut consumes: Vec<String> = shown.map(consumer).collect();
+    if let more @ 1.. = client.consumers.len() - consumes.len() {
+        consumes.push(format!("and {} more", show_count(more as u64)));
+    }
     let destinations = client.destinations.iter();
     let publishes: Vec<String> = destinations
         .map(|one| destination(one, namespace))
