@@ -12,8 +12,6 @@ pub(crate) const FRAME_BYTES_MAX: usize = 16 << 20;
 pub(crate) const REFUSED_FRAME_BYTES_MAX: usize = 1_000_000_000;
 /// What is kept of it, which is all but its records.
 pub(crate) const OUTLINE_BYTES_MAX: usize = 256 << 10;
-/// How long a client may pause in the middle of a frame.
-pub(crate) const FRAME_PAUSE_MAX: Duration = Duration::from_secs(10);
 /// How long a connection may go without a request, as on Kafka. Clients close theirs after 9 minutes, or connect again.
 pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
 /// How long a connection may go without a request before it has passed the gate.

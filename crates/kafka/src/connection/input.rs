@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::call::{NOTICES, Session};
 use crate::limits::{
-    FRAME_BYTES_MAX, FRAME_PAUSE_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, REFUSED_FRAME_BYTES_MAX,
+    FRAME_BYTES_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, REFUSED_FRAME_BYTES_MAX,
     SMALL_FRAME_BYTES_MAX,
 };
 use crate::wire::{ProduceRequest, Request};
@@ -135,7 +135,6 @@ impl Input {
 
     async fn fill(&mut self, bytes: usize, due: Instant) -> Result<(), NoFrame> {
         while self.reader.bytes.len() < bytes {
-            let due = due.min(Instant::now() + FRAME_PAUSE_MAX);
             timeout_at(due, self.read(true))
                 .await
                 .map_err(|_| NoFrame::Ended)??;
