@@ -148,7 +148,7 @@ impl StrayHeader {
     /// Logs why the connection is closed.
     pub(super) fn report(from: IpAddr, protocol: &str, is_proxied: bool) {
         NOTICES.once(&match is_proxied {
-            true => format!("a load balancer sent two PROXY headers to the port of {protocol}; let it read the first one, if that comes from another balancer"),
+            true => format!("a load balancer in `proxy_protocol_from` sent two PROXY headers to the port of {protocol}; let it read the first one, if that comes from another balancer"),
             false => format!("{from} sent a PROXY header to the port of {protocol}; if it is a load balancer, list it in that port's `proxy_protocol_from`"),
         });
     }
