@@ -42,6 +42,10 @@ class Stalled(contextlib.AbstractContextManager["Stalled"]):
         """Only for so few that the node has memory for all."""
         wait_for(lambda: sum(link.is_stalled for link in self.relay.links) == len(self.queues))
 
+    def has_had_its_turn(self) -> bool:
+        """Whether one has stalled, or all were refused while they waited for the memory of others."""
+        return any(link.is_stalled for link in self.relay.links) or all(call.done() for call in self.calls)
+
     def closed(self) -> int:
         """How many have stalled, and are no longer connected. One that does not read cannot notice that itself."""
         stalled = {link.address for link in self.relay.links if link.is_stalled}

@@ -14,7 +14,8 @@ from support.fixtures import ports
 from support.threads import Threads
 
 MIB = 1 << 20
-# Each bound is the node's limit divided by its number.
+NODE_BYTES = 192 * MIB
+# Each bound is the rest of the node's limit, divided by its number.
 PARTS = {
     "arriving_publish_bytes": 8,
     "arriving_call_bytes": 16,
@@ -25,7 +26,8 @@ PARTS = {
     "output_bytes": 8,
     "answer_bytes": 8,
 }
-LIMIT_BYTES = 256 * MIB
+FOR_CLIENTS_BYTES = 256 * MIB
+LIMIT_BYTES = NODE_BYTES + FOR_CLIENTS_BYTES
 # A number of large messages that exceeds every bound of that limit.
 TOO_MANY = 40
 STALL_MAX_S = 60
@@ -60,7 +62,7 @@ def many_open_files():
 def test_each_bound_is_a_part_of_the_limit(new_cluster):
     (node,) = new_cluster(config=limit(2048 * MIB)).nodes
     shown = {bound: node.metric(f'bound_max{{bound="{bound}"}}') for bound in PARTS}
-    assert shown == {bound: 2048 * MIB // part for bound, part in PARTS.items()}
+    assert shown == {bound: (2048 * MIB - NODE_BYTES) // part for bound, part in PARTS.items()}
     assert all(f'ticketrail_bound_used{{bound="{bound}"}}' in node.metrics() for bound in PARTS)
 
 
@@ -92,7 +94,8 @@ def test_a_small_answer_does_not_wait_behind_stalled_readers(protocol, new_clust
     (node,) = cluster.nodes
     with Readers(protocol, cluster, TOO_MANY) as crowd:
         crowd.wait_until_connected()
-        wait_for(lambda: node.metric('bound_used{bound="answer_bytes"}') > LIMIT_BYTES / PARTS["answer_bytes"] * 0.8)
+        nearly_all = FOR_CLIENTS_BYTES / PARTS["answer_bytes"] * 0.8
+        wait_for(lambda: node.metric('bound_used{bound="answer_bytes"}') > nearly_all)
         round_trip(protocol, Access(node), "small")
         assert sum(link.is_stalled for link in crowd.relay.links) < TOO_MANY * 0.8, "it has waited for its turn"
 
@@ -154,8 +157,7 @@ def test_a_small_node_serves_good_clients_beside_stalled_ones_on_all_ports(new_c
             for crowd in crowds:
                 crowd.wait_until_connected()
             wait_until_all_are_served()
-            # The node has begun to serve each crowd, too.
-            threads.until(lambda: all(any(link.is_stalled for link in crowd.relay.links) for crowd in crowds))
+            threads.until(lambda: all(crowd.has_had_its_turn() for crowd in crowds))
             wait_until_all_are_served()
         print(f"peak: {node.peak_bytes() // MIB} MiB")
         assert node.peak_bytes() < cap_bytes

@@ -99,8 +99,8 @@ pub(crate) const FURTHER_CONSUMERS_TOLD_MAX: usize = 10_000;
 /// Maximum destinations reported in one answer, over all connections.
 pub(crate) const DESTINATIONS_TOLD_MAX: usize = 4_000;
 
-/// The flow-control window of a stream: the bytes that a client may send before the node reads any. Only publish and consume streams
-/// are left unread, so their limits bound the unread bytes.
+/// The flow-control window of a stream: the bytes that a client may send before the node reads any. The caps on publish and consume
+/// streams bound their unread bytes. Those of a unary call that waits for memory count as input.
 pub const STREAM_WINDOW_BYTES: u32 = 256 << 10;
 /// Default interval between two log lines with the same message.
 pub(crate) const LOG_AGAIN_AFTER: Duration = Duration::from_secs(10);

@@ -6,6 +6,9 @@
 //! | publishes on a stream | publishes | waits | is told to pause |
 //! | consumes on a stream | other requests | waits | goes on |
 //! | does anything else | other requests | is refused | goes on |
+//!
+//! A call that would be refused counts a large request only once it is whole. Until then the request has a part of the memory for
+//! [arriving requests](CallBudgets::try_arrive), so that clients which stall get nobody refused.
 
 use std::sync::Arc;
 
@@ -13,8 +16,11 @@ use ticketrail_proto::error::Problem;
 
 use super::Admission;
 use super::bound::Bound;
-use super::budget::Share;
+use super::budget::{Budget, Share};
 use super::publish_budget::{BudgetSource, PublishBudget};
+
+/// A request above this size is large.
+const SMALL_REQUEST_BYTES_MAX: usize = 64 << 10;
 
 /// What a call of a client does, on any protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +47,10 @@ impl CallKind {
     /// Whether this kind of call waits, leaving its input unread, when the budget is exhausted. Other kinds are refused.
     const fn waits(self) -> bool {
         matches!(self, Self::PublishStream | Self::Consume)
+    }
+
+    const fn may_publish(self) -> bool {
+        matches!(self, Self::Publish | Self::Transact | Self::PublishStream)
     }
 }
 
@@ -98,10 +108,50 @@ impl CallBudgets {
         }
     }
 
-    /// Whether the node's budget for these calls [is short](super::Budget::is_short).
+    /// Whether a message of this size needs [`Self::try_arrive`] first, and gets its share only when it is whole.
     #[must_use]
-    pub fn is_short(&self) -> bool {
-        self.node.is_short()
+    pub fn arrives_first(&self, bytes: usize) -> bool {
+        bytes > SMALL_REQUEST_BYTES_MAX && !self.kind.waits()
+    }
+
+    /// Takes the memory into which a large message arrives; `None`: it must wait ([`Self::arrive`]).
+    ///
+    /// # Errors
+    /// As [`Self::try_take`], so that a client need not send what would be refused.
+    pub fn try_arrive(&self, bytes: usize) -> Result<Option<Share>, Problem> {
+        self.try_take(bytes)?;
+        Ok(self.arriving().try_take(bytes))
+    }
+
+    /// Waits for that memory. Meanwhile its client can send `unread_bytes`, which count as input.
+    ///
+    /// # Errors
+    /// `OVERLOADED`: there is no memory for such input.
+    pub fn arrive(
+        &self,
+        bytes: usize,
+        unread_bytes: usize,
+    ) -> Result<impl Future<Output = Share> + use<>, Problem> {
+        let (budget, input) = (self.arriving().clone(), &self.admission.memory.input);
+        if input.is_full() {
+            let retry_after = budget.retry_after();
+            return Err(self.admission.refuse(Bound::InputBytes, retry_after));
+        }
+        let mut unread = input.share();
+        unread.set(unread_bytes);
+        Ok(async move {
+            let _unread = unread;
+            budget.take(bytes).await
+        })
+    }
+
+    /// Whether the node's budget that a message of this size has while it arrives [is short](Budget::is_short).
+    #[must_use]
+    pub fn is_short(&self, bytes: usize) -> bool {
+        match self.arrives_first(bytes) {
+            true => self.arriving().is_short(),
+            false => self.node.is_short(),
+        }
     }
 
     /// The share of a message, once the budget allows it.
@@ -116,14 +166,18 @@ impl CallBudgets {
         }
     }
 
+    fn arriving(&self) -> &Budget {
+        self.admission.memory.arriving(self.kind.may_publish())
+    }
+
     fn share(&self, bytes: usize) -> Result<MessageShare, Bound> {
         let connection = match &self.connection {
             Some(source) => Some(source.try_take(bytes).ok_or(Bound::ConnectionBytes)?),
             None => None,
         };
-        let bound = match self.kind {
-            CallKind::Publish | CallKind::Transact | CallKind::PublishStream => Bound::PublishBytes,
-            _ => Bound::ReservedBytes,
+        let bound = match self.kind.may_publish() {
+            true => Bound::PublishBytes,
+            false => Bound::ReservedBytes,
         };
         Ok(MessageShare {
             _node: self.node.try_take(bytes).ok_or(bound)?,

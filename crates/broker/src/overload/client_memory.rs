@@ -10,6 +10,9 @@ use super::budget::Budget;
 use super::cap::Cap;
 use crate::input::limits::ANSWER_BYTES_MAX;
 
+/// The memory that no part may count on: the program, the caches of the log and the checkpoint, and the connections themselves.
+const NODE_BYTES: u64 = 192 << 20;
+
 /// The budgets that follow the memory limit. They are apart so that publishes and unread answers take nothing that acks, commits and
 /// operators' calls need, and so that nobody waits for a budget of which it holds a share.
 #[derive(Debug)]
@@ -50,7 +53,8 @@ pub struct BufferShare {
 
 impl ClientMemory {
     pub(super) fn new(memory_bytes_max: u64) -> Self {
-        let part = |part: u64| u32::try_from(memory_bytes_max / part).unwrap_or(u32::MAX);
+        let for_clients = memory_bytes_max.saturating_sub(NODE_BYTES);
+        let part = |part: u64| u32::try_from(for_clients / part).unwrap_or(u32::MAX);
         let of_answers = |size: u32| Budget::new(size.max(ANSWER_BYTES_MAX as u32));
         Self {
             arriving_publishes: Budget::new(part(8)),

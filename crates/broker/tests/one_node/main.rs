@@ -162,7 +162,7 @@ impl Node {
                 publish_bytes_max: 1 << 20,
                 reserved_bytes_max: 1 << 20,
                 // Enough for two answers with messages at a time.
-                memory_bytes_max: 64 << 20,
+                memory_bytes_max: (192 + 64) << 20,
                 ..AdmissionConfig::default()
             },
             wall_clock: Arc::new(|| 1_000),

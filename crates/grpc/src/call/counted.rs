@@ -5,6 +5,7 @@
 //! refused at once, while a stream is left unread, so that HTTP/2's flow control holds its client back. The stream windows
 //! ([`crate::limits::STREAM_WINDOW_BYTES`]) bound the unread bytes. An incomplete message holds its share for at most
 //! [`crate::limits::CALL_TIME_MAX`]; then its stream times out, as a call would. One that stalls while the budget is short ends sooner.
+//! The large message of a unary call [arrives first](CallBudgets::arrives_first), and gets its share with its last byte.
 
 use std::collections::VecDeque;
 use std::pin::Pin;
@@ -15,7 +16,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use http_body::Frame;
-use ticketrail_broker::{Admission, CallBudgets, CallKind, MessageShare, PublishBudget};
+use ticketrail_broker::{Admission, CallBudgets, CallKind, MessageShare, PublishBudget, Share};
 use ticketrail_gateway::connection::stalled;
 use ticketrail_gateway::runtime::Stall;
 use ticketrail_proto::error::{Problem, Reason};
@@ -86,7 +87,9 @@ pub(crate) fn count(
         budgets: CallBudgets::new(admission, kind, connection),
         message_bytes_max,
         shares: shares.clone(),
+        length: 0,
         left: 0,
+        arriving: None,
         whole_by: None,
         stall: Stall::default(),
         header: Vec::with_capacity(HEADER_BYTES),
@@ -101,8 +104,11 @@ struct Counted {
     budgets: CallBudgets,
     message_bytes_max: usize,
     shares: MessageShares,
-    /// Bytes of the current message that are still to come.
+    /// The length of the current message, and how much of it is still to come.
+    length: usize,
     left: usize,
+    /// The memory of a message that has no share yet.
+    arriving: Option<Share>,
     /// The deadline for the rest of the current message; set only while waiting for it.
     whole_by: Option<Pin<Box<Sleep>>>,
     stall: Stall,
@@ -111,7 +117,12 @@ struct Counted {
     /// Bytes that were received but not yet passed on.
     chunk: Bytes,
     /// The pending budget reservation of the next message.
-    taking: Option<BoxFuture<'static, MessageShare>>,
+    taking: Option<BoxFuture<'static, Reserved>>,
+}
+
+enum Reserved {
+    Share(MessageShare),
+    Arriving(Share),
 }
 
 impl Counted {
@@ -126,6 +137,11 @@ impl Counted {
             if self.left == 0 {
                 self.whole_by = None;
                 self.stall.end();
+                if self.arriving.take().is_some()
+                    && let Some(share) = self.budgets.try_take(self.length)?
+                {
+                    self.shares.put(share);
+                }
             }
             let rest = &self.chunk[at..];
             let Some(length) = length_of(rest) else { break };
@@ -133,7 +149,7 @@ impl Counted {
                 break;
             }
             at += HEADER_BYTES;
-            self.left = length;
+            (self.length, self.left) = (length, length);
         }
         Ok(at)
     }
@@ -144,11 +160,22 @@ impl Counted {
             // An oversized message needs no budget: the decoder refuses it by its length, before buffering anything.
             return Ok(true);
         }
-        let Some(share) = self.budgets.try_take(length)? else {
+        let reserved = match self.budgets.arrives_first(length) {
+            true => self.budgets.try_arrive(length)?.map(Reserved::Arriving),
+            false => self.budgets.try_take(length)?.map(Reserved::Share),
+        };
+        let Some(reserved) = reserved else {
             return Ok(false);
         };
-        self.shares.put(share);
+        self.keep(reserved);
         Ok(true)
+    }
+
+    fn keep(&mut self, reserved: Reserved) {
+        match reserved {
+            Reserved::Share(share) => self.shares.put(share),
+            Reserved::Arriving(share) => self.arriving = Some(share),
+        }
     }
 
     /// Collects a header from the chunk, and returns it once it is complete and its message has a share. If the budget is used up, begins
@@ -163,9 +190,15 @@ impl Counted {
         if self.admit(length)? {
             return Ok(Some(self.release_header(length)));
         }
-        let budgets = self.budgets.clone();
+        self.taking = Some(if self.budgets.arrives_first(length) {
+            let unread_bytes = length.min(limits::STREAM_WINDOW_BYTES as usize);
+            let arriving = self.budgets.arrive(length, unread_bytes)?;
+            arriving.map(Reserved::Arriving).boxed()
+        } else {
+            let taking = self.budgets.clone().take(length);
+            taking.map(Reserved::Share).boxed()
+        });
         self.shares.0.waiting.send_replace(Some(Instant::now()));
-        self.taking = Some(budgets.take(length).boxed());
         Ok(None)
     }
 
@@ -176,7 +209,7 @@ impl Counted {
         }
         if self
             .stall
-            .poll_overdue(cx, None, &|| self.budgets.is_short())
+            .poll_overdue(cx, None, &|| self.budgets.is_short(self.length))
             .is_ready()
         {
             return Poll::Ready(Some(Err(stalled(&self.stall).into_status())));
@@ -192,7 +225,7 @@ impl Counted {
     }
 
     fn release_header(&mut self, length: usize) -> Bytes {
-        self.left = length;
+        (self.length, self.left) = (length, length);
         Bytes::from(std::mem::take(&mut self.header))
     }
 }
@@ -213,10 +246,10 @@ impl http_body::Body for Counted {
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         loop {
             if let Some(taking) = &mut self.taking {
-                let share = ready!(taking.poll_unpin(cx));
+                let reserved = ready!(taking.poll_unpin(cx));
                 self.taking = None;
                 self.shares.0.waiting.send_replace(None);
-                self.shares.put(share);
+                self.keep(reserved);
                 let length = length_of(&self.header).unwrap_or_default();
                 let header = self.release_header(length);
                 return Poll::Ready(Some(Ok(Frame::data(header))));
@@ -409,6 +442,37 @@ mod tests {
             let used = (admission.publish.used(), admission.reserved.used());
             assert_eq!(used, (0, 0), "{kind:?}");
         }
+    }
+
+    #[tokio::test]
+    async fn large_calls_that_stall_leave_the_budget_to_whole_ones() {
+        const LARGE: usize = 600 << 10;
+        // The part for arriving publishes takes one such message, and that for input two windows.
+        let admission = Arc::new(Admission::new(AdmissionConfig {
+            memory_bytes_max: (192 + 8) << 20,
+            ..AdmissionConfig::default()
+        }));
+        let call = |bytes: usize| {
+            let sent = Bytes::from(message(LARGE)).split_to(HEADER_BYTES + bytes);
+            let inner = Body::new(Chunks(stream::iter([sent]).chain(stream::pending())));
+            count(Some(CallKind::Publish), inner, &admission, None, LARGE)
+        };
+        let (mut stalled, _) = call(LARGE - 1);
+        assert_eq!(at_once(&mut stalled).len(), HEADER_BYTES + LARGE - 1);
+        assert_eq!(admission.publish.used(), 0);
+
+        let [(mut first, shares), (mut second, _), (mut third, _)] = [LARGE; 3].map(call);
+        assert!(at_once(&mut first).is_empty() && at_once(&mut second).is_empty());
+        let status = next(&mut third).await.unwrap().unwrap_err();
+        assert_eq!(reason_of(&status), Some(Reason::Overloaded));
+
+        drop((stalled, second));
+        assert_eq!(at_once(&mut first).len(), HEADER_BYTES + LARGE);
+        assert_eq!(admission.publish.used(), LARGE as u64);
+        let used = |bound| admission.level(bound).unwrap().used;
+        let others = [Bound::ArrivingPublishBytes, Bound::InputBytes];
+        assert_eq!(others.map(used), [0, 0]);
+        assert!(shares.next().is_some());
     }
 
     #[tokio::test(start_paused = true)]
