@@ -113,6 +113,8 @@ def test_librdkafka_goes_back(own, is_member):
 def test_kafka_python_goes_back(own):
     options = {"bootstrap_servers": own.kafka_address, "group_id": GROUP, "auto_offset_reset": "earliest"}
     with contextlib.closing(kafka.KafkaConsumer(TOPIC, reconnect_backoff_max_ms=200, **options)) as consumer:
+        # Without metadata it joins twice, and never applies a second assignment that arrives between two polls.
+        consumer.partitions_for_topic(TOPIC)
 
         def poll():
             return [one.value for part in consumer.poll(100).values() for one in part]
