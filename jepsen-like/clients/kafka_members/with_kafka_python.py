@@ -55,7 +55,8 @@ def consume(topic: str, settings: dict[str, Any]) -> None:
             for record in itertools.chain(*consumer.poll(POLL_MS).values()):
                 say("read", record.partition, record.offset, record.key, record.value)
         except KafkaError as error:
-            say("error", repr(error))
+            if not error.retriable:
+                say("error", repr(error))
         if (group := consumer.group_metadata()).generation_id > 0:
             say("joined", group.member_id, group.generation_id)
     consumer.close()

@@ -1,6 +1,6 @@
 //! Idempotent producers that often lose an answer, and send the same messages again to any node.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use rand::RngExt as _;
 use ticketrail_checker::history::{Action, Evidence};
@@ -14,6 +14,8 @@ use super::Load;
 use crate::grpc::{Batch, CALL_TIMEOUT, Client, acknowledge, rpc_until_ok, settings};
 
 const QUEUE: &str = "idempotent";
+/// How late a request is repeated. Its id is remembered for five minutes, and the nemesis `clock` may take some of that time.
+const LATE_RETRY_MAX: Duration = Duration::from_secs(180);
 
 pub(super) async fn start(load: &mut Load) {
     load.queue(QUEUE, settings(), &[Evidence::Retry]).await;
@@ -33,7 +35,7 @@ pub(super) fn impatient_timeout(client: &mut Client) -> Duration {
 async fn with_request_ids(mut client: Client) {
     let mut earlier = Vec::new();
     while client.pace(100).await {
-        let batch = Batch::new(client.items(QUEUE, 5));
+        let (batch, sent_at) = (Batch::new(client.items(QUEUE, 5)), Instant::now());
         client.timeout = impatient_timeout(&mut client);
         let confirmed = client.try_publish(&batch).await;
         client.timeout = CALL_TIMEOUT;
@@ -41,9 +43,10 @@ async fn with_request_ids(mut client: Client) {
             client.publish(&batch).await;
         }
         // A late retry finds out whether the id has survived restarts and snapshots.
-        earlier.push(batch);
+        earlier.push((batch, sent_at));
+        earlier.retain(|(_, sent_at)| sent_at.elapsed() < LATE_RETRY_MAX);
         if earlier.len() > 50 {
-            client.try_publish(&earlier.remove(0)).await;
+            client.try_publish(&earlier.remove(0).0).await;
         }
     }
 }
