@@ -130,6 +130,12 @@ fn a_command_has_a_result_or_a_traceback(dev: &Dev) {
         assert_has(&text, part);
     }
     assert!(worker.wait().unwrap().success());
+
+    let id = publish(dev, "shouts silent");
+    dev.ok(&["consume", "shouts", "--count", "1", "--exec", "exit 65"]);
+    let shown = dev.ok(&["message", "status", "shouts", &id]);
+    assert_has(&shown, "the command ended with 65");
+    assert!(!shown.contains(".rs:"), "{shown}");
 }
 
 fn a_dropped_result_is_no_success(dev: &Dev) {

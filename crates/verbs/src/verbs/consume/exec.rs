@@ -205,10 +205,12 @@ impl Exec {
                 None => JobFailure::new(ran),
             },
         };
-        Err(match errors.trim().is_empty() {
-            true => failure,
-            false => failure.with_traceback(errors),
-        })
+        // Always set a traceback: the library's own would name a line of this file.
+        let traceback = match errors.trim().is_empty() {
+            true => failure.to_string(),
+            false => errors,
+        };
+        Err(failure.with_traceback(traceback))
     }
 
     async fn report(self: Arc<Self>, report: JobReport) {
