@@ -144,7 +144,7 @@ fn wrong_value(place: &TomlLocation<'_>, error: &Error) -> Option<String> {
         "u8" | "u32" | "u64" | "usize" if found.contains(": integer") => {
             return Some(format!("{} is negative or too large", place.name()));
         }
-        "u8" | "u32" | "u64" | "usize" => {
+        "u8" | "u32" | "u64" | "usize" | "i64" => {
             format!("a whole number, without quotes or a unit{}", place.unit())
         }
         _ if expected == "a map" || expected.starts_with("struct ") => {

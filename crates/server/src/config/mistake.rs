@@ -65,6 +65,7 @@ mod tests {
             ("[limits]\nbody_bytes_max = \"4MiB\"", "4 MiB is 4194304"),
             ("[limits]\nbody_bytes_max = 4MiB", "4 MiB is 4194304"),
             ("[stop]\ntimeout_ms = '5s'", "2 s is 2000"),
+            ("[kafka]\ndefault_retention_ms = '1d'", "2 s is 2000"),
             ("\nnode_id = -1", "negative or too large"),
             ("\nlisten = 0.0.0.0:7400", "text in quotes"),
             ("\njoin = ['secret']", "a string in quotes"),
