@@ -142,7 +142,7 @@ impl From<Problem> for Exception {
     fn from(problem: Problem) -> Self {
         Self {
             reason: problem.reason(),
-            ..Self::new(problem.reason().into(), problem.message())
+            ..Self::new(problem.reason().into(), problem.message_with_commands())
         }
     }
 }

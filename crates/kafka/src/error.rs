@@ -143,6 +143,6 @@ impl Error {
     }
 
     pub(crate) fn of(problem: &Problem, subject: Subject) -> Self {
-        Self::new(Code::of(problem, subject), problem.message())
+        Self::new(Code::of(problem, subject), problem.message_with_commands())
     }
 }

@@ -136,7 +136,7 @@ impl From<Problem> for Error {
                 text: Self::WRONG_TYPE.text,
                 ..error
             },
-            Some(word) => Self::new(word, problem.message(), reason),
+            Some(word) => Self::new(word, problem.message_with_commands(), reason),
         }
     }
 }

@@ -40,6 +40,8 @@ def test_the_first_write_creates_the_namespace_of_a_database(r, cluster, databas
 
 def test_database_0_is_the_namespace_of_the_settings(new_cluster):
     cluster = new_cluster(config="redis.namespace = 'shop'")
+    with Client(cluster.leader()) as r, refused("UNSUPPORTED", "`shop`", "`ticketrail namespace create`"):
+        r("RPUSH jobs a")
     cluster.create_vhost("shop")
     with Client(cluster.leader()) as r, cluster.client("shop") as client:
         r("RPUSH jobs a")

@@ -43,7 +43,7 @@ pub(super) fn not_found(reason: &str) -> Answer {
 
 pub(super) fn refusal(problem: &Problem) -> Answer {
     let (status, word) = match problem.reason().code() {
-        Code::NotFound => return not_found(problem.message()),
+        Code::NotFound => return not_found(&problem.message_with_commands()),
         Code::Unauthenticated | Code::PermissionDenied => {
             (StatusCode::UNAUTHORIZED, "not_authorized")
         }
@@ -52,5 +52,5 @@ pub(super) fn refusal(problem: &Problem) -> Answer {
         }
         _ => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
     };
-    error(status, word, problem.message())
+    error(status, word, &problem.message_with_commands())
 }

@@ -9,7 +9,7 @@ impl From<Problem> for Error {
         let mut error = match problem.reason() {
             Reason::QueueNotFound | Reason::Unroutable => Self::no_queue(),
             Reason::NotLoggedIn => not_logged_in(problem.clone()),
-            reason => Self::new(kind_of(reason), problem.message()),
+            reason => Self::new(kind_of(reason), problem.message_with_commands()),
         };
         error.0.reason = problem.reason();
         error
