@@ -40,6 +40,7 @@ def test_the_first_write_creates_the_namespace_of_a_database(r, cluster, databas
 
 def test_database_0_is_the_namespace_of_the_settings(new_cluster):
     cluster = new_cluster(config="redis.namespace = 'shop'")
+    wait_for(lambda: "the namespace of this setting does not exist" in cluster.log())
     with Client(cluster.leader()) as r, refused("UNSUPPORTED", "`shop`", "`ticketrail namespace create`"):
         r("RPUSH jobs a")
     cluster.create_vhost("shop")

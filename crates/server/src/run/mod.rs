@@ -9,6 +9,7 @@ mod measure;
 mod members;
 mod own_address;
 mod peer_progress;
+mod port_namespaces;
 mod removal;
 mod running;
 mod shortage;

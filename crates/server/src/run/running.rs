@@ -24,6 +24,7 @@ use super::measure::measure;
 use super::members::{cluster_id, follow_members, set_addresses};
 use super::own_address::OwnAddress;
 use super::peer_progress::{self, ProgressKeeper};
+use super::port_namespaces::PortNamespaces;
 use super::shortage::watch_shortages;
 use super::{Listeners, Machine, RunError, copy, known_members, removal};
 use crate::config::{JoinMode, ServerConfig, is_reachable};
@@ -288,6 +289,8 @@ impl Running {
         tasks.spawn(until(stop(), openness.follow(Arc::clone(node))));
         let address = OwnAddress::of(config).tell(broker.clone(), peers.clone());
         tasks.spawn(until(stop(), address));
+        let namespaces = PortNamespaces::of(config).warn_of_missing(broker.clone());
+        tasks.spawn(until(stop(), namespaces));
     }
 
     fn serve_peers(&mut self, listener: TcpListener, counts: Arc<Connections>) {
