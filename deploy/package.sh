@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the Debian package: the binary, its service and user, the backup timer, monitoring files, manual pages and completions.
+# Builds the Debian package: the binary, its service and user, the backup timer, files for monitoring and HAProxy, manual pages and completions.
 #
 #     deploy/package.sh                                  # ticketrail_0.5.0_amd64.deb, say; builds the binary first
 #     deploy/package.sh --program FILE --to DIRECTORY    # packages a binary that is already built
@@ -45,6 +45,7 @@ install -D -m 0644 -t "$root/lib/systemd/system" deploy/systemd/*.{service,timer
 sed -i 's#/usr/local/bin#/usr/bin#' "$root"/lib/systemd/system/*.service
 install -D -m 0644 -t "$root/usr/share/ticketrail/prometheus" deploy/prometheus/{alerts,prometheus,prometheus.secure}.yml
 install -D -m 0644 -t "$root/usr/share/ticketrail/grafana" deploy/grafana/ticketrail.json
+install -m 0644 deploy/haproxy.cfg "$root/usr/share/ticketrail"
 install -D -m 0644 deploy/systemd/ticketrail.needrestart.conf "$root/etc/needrestart/conf.d/ticketrail.conf"
 install -D -m 0644 deploy/ticketrail.example.toml "$root/usr/share/doc/ticketrail/ticketrail.example.toml"
 install -m 0644 LICENSE "$root/usr/share/doc/ticketrail/copyright"

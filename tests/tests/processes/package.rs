@@ -39,7 +39,7 @@ fn one_command_builds_the_files_of_a_release() {
         cd ticketrail-{version}-linux-$(uname -m)
         cmp ticketrail ../../ticketrail
         ./ticketrail --version
-        ls LICENSE ticketrail-backup systemd/ticketrail.service prometheus/alerts.yml"
+        ls LICENSE ticketrail-backup systemd/ticketrail.service prometheus/alerts.yml haproxy.cfg"
     );
     run(Command::new("sh")
         .args(["-exc", &checks])
