@@ -127,6 +127,18 @@ def test_what_exists_is_named_and_not_changed(cli, shop, client):
     assert client.get_queue("orders").settings.max_messages == 9
 
 
+def test_strict_fails_if_a_queue_is_left_out(cli, client):
+    def code(*names, flags=("--strict",)):
+        file = json.dumps({"queues": [{"name": name} for name in names], "users": [{"name": "ada"}]})
+        return cli("topology", "import", "-", *flags, input=file, check=False).returncode
+
+    assert code("jobs") == 0
+    assert code("mail", "tr.reserved", flags=["--strict", "--dry-run"]) == 1
+    assert code("mail", "tr.reserved") == 1
+    assert client.stats("mail").ready == 0
+    assert code("mail", "tr.reserved", flags=[]) == 0
+
+
 def test_a_topology_file_carries_all_that_rabbitmq_allows(cli, shop, channel, cluster, vhost):
     cli("topology", "import", "-", input=shop)
     odd = {"x-dead-letter-exchange": "", "x-max-length": 0, "x-message-ttl": 2**27 * 1000}

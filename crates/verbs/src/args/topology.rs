@@ -26,6 +26,10 @@ pub(crate) struct ImportFile {
     /// Show what would be created and left out, without creating anything
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// Exit with 1 if a queue, exchange or binding, or one of their settings, is left out. The rest is still created, unless you give
+    /// --dry-run. Users and shovels do not count
+    #[arg(long)]
+    pub(crate) strict: bool,
 }
 
 /// Help text with an example of the file that `topology apply` reads.

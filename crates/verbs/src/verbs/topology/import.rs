@@ -58,6 +58,7 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
     let mut names = import.hosts.iter().map(|host| host.namespace.as_str());
     let has_others = names.any(|name| name != context.global.namespace);
     let (mut created, mut namespaces) = (Vec::new(), Vec::new());
+    let mut is_complete = true;
     for ImportedHost {
         namespace,
         topology,
@@ -75,6 +76,7 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
         namespaces.push(
             json!({ "namespace": namespace, "changes": changes, "left_out": outcome.left_out }),
         );
+        is_complete &= outcome.left_out.is_empty();
         created.extend(outcome.created);
         imported.map_err(|error| match args.dry_run || created.is_empty() {
             true => Failure::from(error),
@@ -100,6 +102,10 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
     if applied && has_others {
         let hint = "to see another namespace: `ticketrail queue list --namespace NAME`";
         context.show.note(hint);
+    }
+    if args.strict && !is_complete {
+        let text = "a queue, exchange, binding or setting is left out, which --strict does not allow: the output says which, and why";
+        return Err(Failure::Refused(text.to_owned()));
     }
     Ok(())
 }
