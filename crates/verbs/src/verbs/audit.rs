@@ -21,7 +21,7 @@ use crate::show::{self, name, or_dash, second};
 const FOLLOW_EVERY: Duration = Duration::from_secs(1);
 const PAGE_SIZE_MAX: u32 = 1_000;
 /// The maximum number of entries that the cluster keeps.
-const ENTRIES_MAX: u32 = 100_000;
+pub(super) const ENTRIES_MAX: u32 = 100_000;
 /// The initial column widths for --follow. They fit usual values, since the titles are printed before later entries are known.
 const FOLLOW_WIDTHS: [usize; 7] = [20, 12, 21, 17, 12, 24, 0];
 
@@ -91,7 +91,7 @@ async fn changes(context: &Context, args: &Audit, mut filter: ListAuditEntriesRe
 }
 
 /// A limited number of entries, newest first; and since when entries are kept, if older ones were dropped.
-async fn newest(
+pub(super) async fn newest(
     context: &Context,
     mut request: ListAuditEntriesRequest,
     most: u32,

@@ -16,6 +16,7 @@ pub(super) fn all(shell: &Shell) {
     let admin = format!("{ADMIN} --namespace others");
     a_duplicate_gives_access_only_with_the_same_content(shell, &admin);
     disallow_names_the_bindings_that_still_deliver(shell, &admin);
+    disable_and_delete_name_the_schedules_that_still_publish(shell, &admin);
 }
 
 fn a_duplicate_gives_access_only_with_the_same_content(shell: &Shell, admin: &str) {
@@ -51,4 +52,25 @@ fn disallow_names_the_bindings_that_still_deliver(shell: &Shell, admin: &str) {
         &["still gets the messages of `news`", "through `copies`"],
     );
     assert!(!said.contains("archive"), "{said}");
+}
+
+fn disable_and_delete_name_the_schedules_that_still_publish(shell: &Shell, admin: &str) {
+    let eve = user(shell, "eve", "configure '*'");
+    shell.ok(&format!("{admin} user allow eve publish archive"));
+    let create = |login: &str, name: &str| {
+        shell.ok(&format!(
+            "{login} schedule create {name} --every 1d --queue archive --body x"
+        ));
+    };
+    create(&eve, "hers");
+    create(&eve, "resting");
+    shell.ok(&format!("{admin} schedule pause resting"));
+    create(admin, "foreign");
+    for verb in ["disable eve", "delete eve --yes"] {
+        let said = shell.says(
+            &format!("{ADMIN} user {verb}"),
+            &["schedule `hers` in namespace `others`"],
+        );
+        assert_eq!(said.matches("keeps publishing").count(), 1, "{said}");
+    }
 }

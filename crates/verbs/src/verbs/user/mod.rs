@@ -7,6 +7,7 @@ mod apply;
 mod bindings;
 mod file;
 mod patterns;
+mod schedules;
 mod secrets;
 
 use std::collections::BTreeMap;
@@ -55,8 +56,10 @@ pub(super) async fn run(context: &Context, verb: User) -> Result {
             update(context, request, ["updated", "is like that already"]).await
         }
         User::Disable { name } => {
-            let request = set_disabled(name, true);
-            update(context, request, ["disabled", "is disabled already"]).await
+            let request = set_disabled(name.clone(), true);
+            update(context, request, ["disabled", "is disabled already"]).await?;
+            schedules::tell_remaining(context, &name).await;
+            Ok(())
         }
         User::Enable { name } => {
             let request = set_disabled(name, false);
@@ -166,6 +169,9 @@ async fn delete(context: &Context, name: &str, yes: bool) -> Result {
             format!("{} deleted", named(name)),
         ),
     };
+    if name != ANONYMOUS {
+        schedules::tell_remaining(context, name).await;
+    }
     if !yes && !consent::to_delete(context, what).await? {
         return Err(Failure::Refused("nothing was deleted".to_owned()));
     }
