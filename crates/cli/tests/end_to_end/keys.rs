@@ -149,6 +149,13 @@ fn lines_have_their_keys_and_ids_in_fields(dev: &Dev, folder: &Path) {
     let keys = Vec::from_iter(received.iter().map(|one| one["group_key"].as_str()));
     assert_eq!(keys[1..], [Some("bob"); 2]);
 
+    std::fs::write(&file, "{\"order\": 4, \"by\": \"bob\"}\r\n\r\n \n").unwrap();
+    assert_has(&dev.ok(&publish), "1 message stored");
+    std::fs::write(&file, "\n{\"order\": 5, \"by\": \"bob\"}\n").unwrap();
+    let (_, error) = dev.refused(&publish);
+    assert_has(&error, "line 1 of");
+    assert_has(&error, "is empty");
+
     let long = "k".repeat(129);
     for (line, option) in [
         (format!("publish once x --group-key {long}"), "--group-key"),

@@ -124,7 +124,8 @@ pub(crate) enum NameMustBe {
 #[derive(Debug, Clone, Args)]
 #[group(multiple = false)]
 pub(crate) struct SplitBy {
-    /// Publish each line as a message, including empty lines
+    /// Publish each line as a message, including empty lines. With a --group-key-field or --deduplication-id-field, empty lines at the
+    /// end are ignored
     #[arg(long, short)]
     pub(crate) lines: bool,
     /// Split the input at blank lines, as in the output of `apt-cache dumpavail`

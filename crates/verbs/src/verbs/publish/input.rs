@@ -40,6 +40,8 @@ pub(super) struct Input<'a> {
     records: mpsc::Receiver<io::Result<Record>>,
     taken: u64,
     unfinished: Option<InputPosition>,
+    /// The first blank record of an input of JSON. Only blank ones may follow it.
+    blank: Option<InputPosition>,
 }
 
 impl<'a> Input<'a> {
@@ -57,6 +59,7 @@ impl<'a> Input<'a> {
             records: receiver,
             taken: 0,
             unfinished: None,
+            blank: None,
         }
     }
 
@@ -71,23 +74,38 @@ impl<'a> Input<'a> {
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<(InputPosition, Bytes)>> {
-        let Some(read) = self.records.recv().await else {
-            return Ok(None);
-        };
-        let record = read.map_err(|error| unreadable(self.args, self.taken, &error))?;
-        let place = InputPosition {
-            number: self.taken + 1,
-            line: record.line,
-        };
-        if record.is_unfinished {
-            self.unfinished = Some(place);
-            return Ok(None);
+        while let Some(read) = self.records.recv().await {
+            let record = read.map_err(|error| unreadable(self.args, self.taken, &error))?;
+            let place = InputPosition {
+                number: self.taken + 1,
+                line: record.line,
+            };
+            if record.is_unfinished {
+                self.unfinished = Some(place);
+                break;
+            }
+            if place.number > self.args.skip {
+                if self.is_blank_json(&record) {
+                    self.blank = self.blank.or(Some(place));
+                    continue;
+                }
+                // `--skip` counts blank records, so leaving one out here would make the advice on where to continue wrong.
+                if let Some(blank) = self.blank {
+                    let lack = "is empty, which is allowed only at the end of the input";
+                    return Err(lacks_field(self.args, blank, lack));
+                }
+                let checked = keys::check(&self.args.keys, &record.body);
+                checked.map_err(|lack| lacks_field(self.args, place, &lack))?;
+            }
+            self.taken += 1;
+            return Ok(Some((place, record.body)));
         }
-        if place.number > self.args.skip {
-            let checked = keys::check(&self.args.keys, &record.body);
-            checked.map_err(|lack| lacks_field(self.args, place, &lack))?;
-        }
-        self.taken += 1;
-        Ok(Some((place, record.body)))
+        Ok(None)
+    }
+
+    fn is_blank_json(&self, record: &Record) -> bool {
+        keys::needs_json(&self.args.keys)
+            && record.body.trim_ascii().is_empty()
+            && split(self.args) != Split::Whole
     }
 }

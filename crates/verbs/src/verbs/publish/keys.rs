@@ -10,6 +10,11 @@ pub(super) fn has_ids(options: &MessageKeys) -> bool {
     options.deduplication_id.is_some() || options.deduplication_id_field.is_some()
 }
 
+/// Whether the bodies must be JSON.
+pub(super) fn needs_json(options: &MessageKeys) -> bool {
+    options.group_key_field.is_some() || options.deduplication_id_field.is_some()
+}
+
 /// Checks that `body` has the JSON fields for the key and the deduplication id. The error says what is missing.
 pub(super) fn check(options: &MessageKeys, body: &[u8]) -> Result<(), String> {
     for name in [&options.group_key_field, &options.deduplication_id_field] {
