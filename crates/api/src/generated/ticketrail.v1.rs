@@ -80,6 +80,24 @@ pub struct GetClusterResponse {
     /// for a node that has no file to check.
     #[prost(message, optional, tag = "22")]
     pub restart_check: ::core::option::Option<RestartCheck>,
+    /// The settings of the answering node that should be the same on all nodes. Empty unless the caller has the permission `admin`.
+    /// Since release 0.5.0.
+    #[prost(message, repeated, tag = "23")]
+    pub shared_settings: ::prost::alloc::vec::Vec<SharedSetting>,
+}
+/// A setting that should be the same on all nodes, since a client may use any of them.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SharedSetting {
+    /// Its key in the configuration file, such as `redis.namespace`. A key that ends in `listen` has the node's own addresses, so nodes
+    /// should agree only in whether it is set.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// Its value as JSON; `null` if it has none. For `sqs.signing_key_file` it is a fingerprint of the key.
+    #[prost(string, tag = "2")]
+    pub value_json: ::prost::alloc::string::String,
+    /// The node would have this value without the setting.
+    #[prost(bool, tag = "3")]
+    pub is_default: bool,
 }
 /// Asks for the caps of the cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3085,6 +3103,20 @@ pub struct PeekedMessage {
     /// The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0.
     #[prost(message, optional, tag = "17")]
     pub arrived_by: ::core::option::Option<Route>,
+    /// Its place for Kafka's clients, if it is kept by a stream with several partitions. Only in responses of Peek, and of ReadStream with
+    /// `with_partitions`. Since release 0.5.0.
+    #[prost(message, optional, tag = "18")]
+    pub in_partition: ::core::option::Option<PartitionOffset>,
+}
+/// A place in a stream, as Kafka's clients name it. Since release 0.5.0.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PartitionOffset {
+    /// The partition, from 0.
+    #[prost(uint32, tag = "1")]
+    pub partition: u32,
+    /// The offset in that partition. With only one partition, it is also the offset in the stream.
+    #[prost(uint64, tag = "2")]
+    pub offset: u64,
 }
 /// Asks for the consumers of queues.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3151,9 +3183,13 @@ pub struct QueueConsumers {
     /// The consumer group, if the queue is a stream: see StreamService. Since release 0.3.0.
     #[prost(string, tag = "8")]
     pub group: ::prost::alloc::string::String,
+    /// The time since the oldest lease at the queue's front began, in replicated time. Absent if nothing is leased. Since release 0.5.0.
+    #[prost(message, optional, tag = "9")]
+    pub oldest_lease_age: ::core::option::Option<::prost_types::Duration>,
 }
 /// A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
-/// `consumer_name`, program and host count as one program.
+/// `consumer_name`, user, program and host count as one program. The consumers of a Redis group count as such
+/// programs, one for each name.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueueConsumer {
     /// Its `consumer_name`. May be empty.
@@ -3168,7 +3204,7 @@ pub struct QueueConsumer {
     /// The node that it called last.
     #[prost(uint64, tag = "4")]
     pub node_id: u64,
-    /// 16 bytes: its session. Empty for a program that calls Receive.
+    /// 16 bytes: its session. Empty for a program that calls Receive. A consumer of a Redis group has one from its first message on.
     #[prost(bytes = "bytes", tag = "5")]
     pub session_id: ::prost::bytes::Bytes,
     /// The time at which it opened its subscription, or made its first call (replicated UTC).
@@ -3192,6 +3228,9 @@ pub struct QueueConsumer {
     /// The protocol that it speaks: `grpc`, `amqp`, `redis` or `sqs`. Empty if its node did not report it. Since release 0.4.0.
     #[prost(string, tag = "12")]
     pub protocol: ::prost::alloc::string::String,
+    /// The user as whom it has logged in, or `anonymous`. Empty if its node did not report it. Since release 0.5.0.
+    #[prost(string, tag = "13")]
+    pub user: ::prost::alloc::string::String,
 }
 /// The ways to end or extend a lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -15273,12 +15312,16 @@ pub struct SeekGroupRequest {
     /// The group's name.
     #[prost(string, tag = "3")]
     pub name: ::prost::alloc::string::String,
-    /// The new position. Required.
+    /// The new position. Required, unless `to_in_partition` is given.
     #[prost(message, optional, tag = "4")]
     pub to: ::core::option::Option<StreamPosition>,
     /// Return what the call would do now, without moving the group.
     #[prost(bool, tag = "5")]
     pub validate_only: bool,
+    /// Instead of `to`, for a group of Kafka's consumers: its new position in one partition. The others stay, and the offsets of the
+    /// response are those of this partition. It counts as a commit. Since release 0.5.0: an older node refuses the call, since it lacks `to`.
+    #[prost(message, optional, tag = "6")]
+    pub to_in_partition: ::core::option::Option<PartitionOffset>,
 }
 /// The group is moved.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -15333,7 +15376,7 @@ pub struct ReadStreamRequest {
     /// The stream.
     #[prost(string, tag = "2")]
     pub stream: ::prost::alloc::string::String,
-    /// Where to begin. Required.
+    /// Where to begin. Required, unless `start_in_partition` is given.
     #[prost(message, optional, tag = "3")]
     pub start: ::core::option::Option<StreamPosition>,
     /// The maximum number of messages: 1..1,000; default 100. A response has at most 4 MiB, except that a single larger message is
@@ -15355,6 +15398,13 @@ pub struct ReadStreamRequest {
     /// does not check it, and returns none.
     #[prost(string, tag = "8")]
     pub stream_id: ::prost::alloc::string::String,
+    /// Instead of `start`: begin at this record, which must exist. The messages after it are those of the whole stream. Since release
+    /// 0.5.0: an older node refuses the call, since it lacks `start`.
+    #[prost(message, optional, tag = "9")]
+    pub start_in_partition: ::core::option::Option<PartitionOffset>,
+    /// Fill in `in_partition` of the messages, which takes a search of each partition. Since release 0.5.0.
+    #[prost(bool, tag = "10")]
+    pub with_partitions: bool,
 }
 /// Messages of a stream, perhaps none.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -15652,7 +15702,7 @@ pub mod stream_service_client {
         /// log. To follow a stream, call it again with `next_offset` and a `wait`.
         ///
         /// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-        /// slow reader wants next.
+        /// slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
         pub async fn read_stream(
             &mut self,
             request: impl tonic::IntoRequest<super::ReadStreamRequest>,
@@ -15763,7 +15813,7 @@ pub mod stream_service_server {
         /// log. To follow a stream, call it again with `next_offset` and a `wait`.
         ///
         /// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-        /// slow reader wants next.
+        /// slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
         async fn read_stream(
             &self,
             request: tonic::Request<super::ReadStreamRequest>,
@@ -16735,6 +16785,10 @@ pub struct WhoAmIResponse {
     /// The cluster allows anonymous access: `anonymous` has at least one permission.
     #[prost(bool, tag = "3")]
     pub open: bool,
+    /// Why the caller is `anonymous` although it has shown a certificate, as human-readable text.
+    /// Empty for any other caller. Since release 0.5.0.
+    #[prost(string, tag = "4")]
+    pub certificate_refusal: ::prost::alloc::string::String,
 }
 /// Asks for a new user.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -133,7 +133,7 @@ impl Activity {
         self.count_refusal(user, source, Counted::Right(wanted));
     }
 
-    pub(super) fn login_failed(&self, user: &str, source: &Source, cause: &'static str) {
+    pub(super) fn login_failed(&self, user: &str, source: &Source, cause: &str) {
         self.count_refusal(user, source, Counted::FailedLogin(cause));
     }
 
@@ -159,7 +159,7 @@ impl Activity {
                 "a call is refused"
             ),
             None => {
-                let why = tally.login_failure;
+                let why = tally.login_failure.as_str();
                 tracing::info!(target: "audit", user, from, program, why, count, "a login is refused");
             }
         }
@@ -191,7 +191,7 @@ fn count_of(tally: &Occurrences, time: impl Fn(u64) -> WallTime) -> v1::AccessCo
         host: tally.host.clone(),
         program: tally.program.clone(),
         wanted: tally.wanted.as_ref().map(public::permission),
-        login_failure: tally.login_failure.to_owned(),
+        login_failure: tally.login_failure.clone(),
         count: tally.count.load(Ordering::Relaxed),
         first_at: Some(public::timestamp(time(tally.first_ms))),
         last_at: Some(public::timestamp(time(last_ms))),

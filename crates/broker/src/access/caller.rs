@@ -394,6 +394,19 @@ impl Caller {
         }
     }
 
+    /// Explains why the caller is anonymous although it has shown a certificate. `None` for any other caller.
+    #[must_use]
+    pub fn certificate_refusal(&self) -> Option<String> {
+        let shown = self.0.source.certificate.as_ref();
+        Some(match shown.filter(|_| self.is_anonymous())? {
+            Ok(names) => {
+                let name = names.first().map_or("", String::as_str).escape_debug();
+                format!("the certificate `{name}` belongs to no user")
+            }
+            Err(why) => why.clone(),
+        })
+    }
+
     pub(crate) fn proof(&self) -> Proof {
         self.0.proof
     }
@@ -463,9 +476,9 @@ impl Caller {
     fn shut_out_now(&self) -> Problem {
         let (cause, problem) = match self.is_anonymous() {
             true => (
-                match self.0.source.certificate {
+                match &self.0.source.certificate {
                     Some(Ok(_)) => "the certificate belongs to no user",
-                    Some(Err(_)) => "the certificate is not trusted",
+                    Some(Err(why)) => without_clock(why),
                     None => "no login",
                 },
                 self.login_missing(None),
@@ -485,22 +498,21 @@ impl Caller {
         )
     }
 
-    /// Explains why an anonymous caller's certificate did not log it in. May also signal `certificate_refused` to the connection.
+    /// Like [`Self::certificate_refusal`], for a call that is refused. May also signal `certificate_refused` to the connection.
     fn remark(&self) -> Option<String> {
-        Some(match self.0.source.certificate.as_ref()? {
-            Ok(names) => {
-                let name = names.first().map_or("", String::as_str).escape_debug();
-                format!("the certificate `{name}` belongs to no user")
-            }
-            Err(why) => {
-                // Do not signal a connection that has logins: it may be a proxy that also carries the calls of logged-in users.
-                if !self.is_let_in() && !self.0.source.has_logins() {
-                    self.0.source.certificate_refused.notify_one();
-                }
-                why.clone()
-            }
-        })
+        let source = &self.0.source;
+        // Do not signal a connection that has logins: it may be a proxy that also carries the calls of logged-in users.
+        if matches!(source.certificate, Some(Err(_))) && !self.is_let_in() && !source.has_logins() {
+            source.certificate_refused.notify_one();
+        }
+        self.certificate_refusal()
     }
+}
+
+/// Removes the current time from the reason why a certificate is not trusted, so that its refusals are counted together.
+fn without_clock(why: &str) -> &str {
+    let parts = why.split_once(", and this machine's clock");
+    parts.map_or(why, |(cause, _)| cause)
 }
 
 fn allows(row: &UserRow, right: Right, resource: Resource<'_>) -> bool {

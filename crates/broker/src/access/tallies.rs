@@ -22,7 +22,7 @@ const TEXT_CHARS_MAX: usize = 255;
 #[derive(Clone, Copy, Hash)]
 pub(super) enum Counted<'a> {
     Right(RequiredRight<'a>),
-    FailedLogin(&'static str),
+    FailedLogin(&'a str),
 }
 
 /// The counter for one kind of access attempt by one user from one host. Times are milliseconds since the node started.
@@ -31,7 +31,7 @@ pub(super) struct Occurrences {
     pub(super) host: String,
     pub(super) program: String,
     pub(super) wanted: Option<Permission>,
-    pub(super) login_failure: &'static str,
+    pub(super) login_failure: String,
     pub(super) count: AtomicU64,
     pub(super) first_ms: u64,
     pub(super) last_ms: AtomicU64,
@@ -108,7 +108,7 @@ impl Recent {
 
 impl Occurrences {
     fn new(user: &str, source: &Source, thing: Counted<'_>, now_ms: u64) -> Self {
-        let cut = |text: &str| text.chars().take(TEXT_CHARS_MAX).collect();
+        let cut = |text: &str| -> String { text.chars().take(TEXT_CHARS_MAX).collect() };
         let (wanted, login_failure) = match thing {
             Counted::Right(wanted) => (Some(wanted), ""),
             Counted::FailedLogin(cause) => (None, cause),
@@ -123,7 +123,7 @@ impl Occurrences {
                 name: cut(wanted.name),
                 group: cut(wanted.group),
             }),
-            login_failure,
+            login_failure: cut(login_failure),
             count: AtomicU64::new(0),
             first_ms: now_ms,
             last_ms: AtomicU64::new(now_ms),

@@ -227,7 +227,8 @@ pub(super) async fn who_am_i(context: &Context) -> Result {
             "none: that of the context `{context_name}` goes only to its own nodes, with its CA"
         ),
         Origin::AdminSocket => "the admin socket".to_owned(),
-        // Make a call that needs a login: only its error says why the node did not accept the certificate.
+        Origin::Variables if !me.certificate_refusal.is_empty() => format!("none: {}", me.certificate_refusal),
+        // A node before release 0.5.0 says why it did not accept the certificate only in the error of a call that needs a login.
         Origin::Variables if user.name == ANONYMOUS => match context.client.cluster().await {
             Err(error) if error.is(Reason::NotLoggedIn) => format!("none: {}", error.message()),
             _ => "a certificate that belongs to no user, or is not trusted: then the node's log says why".to_owned(),

@@ -90,10 +90,21 @@ async fn only_the_ca_for_clients_vouches_for_a_name() {
             "expired on",
         ),
     ] {
-        let mut status = ClusterServiceClient::new(showing(&cluster, &issued.unwrap()));
+        let channel = showing(&cluster, &issued.unwrap());
+        let said = who(&channel).await.unwrap().certificate_refusal;
+        assert!(said.contains(words), "{said}");
+        let mut status = ClusterServiceClient::new(channel);
         let answer = status.get_cluster(v1::GetClusterRequest {}).await;
         let said = refused(answer, Reason::NotLoggedIn);
         assert!(said.contains(words), "{said}");
+
+        let request = v1::GetLoginActivityRequest::default();
+        let seen = cluster.users(0).get_login_activity(request).await;
+        let refusals = seen.unwrap().into_inner().refusals;
+        let has_cause = |one: &v1::AccessCount| {
+            one.login_failure.contains(words) && !one.login_failure.contains("clock")
+        };
+        assert!(refusals.iter().any(has_cause), "{refusals:?}");
     }
 }
 

@@ -363,12 +363,17 @@ class WhoAmIResponse(google.protobuf.message.Message):
     USER_FIELD_NUMBER: builtins.int
     SECRET_ID_FIELD_NUMBER: builtins.int
     OPEN_FIELD_NUMBER: builtins.int
+    CERTIFICATE_REFUSAL_FIELD_NUMBER: builtins.int
     secret_id: builtins.str
     """The credential with which it authenticated. Empty for `anonymous`, and on a node's admin
     socket.
     """
     open: builtins.bool
     """The cluster allows anonymous access: `anonymous` has at least one permission."""
+    certificate_refusal: builtins.str
+    """Why the caller is `anonymous` although it has shown a certificate, as human-readable text.
+    Empty for any other caller. Since release 0.5.0.
+    """
     @property
     def user(self) -> global___User:
         """Its user."""
@@ -379,9 +384,10 @@ class WhoAmIResponse(google.protobuf.message.Message):
         user: global___User | None = ...,
         secret_id: builtins.str = ...,
         open: builtins.bool = ...,
+        certificate_refusal: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["user", b"user"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["open", b"open", "secret_id", b"secret_id", "user", b"user"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["certificate_refusal", b"certificate_refusal", "open", b"open", "secret_id", b"secret_id", "user", b"user"]) -> None: ...
 
 global___WhoAmIResponse = WhoAmIResponse
 

@@ -33,6 +33,7 @@ impl UserService for Users {
                 .map(public::secret_id)
                 .unwrap_or_default(),
             open: broker.is_cluster_open(),
+            certificate_refusal: broker.caller().certificate_refusal().unwrap_or_default(),
         }))
     }
 
