@@ -114,11 +114,8 @@ fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Er
             leaf.subject,
             pair.certificate.origin()
         );
-        return Err(Error(match key::unsupported(leaf, KeyUse::Sign) {
-            Some(kind) => format!(
-                "{certificate} has a key that is not supported ({kind}): use {}",
-                key::SUPPORTED
-            ),
+        return Err(Error(match key::refusal(leaf, KeyUse::Sign) {
+            Some(why) => format!("{certificate} {why}"),
             None => format!(
                 "the private key in {} does not match {certificate}: copy the two that were issued together",
                 pair.key.origin()

@@ -177,11 +177,7 @@ pub(crate) fn out_of_date(begin: SystemTime, end: SystemTime, now: SystemTime) -
 }
 
 fn unsupported_key(certificate: &Certificate) -> Option<String> {
-    let kind = key::unsupported(certificate, KeyUse::Verify)?;
-    Some(format!(
-        "has a key that is not supported ({kind}): use {}",
-        key::SUPPORTED
-    ))
+    key::refusal(certificate, KeyUse::Verify)
 }
 
 fn unsupported_signature(certificate: &Certificate) -> Option<String> {

@@ -10,8 +10,12 @@ use super::certificate::Certificate;
 use super::der;
 use crate::provider::provider;
 
-pub(crate) const SUPPORTED: &str =
-    "ECDSA P-256 or P-384, Ed25519, or RSA with 2,048, 3,072 or 4,096 bits";
+const USE_ANOTHER: &str =
+    "use ECDSA P-256 or P-384, Ed25519, or RSA with 2,048, 3,072 or 4,096 bits";
+const CONVERT: &str = "convert the private key with `openssl ec -in FILE -param_enc named_curve -conv_form uncompressed -out NEW`, \
+                       and issue the certificate again for the new file";
+const COMPRESSED: &str = "ECDSA with a compressed point";
+const EXPLICIT: &str = "ECDSA with explicit parameters instead of a named curve";
 
 /// The RSA key sizes whose signatures `ring` can verify. It supports fewer sizes for signing.
 const RSA_BITS_VERIFIED: RangeInclusive<usize> = 2_048..=8_192;
@@ -31,8 +35,20 @@ pub(crate) enum KeyUse {
     Verify,
 }
 
+/// Says why the certificate's key cannot be used for `work`, and what to do. The text continues a sentence about the certificate.
+pub(crate) fn refusal(certificate: &Certificate, work: KeyUse) -> Option<String> {
+    let kind = unsupported(certificate, work)?;
+    let remedy = match kind.as_str() {
+        COMPRESSED | EXPLICIT => CONVERT,
+        _ => USE_ANOTHER,
+    };
+    Some(format!(
+        "has a key that is not supported ({kind}): {remedy}"
+    ))
+}
+
 /// Returns the name of the certificate's key type if that type is not supported for `work` (signing or verifying).
-pub(crate) fn unsupported(certificate: &Certificate, work: KeyUse) -> Option<String> {
+fn unsupported(certificate: &Certificate, work: KeyUse) -> Option<String> {
     let (algorithm, bits) = public_parts(certificate)?;
     let key = bits.content.get(1..)?;
     let is = |id: AlgorithmIdentifier| algorithm.content == id.as_ref();
@@ -41,12 +57,12 @@ pub(crate) fn unsupported(certificate: &Certificate, work: KeyUse) -> Option<Str
         _ if is(alg_id::RSA_ENCRYPTION) => return unsupported_rsa(key, work),
         _ if is(alg_id::ECDSA_P256) || is(alg_id::ECDSA_P384) => match *key.first()? {
             UNCOMPRESSED_POINT => return None,
-            _ => "ECDSA with a compressed point",
+            _ => COMPRESSED,
         },
         _ if is(alg_id::ECDSA_P521) => "ECDSA P-521",
         _ if is(alg_id::ED448) => "Ed448",
         id if id.starts_with(ELLIPTIC_CURVE) => match algorithm.inner().nth(1)?.tag {
-            der::SEQUENCE => "ECDSA with explicit parameters instead of a named curve",
+            der::SEQUENCE => EXPLICIT,
             _ => "ECDSA on another curve, such as Brainpool or secp256k1",
         },
         id if id.starts_with(RSA_PSS) => "RSA-PSS",

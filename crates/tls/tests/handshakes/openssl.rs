@@ -193,3 +193,19 @@ async fn keys_of_java_work_and_so_does_a_ca_that_is_trusted_in_place_of_its_root
         assert_says(Files::made_by(script).as_node(), &[cause]);
     }
 }
+
+#[test]
+#[ignore = "needs openssl"]
+fn the_advised_command_converts_a_key_in_another_form() {
+    let convert = "-param_enc named_curve -conv_form uncompressed";
+    for form in ["-param_enc explicit", "-conv_form compressed"] {
+        let odd = format!("key plain; openssl ec -in plain.key {form} -out odd.key");
+        let files = Files::made_by(&format!("{odd}; cp odd.key leaf.key; leaf root"));
+        assert_says(
+            files.as_node(),
+            &[&format!("`openssl ec -in FILE {convert} -out NEW`")],
+        );
+        let converted = format!("{odd}; openssl ec -in odd.key {convert} -out leaf.key; leaf root");
+        Files::made_by(&converted).as_node().unwrap();
+    }
+}
