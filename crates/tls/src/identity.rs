@@ -59,7 +59,7 @@ impl ClientIdentity {
 pub(crate) struct Identity {
     /// The name of the certificate's file or setting in error messages.
     pub(crate) origin: String,
-    /// The certificate that matches the private key, followed by the file's other certificates in order.
+    /// The certificate that matches the private key, followed by the file's other certificates in order, except for old copies.
     pub(crate) chain: Vec<Certificate>,
     /// The certificate and its issuers, up to but excluding a trusted CA. Unlike `chain`, this omits unrelated certificates such as old CAs.
     pub(crate) path: Vec<Certificate>,
@@ -102,7 +102,7 @@ impl Identity {
 
 /// Returns the parsed certificates, starting with the one that matches the key, and the chain and key in the form that rustls needs.
 fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Error> {
-    let mut chain = pair.certificate.certificates()?;
+    let mut chain = without_renewed(&pair.certificate.certificates()?, SystemTime::now());
     let loaded = key::load(&pair.key.key()?, &chain);
     let public = loaded.as_ref().and_then(|key| key.public_key());
     let place =
@@ -125,6 +125,20 @@ fn certified(pair: &KeyPair) -> Result<(Vec<Certificate>, Arc<CertifiedKey>), Er
     chain[..=place].rotate_right(1);
     let sent = chain.iter().map(|one| one.der.clone()).collect();
     Ok((chain, Arc::new(CertifiedKey::new(sent, key))))
+}
+
+/// Leaves out each certificate whose renewed copy is there, too. Some clients, such as Python's, try only the first copy, and fail once
+/// that has expired.
+fn without_renewed(all: &[Certificate], now: SystemTime) -> Vec<Certificate> {
+    let is_renewed = |old: &Certificate| {
+        all.iter().any(|new| {
+            (&new.subject, &new.issuer, &new.names, &new.public_key)
+                == (&old.subject, &old.issuer, &old.names, &old.public_key)
+                && new.not_after > old.not_after
+                && new.not_before <= now
+        })
+    };
+    all.iter().filter(|one| !is_renewed(one)).cloned().collect()
 }
 
 fn path(chain: &[Certificate], trust: Option<&Trust>) -> Vec<Certificate> {

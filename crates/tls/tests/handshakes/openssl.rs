@@ -209,3 +209,30 @@ fn the_advised_command_converts_a_key_in_another_form() {
         Files::made_by(&converted).as_node().unwrap();
     }
 }
+
+#[tokio::test]
+#[ignore = "needs openssl"]
+async fn a_node_sends_only_the_renewed_copy_of_an_intermediate() {
+    let files = Files::made_by(
+        "sign ca root $CA '-days 1'; openssl x509 -in ca.pem -out old
+        sign ca root $CA; openssl x509 -in ca.pem -out new
+        leaf ca; openssl x509 -in leaf.pem -out alone; cat alone old new > leaf.pem",
+    );
+    let node = files.as_node().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap().to_string();
+    let mut client = tokio::process::Command::new("openssl");
+    client.args(["s_client", "-showcerts", "-connect", &address]);
+    client.stdin(Stdio::null()).kill_on_drop(true);
+    let accept = async {
+        let (stream, _) = listener.accept().await.unwrap();
+        node.accept_client(stream, ClientProtocol::Other).await
+    };
+    let both = async { tokio::join!(client.output(), accept) };
+    let (output, _open) = tokio::time::timeout(Duration::from_secs(60), both)
+        .await
+        .unwrap();
+    let shown = String::from_utf8(output.unwrap().stdout).unwrap();
+    let is_sent = ["alone", "old", "new"].map(|name| shown.contains(&files.text(name)));
+    assert_eq!(is_sent, [true, false, true], "{shown}");
+}
