@@ -4,6 +4,7 @@ import shutil
 
 from adapters import Access
 from steps import remaining
+from support import objects
 
 
 def test_a_client_goes_on_from_the_backup(protocol, new_cluster):
@@ -28,3 +29,5 @@ def test_a_client_goes_on_from_the_backup(protocol, new_cluster):
     with protocol(access, queue) as client:
         client.publish("after the restore")
     assert remaining(protocol, access, queue) == ["finished after", "waiting", "after the restore"]
+    (entry,) = objects(cluster.cli, "audit", "--action=Restore")
+    assert entry["detail"].startswith("the backup of cluster ")

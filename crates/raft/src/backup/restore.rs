@@ -9,10 +9,11 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
-use ticketrail_core::{DiskId, NodeId, Overdue, State, WallTime};
+use ticketrail_core::{Act, DiskId, NodeId, Overdue, State, WallTime};
+use ticketrail_proto::public::timestamp;
 use ticketrail_proto::stored::keep_bodies;
 use ticketrail_storage::disk::{create_private_folder, something_in};
-use ticketrail_storage::{Identity, Log, LogConfig, OsDisk};
+use ticketrail_storage::{BackupManifest, Identity, Log, LogConfig, OsDisk};
 
 use super::contents::{BodyError, Opened};
 use super::{BackupContents, RestoreError, while_doing};
@@ -73,6 +74,8 @@ pub fn restore_backup(
     let taken = opened.state.take_over(first_member.cluster_id, hash_seed);
     taken.map_err(|halt| RestoreError::Broken(halt.reason))?;
     opened.state.date_epoch(expired.now);
+    let act = act_of(&contents.manifest, first_member.node);
+    opened.state.audit_restore(&act, expired.now);
     begin(root)?;
     if let Err(error) = write(root, &opened, first_member) {
         // Clean up, since the restore may have filled the disk. If that fails, the folder stays marked unfinished; report the first error.
@@ -81,6 +84,19 @@ pub fn restore_backup(
     }
     end(root).map_err(while_doing("finishing the data directory"))?;
     Ok((contents, overdue))
+}
+
+/// The audit entry of a restore. It has no user, since nobody logs in for it.
+fn act_of(backup: &BackupManifest, node: NodeId) -> Act {
+    // Whole seconds, as the audit log shows its own times.
+    let taken_at = timestamp(WallTime(backup.taken_at_ms / 1_000 * 1_000));
+    let cluster = backup.owner.cluster_id;
+    Act {
+        node,
+        action: "Restore".to_owned(),
+        detail: format!("the backup of cluster {cluster:032x} from {taken_at}"),
+        ..Act::default()
+    }
 }
 
 fn write(root: &Path, opened: &Opened, first_member: &FirstMember) -> Result<(), RestoreError> {
