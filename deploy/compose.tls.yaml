@@ -1,12 +1,14 @@
 # TLS for the nodes of compose.yaml. Make their certificates once, and then name both files:
 #
 #     install -d -m 700 deploy/tls && install -d -m 755 deploy/tls/nodes
-#     ticketrail certificate create --nodes node-1,node-2,node-3 --to deploy/tls
+#     ticketrail certificate create --nodes node-1,node-2,node-3 --names localhost,127.0.0.1 --to deploy/tls
 #     install -m 644 deploy/tls/*.pem deploy/tls/nodes
 #     docker compose -f deploy/compose.yaml -f deploy/compose.tls.yaml up --detach
 #
 # The containers get only deploy/tls/nodes, whose files their user must be able to read. The directory above it keeps other users
 # of this machine out, and has the key of the CA. Clients need deploy/tls/ticketrail-ca.pem, except inside a container.
+#
+# If you set TICKETRAIL_HOST, add it to --names: the clients of other brokers check the host name.
 #
 # To renew the certificates, run `ticketrail certificate renew deploy/tls/ticketrail-?.pem`, and repeat `install -m 644` above.
 #

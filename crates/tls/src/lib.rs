@@ -47,7 +47,7 @@ pub use identity::ClientIdentity;
 pub use identity::KeyPair;
 #[cfg(feature = "issue")]
 pub use issue::{Ca, Issued};
-pub use limits::{CLUSTER_NAME, NODE_GRACE, NODE_NAME};
+pub use limits::{CLUSTER_NAME, NODE_GRACE, NODE_NAME, NODE_SUBJECT};
 pub use stream::Stream;
 pub use trust::Trust;
 pub use x509::certificate::{Certificate, time_text};

@@ -9,6 +9,9 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub const CLUSTER_NAME: &str = "ticketrail";
 /// The default name that a certificate must contain to be accepted as a node's.
 pub const NODE_NAME: &str = "ticketrail-node";
+/// The beginning of the subject of a node certificate from Ticketrail's own CA, before the node's id. Such a certificate has
+/// [`CLUSTER_NAME`], [`NODE_NAME`], the node's host, and then any further names.
+pub const NODE_SUBJECT: &str = "Ticketrail node ";
 /// How long nodes accept each other's certificates after these have expired. A forgotten renewal must not stop the cluster at once.
 pub const NODE_GRACE: Duration = Duration::from_secs(30 * DAY.as_secs());
 /// How long before its start date a peer's certificate is accepted, to allow for clock skew between nodes.

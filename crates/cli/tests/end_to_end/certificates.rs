@@ -7,7 +7,7 @@ use std::fs;
 use std::time::{Duration, SystemTime};
 
 use serde_json::json;
-use ticketrail_tls::{Ca, Issued};
+use ticketrail_tls::{Ca, Issued, Reload};
 
 use self::operator::Operator;
 
@@ -142,6 +142,40 @@ fn renew_changes_only_the_certificate_and_the_key() {
 }
 
 #[test]
+fn certificates_get_further_names_and_keep_them() {
+    let operator = Operator::new();
+    let hosts = |name: &str| json!(operator.shown(name)[0]["names"].as_array().unwrap()[2..]);
+    operator.ok("init --secure --nodes a,b --names shop.example,SHOP.example,[fd00:0::9]");
+    operator.ok("certificate create --nodes 3=c --names shop.example");
+    let name = "ticketrail-1.toml";
+    assert_eq!(hosts(name), json!(["a", "shop.example", "fd00::9"]));
+    assert_eq!(hosts("ticketrail-3.pem"), json!(["c", "shop.example"]));
+
+    let node = operator.start(name);
+    let renew = "certificate renew ticketrail-1.toml";
+    let said = operator.ok(&format!("{renew} --names 10.0.0.9,fd00::9"));
+    assert!(said.contains("ssh -n root@a "), "{said}");
+    operator.reload(&node, name);
+    operator.ok(renew);
+    assert_eq!(
+        hosts(name),
+        json!(["a", "shop.example", "fd00::9", "10.0.0.9"])
+    );
+
+    // A shared name does not hide that a file is another node's.
+    let looks = [(); 2].map(|()| node.reload(Ok(operator.settings("ticketrail-2.toml"))));
+    assert!(matches!(looks[1], Reload::Failed(_)), "{looks:?}");
+
+    operator.refused(&format!("{renew} --names a:1"), "`a:1` is not a DNS name");
+    let many: Vec<String> = (0..100).map(|n| format!("host-{n}")).collect();
+    operator.refused(
+        &format!("{renew} --names {}", many.join(",")),
+        "may have 100",
+    );
+    operator.refused("init --nodes a --to plain --names b", "--secure");
+}
+
+#[test]
 fn renew_follows_paths_and_leaves_a_public_certificate_alone() {
     let operator = Operator::new();
     let said = operator.ok("certificate create --nodes 4=a");
@@ -156,6 +190,7 @@ fn renew_follows_paths_and_leaves_a_public_certificate_alone() {
         "node.toml",
         "tls = { certificate = 'public.pem', node_certificate = 'ticketrail-4.pem', ca = 'ticketrail-ca.pem' }",
     );
+    operator.refused("certificate renew node.toml --names b", "from that CA");
     let mut before = operator.files();
 
     let said = operator.ok("certificate renew node.toml");

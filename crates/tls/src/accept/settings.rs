@@ -171,6 +171,10 @@ impl Checked {
             // Ignore the cluster name: every node's certificate has it, so it cannot reveal that the file belongs to another node.
             kept.retain(|name| *name != limits::CLUSTER_NAME);
         }
+        if before.subject.starts_with(limits::NODE_SUBJECT) {
+            // The same goes for the names after the host, such as a load balancer's.
+            kept.truncate(1);
+        }
         if !kept.is_empty() && !kept.iter().any(|name| new.leaf().has_name(name)) {
             let (found, expected) = (quoted(&new.leaf().names), quoted(kept));
             let why = format!(

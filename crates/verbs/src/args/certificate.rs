@@ -14,9 +14,9 @@ pub(crate) enum Certificate {
     /// running node uses its new file within 3 seconds. Mount a directory into a container, not a single file: a mounted file never
     /// changes.
     #[command(
-        after_help = "Examples:\n  ticketrail certificate renew ticketrail-1.toml ticketrail-2.toml ticketrail-3.toml\n  ticketrail certificate renew ticketrail-1.pem --days 90"
+        after_help = "Examples:\n  ticketrail certificate renew ticketrail-1.toml ticketrail-2.toml ticketrail-3.toml\n  ticketrail certificate renew ticketrail-1.pem --days 90\n  ticketrail certificate renew ticketrail-1.toml --names queues.example.com"
     )]
-    Renew(NodeFiles),
+    Renew(RenewCertificates),
     /// Show the certificates in files: subject, names, issuer and validity. Private keys are never shown
     #[command(
         after_help = "Example:\n  ticketrail certificate show ticketrail-ca.pem ticketrail-1.toml"
@@ -56,6 +56,9 @@ pub(crate) struct CreateCertificates {
     /// the members of the cluster at --endpoints
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub(crate) nodes: Vec<String>,
+    /// Further host names and IP addresses for every certificate, separated by commas, such as those of a load balancer
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub(crate) names: Vec<String>,
     /// The directory to write the files to
     #[arg(long, value_name = "DIR", default_value = ".")]
     pub(crate) to: PathBuf,
@@ -84,6 +87,16 @@ pub(crate) struct ClientCertificate {
     /// The number of days for which the certificate is valid
     #[arg(long, value_name = "N", default_value_t = 730, value_parser = value_parser!(u32).range(1..=36_500))]
     pub(crate) days: u32,
+}
+
+/// The arguments of `renew`.
+#[derive(Debug, Args)]
+pub(crate) struct RenewCertificates {
+    #[command(flatten)]
+    pub(crate) nodes: NodeFiles,
+    /// Host names and IP addresses to add to every certificate, separated by commas, such as those of a load balancer
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    pub(crate) names: Vec<String>,
 }
 
 /// The files of nodes, and the CA that issued their certificates.

@@ -28,6 +28,10 @@ pub(crate) struct Init {
     /// existing CA only if this names its directory
     #[arg(long, value_name = "DIR", requires = "secure")]
     pub(crate) ca_dir: Option<PathBuf>,
+    /// Further host names and IP addresses for every certificate, separated by commas, such as those of a load balancer. With --join, the
+    /// nodes also get the names that all members have
+    #[arg(long, value_name = "LIST", value_delimiter = ',', requires = "secure")]
+    pub(crate) names: Vec<String>,
     #[command(flatten)]
     pub(crate) gateway_ports: ChosenPorts<false>,
     /// The directory to write the files to

@@ -52,7 +52,8 @@ pub(crate) use bench::{Bench, Load, Timed};
 pub(crate) use binding::{Binding, BindingOptions};
 pub(crate) use cancel::{Cancel, Ids};
 pub(crate) use certificate::{
-    CaStep, Certificate, ClientCertificate, CreateCertificates, NodeFiles, Validity,
+    CaStep, Certificate, ClientCertificate, CreateCertificates, NodeFiles, RenewCertificates,
+    Validity,
 };
 pub(crate) use cluster::{Cluster, TlsChange};
 pub(crate) use consent::Consent;

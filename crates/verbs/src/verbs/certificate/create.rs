@@ -57,7 +57,8 @@ pub(super) async fn run(
                 file.display()
             )));
         }
-        let new = NodeCertificate::of_node(ca, (node.id, &node.host), args.validity, place)?;
+        let own = (node.id, node.host.as_str());
+        let new = NodeCertificate::of_node(ca, own, &args.names, args.validity, place)?;
         files.create(&file, new.pem.key + &new.pem.certificate, Readers::Owner);
         made.push((node, file, new.certificate));
     }

@@ -6,7 +6,7 @@ use ticketrail_client::proto::{CertificateInUse, CertificateUse, NodeTls, TlsPol
 use ticketrail_tls::{Ca, NODE_NAME};
 use ticketrail_views::overview::Answers;
 
-use super::CaFolder;
+use super::{CaFolder, names};
 use crate::failure::{Failure, Result};
 
 /// The TLS of each member that answered and has a certificate, by its id.
@@ -67,6 +67,16 @@ impl InUse {
             (None, Some((_, first))) => folder.named(&first.issuer),
             (None, None) => folder.current(),
         }
+    }
+
+    /// The names that all members' certificates have after their own host, such as a load balancer's.
+    pub(in crate::verbs) fn shared_names(&self) -> Vec<String> {
+        let Some((_, first)) = self.shown().next() else {
+            return Vec::new();
+        };
+        let is_shared = |name: &&String| self.shown().all(|(_, one)| one.names.contains(name));
+        let further = names::hosts(&first.names).skip(1);
+        further.filter(is_shared).cloned().collect()
     }
 
     /// The error for a `folder` without a CA when the members already use one, so that creating a new CA would be wrong.

@@ -8,6 +8,7 @@ mod ca_folder;
 mod client;
 mod create;
 mod in_use;
+mod names;
 mod node_file;
 mod renew;
 mod replace_ca;
@@ -18,7 +19,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, Issued, NODE_NAME, time_text};
+use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, Issued, NODE_NAME, NODE_SUBJECT, time_text};
 
 use super::host::{host_and_port, quoted_address};
 use crate::args::{self, Validity};
@@ -50,7 +51,7 @@ pub(super) async fn run(
     match verb {
         args::Certificate::Create(args) => create::run(show, context, &args).await,
         args::Certificate::Client(args) => client::run(show, &args),
-        args::Certificate::Renew(nodes) => renew::run(show, &nodes),
+        args::Certificate::Renew(args) => renew::run(show, &args),
         args::Certificate::Show { files } => self::show::run(show, &files),
         args::Certificate::ReplaceCa {
             step,
@@ -71,13 +72,12 @@ impl NodeCertificate {
     pub(super) fn of_node(
         ca: &Ca,
         (id, host): (u64, &str),
+        further_names: &[String],
         validity: Validity,
         place: usize,
     ) -> Result<Self> {
-        let names = [CLUSTER_NAME, NODE_NAME, host];
-        let has_own_name = !names[..2].contains(&host);
-        let names = &names[..2 + usize::from(has_own_name)];
-        Self::issue(ca, &format!("Ticketrail node {id}"), names, validity, place)
+        let names = names::joined(&[CLUSTER_NAME, NODE_NAME, host], further_names)?;
+        Self::issue(ca, &format!("{NODE_SUBJECT}{id}"), &names, validity, place)
     }
 
     fn issue(

@@ -5,14 +5,15 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use ticketrail_tls::{CLUSTER_NAME, Ca, Certificate, NODE_NAME, time_text};
+use ticketrail_tls::{Ca, Certificate, time_text};
 
 use super::super::host::{SETTINGS, SETTINGS_FOLDER, install, is_here};
 use super::node_file::{NodeFile, Pair};
 use super::{
-    CaFolder, INSTALLED_CA, INSTALLED_NODE, NodeCertificate, to_json, warn_of_end, with_commands,
+    CaFolder, INSTALLED_CA, INSTALLED_NODE, NodeCertificate, names, to_json, warn_of_end,
+    with_commands,
 };
-use crate::args::{NodeFiles, Validity};
+use crate::args::{NodeFiles, RenewCertificates, Validity};
 use crate::failure::{Failure, Result};
 use crate::file_set::{FileSet, folder_of, in_folder, quoted_path};
 use crate::show::{self, Show};
@@ -34,12 +35,13 @@ pub(super) enum Install {
     Both,
 }
 
-pub(super) fn run(show: Show, args: &NodeFiles) -> Result {
+pub(super) fn run(show: Show, args: &RenewCertificates) -> Result {
     let mut files = FileSet::default();
-    let (folder, mut nodes) = read(args, &files)?;
+    let (folder, mut nodes) = read(&args.nodes, &files)?;
     for (place, node) in nodes.iter_mut().enumerate() {
         let ca = folder.named(&node.certificate.issuer)?;
-        node.renew(ca, &folder, (args.validity, place), &mut files)?;
+        let validity = (args.nodes.validity, place);
+        node.renew(ca, &folder, &args.names, validity, &mut files)?;
     }
     write(files, &mut nodes)?;
     tell(show, &nodes, &folder, "renewed", Install::Certificate)?;
@@ -175,16 +177,18 @@ fn left_out(nodes: &[Node], folder: &CaFolder) -> Vec<PathBuf> {
 }
 
 impl Node {
-    /// Issues new certificates for the node from this CA, with the same subjects and names.
+    /// Issues new certificates for the node from this CA, with the same subjects, and with the same names and the `further` ones.
     pub(super) fn renew(
         &mut self,
         ca: &Ca,
         folder: &CaFolder,
+        further: &[String],
         (validity, place): (Validity, usize),
         files: &mut FileSet,
     ) -> Result {
         let renew = |pair: &Pair, old: &Certificate, files: &mut FileSet| -> Result<Certificate> {
-            let new = NodeCertificate::issue(ca, &old.subject, &old.names, validity, place)?;
+            let names = names::joined(&old.names, further)?;
+            let new = NodeCertificate::issue(ca, &old.subject, &names, validity, place)?;
             pair.replace(&new, files)?;
             Ok(new.certificate)
         };
@@ -194,6 +198,13 @@ impl Node {
             // An unreadable certificate is not an error: one from certbot may exist only on the node's machine.
             match pair.leaf(files) {
                 Ok((_, old)) if is_own(&old.issuer) => drop(renew(pair, &old, files)?),
+                _ if !further.is_empty() => {
+                    return Err(Failure::Refused(format!(
+                        "--names: clients see `tls.certificate` of `{}`, which is from another CA, or cannot be read here: get the names \
+                         from that CA",
+                        self.file.path.display()
+                    )));
+                }
                 _ => show::remark(&format!(
                     "{}: `tls.certificate` is left as it is: it is from another CA, or cannot be read here",
                     quoted_path(&self.file.path)
@@ -225,8 +236,7 @@ impl Node {
     }
 
     fn host(&self) -> Option<String> {
-        let mut names = self.certificate.names.iter();
-        let host = names.find(|name| ![CLUSTER_NAME, NODE_NAME].contains(&name.as_str()))?;
+        let host = names::hosts(&self.certificate.names).next()?;
         Some(match host.contains(':') {
             true => format!("[{host}]"),
             false => host.clone(),

@@ -63,7 +63,7 @@ pub(super) async fn run(
     for (place, node) in nodes.iter_mut().enumerate() {
         change_trust(step, node, &folder, next, &mut files)?;
         if let Some(ca) = issuer {
-            node.renew(ca, &folder, (args.validity, place), &mut files)?;
+            node.renew(ca, &folder, &[], (args.validity, place), &mut files)?;
         }
     }
     renew::write(files, &mut nodes)?;
@@ -239,7 +239,8 @@ mod tests {
     #[test]
     fn a_member_needs_its_file_and_the_new_ca() {
         let (ca, _) = Ca::create(valid_for(1)).unwrap();
-        let issue = |id| NodeCertificate::of_node(&ca, (id, "a"), Validity::default(), 0).unwrap();
+        let issue =
+            |id| NodeCertificate::of_node(&ca, (id, "a"), &[], Validity::default(), 0).unwrap();
         let [file, previous, other] = [1, 1, 2].map(|id| issue(id).certificate);
         for (used, trusted, expected) in [
             (&file, "new", "nothing"),

@@ -25,9 +25,11 @@ impl SecureFiles {
         let ca = CaFolder::create(&in_folder(folder, "ca"), &mut files)?;
         files.create(&own.ca(), ca.bundle().to_owned(), Readers::Anybody);
         let admin = FirstAdmin::create(folder, new_token, &mut files);
+        // The clients of other brokers check the host name, and connect to `localhost` by default.
+        let (names, validity) = (["localhost", "::1"].map(str::to_owned), Validity::default());
         for (place, id) in (1..=nodes).enumerate() {
             let node = (id, "127.0.0.1");
-            let new = NodeCertificate::of_node(ca.current()?, node, Validity::default(), place)?;
+            let new = NodeCertificate::of_node(ca.current()?, node, &names, validity, place)?;
             let text = format!(
                 "# What `ticketrail dev --secure` adds to the flags of node {id}.\n{}\n\
                  [tls]\nrequire = true\nplain_loopback = false\ncertificate = {}\nkey = {}\nca = {}\n",

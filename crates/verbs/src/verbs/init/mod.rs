@@ -336,6 +336,7 @@ mod tests {
             join: !members.is_empty(),
             secure: false,
             ca_dir: None,
+            names: Vec::new(),
             gateway_ports: ChosenPorts::default(),
         };
         let member = |(id, &address): (u64, &&str)| Member {

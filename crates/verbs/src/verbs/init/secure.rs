@@ -54,7 +54,7 @@ impl Secure {
             None => CaFolder::create(ca_dir, files)?,
         };
         Ok(Self {
-            issued: issue(folder.current()?, nodes)?,
+            issued: issue(folder.current()?, nodes, &args.names)?,
             folder,
             requires: true,
             between_nodes: true,
@@ -73,8 +73,9 @@ impl Secure {
                 )
             }));
         };
+        let names = [in_use.shared_names(), args.names.clone()].concat();
         Ok(Self {
-            issued: issue(in_use.ca(&folder, &by_hand)?, nodes)?,
+            issued: issue(in_use.ca(&folder, &by_hand)?, nodes, &names)?,
             folder,
             requires: in_use.policy() == TlsPolicy::Require,
             between_nodes: !in_use.is_for_clients_alone(),
@@ -183,9 +184,9 @@ pub(super) fn plain_warning(in_use: Option<&InUse>) -> &'static str {
     }
 }
 
-fn issue(ca: &Ca, nodes: &[Node]) -> Result<Vec<NodeCertificate>> {
+fn issue(ca: &Ca, nodes: &[Node], names: &[String]) -> Result<Vec<NodeCertificate>> {
     let issue = |(place, node): (usize, &Node)| {
-        NodeCertificate::of_node(ca, (node.id, &node.host), Validity::default(), place)
+        NodeCertificate::of_node(ca, (node.id, &node.host), names, Validity::default(), place)
     };
     nodes.iter().enumerate().map(issue).collect()
 }
@@ -256,6 +257,7 @@ mod tests {
             secure: true,
             to: folder.to_owned(),
             ca_dir: None,
+            names: Vec::new(),
             gateway_ports: ChosenPorts::default(),
             data_dir: "/data".into(),
         };
@@ -286,6 +288,26 @@ mod tests {
             let is_required = cluster.tls.policy() != TlsPolicy::AllowPlain;
             assert_eq!(check_plain_join(&cluster).is_err(), is_required);
         }
+    }
+
+    #[test]
+    fn a_node_that_joins_gets_only_the_names_that_all_members_share() {
+        let member = |(id, names): (u64, &&str)| {
+            let names = format!("ticketrail ticketrail-node {names}");
+            let certificate = CertificateInUse {
+                used_for: CertificateUse::Nodes.into(),
+                names: names.split(' ').map(str::to_owned).collect(),
+                ..CertificateInUse::default()
+            };
+            let tls = NodeTls {
+                certificates: vec![certificate],
+                ..NodeTls::default()
+            };
+            (id, tls)
+        };
+        let shared = |all: &[&str]| InUse((1..).zip(all).map(member).collect()).shared_names();
+        assert_eq!(shared(&["a balancer"]), ["balancer"]);
+        assert_eq!(shared(&["a public-a balancer", "b balancer"]), ["balancer"]);
     }
 
     #[test]
