@@ -4,7 +4,8 @@
 #
 # The first start creates a CA, the nodes' certificates, a random token for the user `admin`, and the key behind SQS's access keys.
 # They are kept in the volume `secrets`, which no node mounts. docs/containers.md shows how to fetch the token and renew the certificates.
-# Kafka's clients keep their ports, and use SASL_SSL. That page has the setting that those on the host need for the certificates' names.
+# The certificates name node-1 to node-3, localhost, 127.0.0.1 and TICKETRAIL_HOST. Kafka's clients keep their ports, and use SASL_SSL.
+# Each run of `init` adds what the volumes lack, so run it before you upgrade the nodes.
 
 x-secure: &secure
   depends_on:
@@ -27,6 +28,8 @@ services:
     network_mode: none
     healthcheck: {disable: true}
     volumes: ["secrets:/var/lib/ticketrail", "node-1:/nodes/1", "node-2:/nodes/2", "node-3:/nodes/3"]
+    environment:
+      NAMES: localhost,127.0.0.1,${TICKETRAIL_HOST:-127.0.0.1}
     entrypoint: [sh, -ec]
     command:
       - |
@@ -36,7 +39,19 @@ services:
             echo "error: these volumes already hold a cluster. Secure it with compose.tls.yaml and docs/users.md" >&2
             exit 1
           fi
-          ticketrail init --secure --nodes node-1,node-2,node-3 >/dev/null
+          ticketrail init --secure --nodes node-1,node-2,node-3 --names "$$NAMES" >/dev/null
+        fi
+        for name in $$(echo "$$NAMES" | tr -d '[]' | tr , ' '); do
+          ticketrail certificate show ticketrail-1.toml --output json | grep -qiF "\"$$name\"" ||
+            ticketrail certificate renew ticketrail-?.toml --names "$$name" >/dev/null ||
+            echo "warning: the certificates lack the name $$name" >&2
+        done
+        if [ ! -e ticketrail-signing.key ]; then
+          # Prefer a node's copy: a new key would end all access keys.
+          copy=$$(ls /nodes/?/ticketrail-signing.key 2>/dev/null | head -n 1)
+          umask 077
+          if [ -n "$$copy" ]; then cat "$$copy"; else od -An -vtx1 -N32 /dev/urandom | tr -d ' \n'; fi >signing.new
+          mv signing.new ticketrail-signing.key
         fi
         for id in 1 2 3; do
           install -d -o 10001 -g 10001 -m 750 /nodes/$$id

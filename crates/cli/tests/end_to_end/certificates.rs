@@ -1,5 +1,6 @@
 //! `init --secure` and `certificate`, in a folder and without a cluster.
 
+mod compose;
 mod operator;
 mod replacing;
 
