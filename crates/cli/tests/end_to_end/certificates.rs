@@ -1,7 +1,7 @@
 //! `init --secure` and `certificate`, in a folder and without a cluster.
 
 mod compose;
-mod operator;
+pub(crate) mod operator;
 mod replacing;
 
 use std::fs;

@@ -21,6 +21,7 @@ mod labels;
 mod machine;
 mod mistakes;
 mod names;
+mod procedures;
 mod publishing;
 mod queues;
 mod regressions;

@@ -10,6 +10,7 @@ mod names;
 mod overload;
 mod raw;
 mod redis;
+mod restart;
 mod setting;
 mod snapshots;
 mod sqs;

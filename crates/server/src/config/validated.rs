@@ -9,6 +9,7 @@ use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_gateway::cluster::is_address;
 use ticketrail_gateway::listen::Proxies;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
+use tracing_subscriber::filter::Directive;
 
 use super::amqp::AmqpConfig;
 use super::flags::Flags;
@@ -332,6 +333,11 @@ fn log(written: RawLog) -> Result<LogConfig, ConfigError> {
         Some(other) => return Err(invalid("log.format", "`text` or `json`", other)),
     };
     let filter = written.filter.unwrap_or_else(|| LOG_DEFAULT.to_owned());
+    let is_wrong = |one: &&str| !one.is_empty() && one.parse::<Directive>().is_err();
+    if let Some(wrong) = filter.split(',').find(is_wrong) {
+        let must = "a level, or directives such as `info,ticketrail_raft=debug`";
+        return Err(invalid("log.filter", must, wrong));
+    }
     Ok(LogConfig { format, filter })
 }
 

@@ -83,6 +83,7 @@ impl Running {
         }
         let mut open_to = OpenTo::Everything;
         let cluster_id = cluster_id(&config, &encryption, &mut open_to).await?;
+        restart_check.set_cluster_id(cluster_id);
         let past = peer_progress::read(&config, cluster_id);
         let me = LocalNode {
             cluster_id,

@@ -13,22 +13,22 @@ use ticketrail_tls::{Certificates, KeyPair, NODE_NAME, Pem, Reload, Settings};
 
 use crate::dev::PROGRAM;
 
-pub(super) struct Operator(TempDir);
+pub(crate) struct Operator(TempDir);
 
 impl Operator {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
 
     /// Runs a command that must succeed, and returns its output and then its remarks.
-    pub(super) fn ok(&self, line: &str) -> String {
+    pub(crate) fn ok(&self, line: &str) -> String {
         let (succeeded, said) = self.run(line);
         assert!(succeeded, "{line}: {said}");
         said
     }
 
     /// Runs a command that must fail with these words, and change no file.
-    pub(super) fn refused(&self, line: &str, wanted: &str) {
+    pub(crate) fn refused(&self, line: &str, wanted: &str) {
         let before = self.files();
         let (succeeded, said) = self.run(line);
         assert!(!succeeded && said.contains(wanted), "{line}: {said}");
@@ -36,21 +36,21 @@ impl Operator {
     }
 
     /// The certificates of a file.
-    pub(super) fn shown(&self, name: &str) -> Vec<Value> {
+    pub(crate) fn shown(&self, name: &str) -> Vec<Value> {
         let said = self.ok(&format!("certificate show {name} --output json"));
         let objects = said.lines().map(|line| serde_json::from_str(line).unwrap());
         objects.collect()
     }
 
-    pub(super) fn path(&self, name: &str) -> PathBuf {
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
-    pub(super) fn read(&self, name: &str) -> String {
+    pub(crate) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.path(name)).unwrap()
     }
 
-    pub(super) fn write(&self, name: &str, text: &str) {
+    pub(crate) fn write(&self, name: &str, text: &str) {
         fs::write(self.path(name), text).unwrap();
     }
 
@@ -66,7 +66,7 @@ impl Operator {
         names.map(|name| (name.clone(), self.read(&name))).collect()
     }
 
-    pub(super) fn written(&self, name: &str) -> RawConfig {
+    pub(crate) fn written(&self, name: &str) -> RawConfig {
         RawConfig::read(&self.path(name)).unwrap()
     }
 
@@ -104,6 +104,7 @@ impl Operator {
     fn run(&self, line: &str) -> (bool, String) {
         let mut command = Command::new(PROGRAM);
         command.args(line.split(' ')).current_dir(self.0.path());
+        command.env("TICKETRAIL_CONTEXTS_FILE", self.path("contexts.toml"));
         let output = command.env_remove("TICKETRAIL_ENDPOINTS").output().unwrap();
         let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         for (name, text) in self.files() {
