@@ -43,7 +43,7 @@ services:
         fi
         for name in $$(echo "$$NAMES" | tr -d '[]' | tr , ' '); do
           ticketrail certificate show ticketrail-1.toml --output json | grep -qiF "\"$$name\"" ||
-            ticketrail certificate renew ticketrail-?.toml --names "$$name" >/dev/null ||
+            ticketrail certificate renew ticketrail-?.toml --offline --names "$$name" >/dev/null ||
             echo "warning: the certificates lack the name $$name" >&2
         done
         if [ ! -e ticketrail-signing.key ]; then

@@ -4,7 +4,7 @@ mod site;
 
 use std::net::TcpListener;
 
-use self::site::{Site, free_address};
+use self::site::Site;
 
 #[test]
 fn can_stop_makes_the_checks_of_a_start() {
@@ -12,13 +12,8 @@ fn can_stop_makes_the_checks_of_a_start() {
     site.start(1);
     // The only voter can never stop, but a learner can.
     let file = "ticketrail-2.toml";
-    site.ok(&format!(
-        "init --join --secure --data-dir data --nodes {}",
-        free_address()
-    ));
-    let mut good: toml::Table = site.read(file).parse().unwrap();
-    good.insert("learner".to_owned(), true.into());
-    site.write(file, &good.to_string());
+    site.join(2);
+    let good: toml::Table = site.read(file).parse().unwrap();
     site.start(2);
 
     let other_program = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -38,4 +33,32 @@ fn can_stop_makes_the_checks_of_a_start() {
     }
     site.write(file, &good.to_string());
     site.ok("cluster can-stop 2 --wait --timeout 1m");
+}
+
+#[test]
+fn renewal_refuses_the_files_of_another_cluster_and_of_a_removed_node() {
+    let mut site = Site::init(&[]);
+    let renew = "certificate renew ticketrail-1.toml";
+    assert!(site.ok(renew).contains("check yourself"));
+    site.start(1);
+    site.ok("init --secure --nodes a --to old --ca-dir .");
+    let of_old = "old/ticketrail-1.toml --ca-dir .";
+    for verb in ["renew", "replace-ca trust"] {
+        let wanted = "old/ticketrail-1.toml is of cluster";
+        site.refused(&format!("certificate {verb} {of_old}"), wanted);
+    }
+    site.ok(&format!("certificate renew {of_old} --offline"));
+
+    site.join(2);
+    site.ok("certificate create --nodes 2=b");
+    let both = format!("{renew} ticketrail-2.toml");
+    assert!(!site.ok(&both).contains("check yourself"));
+    site.start(2);
+    site.ok("cluster remove 2 --timeout 1m");
+    site.refused(
+        &both,
+        "ticketrail-2.toml is of node 2, which is not a member",
+    );
+    site.refused("certificate renew ticketrail-2.pem", "is of node 2");
+    site.ok(renew);
 }

@@ -13,6 +13,8 @@ pub(crate) enum Certificate {
     /// The files are changed in place, and everything else in them stays as it is. If a setting names a file, that file is changed. A
     /// running node uses its new file within 3 seconds. Mount a directory into a container, not a single file: a mounted file never
     /// changes.
+    ///
+    /// If the cluster answers, a file of another cluster or of a removed node is refused.
     #[command(
         after_help = "Examples:\n  ticketrail certificate renew ticketrail-1.toml ticketrail-2.toml ticketrail-3.toml\n  ticketrail certificate renew ticketrail-1.pem --days 90\n  ticketrail certificate renew ticketrail-1.toml --names queues.example.com"
     )]
@@ -38,7 +40,8 @@ pub(crate) enum Certificate {
         step: CaStep,
         #[command(flatten)]
         nodes: NodeFiles,
-        /// Do not check that each member uses the file from the previous step. Nodes refuse each other if one does not
+        /// Do not check that the files belong to members, and that each member uses the file from the previous step. Nodes refuse each
+        /// other if one does not
         #[arg(long)]
         offline: bool,
     },
@@ -97,6 +100,9 @@ pub(crate) struct RenewCertificates {
     /// Host names and IP addresses to add to every certificate, separated by commas, such as those of a load balancer
     #[arg(long, value_name = "LIST", value_delimiter = ',')]
     pub(crate) names: Vec<String>,
+    /// Do not ask the cluster whether the files belong to its members
+    #[arg(long)]
+    pub(crate) offline: bool,
 }
 
 /// The files of nodes, and the CA that issued their certificates.

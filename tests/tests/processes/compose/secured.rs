@@ -27,7 +27,7 @@ pub(super) async fn requires_credentials_from_the_start(mut project: Project) {
 
     init(
         &project,
-        &["ticketrail certificate renew ticketrail-?.toml"],
+        &["ticketrail certificate renew --offline ticketrail-?.toml"],
     )
     .await;
     init(&project, &[]).await;

@@ -17,7 +17,7 @@ pub(super) struct Site {
 }
 
 /// An address for `init --nodes`.
-pub(super) fn free_address() -> String {
+fn free_address() -> String {
     format!("127.0.0.1:{}", ports::free_with(&[100, 200]))
 }
 
@@ -34,6 +34,15 @@ impl Site {
             addresses: Vec::new(),
             nodes: Vec::new(),
         }
+    }
+
+    /// Writes the file of a learner, whose start and end change no majority. Returns what `init` said.
+    pub(super) fn join(&self, id: u64) -> String {
+        let init = "init --join --secure --data-dir data --nodes";
+        let said = self.ok(&format!("{init} {}", free_address()));
+        let file = format!("ticketrail-{id}.toml");
+        self.write(&file, &format!("learner = true\n{}", self.read(&file)));
+        said
     }
 
     /// Starts a node, adds it to the operator's context, and waits until all nodes are ready.

@@ -87,7 +87,7 @@ impl InUse {
     }
 
     /// Each member's id, with the certificate that it presents to other nodes, or else the one for clients.
-    fn shown(&self) -> impl Iterator<Item = (u64, &CertificateInUse)> {
+    pub(super) fn shown(&self) -> impl Iterator<Item = (u64, &CertificateInUse)> {
         self.0.iter().filter_map(|(id, tls)| {
             let of = |used_for| {
                 tls.certificates

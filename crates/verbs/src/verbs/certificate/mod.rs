@@ -8,6 +8,7 @@ mod ca_folder;
 mod client;
 mod create;
 mod in_use;
+mod membership;
 mod names;
 mod node_file;
 mod renew;
@@ -51,13 +52,15 @@ pub(super) async fn run(
     match verb {
         args::Certificate::Create(args) => create::run(show, context, &args).await,
         args::Certificate::Client(args) => client::run(show, &args),
-        args::Certificate::Renew(args) => renew::run(show, &args),
+        args::Certificate::Renew(args) => {
+            renew::run(show, (!args.offline).then(context), &args).await
+        }
         args::Certificate::Show { files } => self::show::run(show, &files),
         args::Certificate::ReplaceCa {
             step,
             nodes,
             offline,
-        } => replace_ca::run(show, (!offline).then_some(context), step, &nodes).await,
+        } => replace_ca::run(show, (!offline).then(context), step, &nodes).await,
     }
 }
 

@@ -16,6 +16,9 @@ use crate::file_set::FileSet;
 pub(super) struct NodeFile {
     pub(super) path: PathBuf,
     pub(super) is_settings: bool,
+    /// The settings of these names, if the file has them.
+    pub(super) node_id: Option<u64>,
+    pub(super) cluster_id: Option<String>,
     /// The certificate that the node presents to peers, and to clients unless there is `for_clients`.
     pub(super) own: Pair,
     pub(super) for_clients: Option<Pair>,
@@ -47,6 +50,8 @@ impl NodeFile {
             return Ok(Self {
                 path: path.to_owned(),
                 is_settings,
+                node_id: None,
+                cluster_id: None,
                 own: Pair { certificate, key },
                 for_clients: None,
                 ca: None,
@@ -90,9 +95,14 @@ impl NodeFile {
                 )));
             }
         };
+        let top: toml::Table = text.parse().unwrap_or_default();
+        let node_id = top.get("node_id").and_then(toml::Value::as_integer);
+        let cluster_id = top.get("cluster_id").and_then(toml::Value::as_str);
         Ok(Self {
             path: path.to_owned(),
             is_settings,
+            node_id: node_id.and_then(|id| u64::try_from(id).ok()),
+            cluster_id: cluster_id.map(str::to_owned),
             own,
             for_clients,
             ca: place("ca")?,

@@ -10,12 +10,13 @@ use ticketrail_tls::{Ca, Certificate, time_text};
 use super::super::host::{SETTINGS, SETTINGS_FOLDER, install, is_here};
 use super::node_file::{NodeFile, Pair};
 use super::{
-    CaFolder, INSTALLED_CA, INSTALLED_NODE, NodeCertificate, names, to_json, warn_of_end,
-    with_commands,
+    CaFolder, INSTALLED_CA, INSTALLED_NODE, NodeCertificate, membership, names, to_json,
+    warn_of_end, with_commands,
 };
 use crate::args::{NodeFiles, RenewCertificates, Validity};
 use crate::failure::{Failure, Result};
 use crate::file_set::{FileSet, folder_of, in_folder, quoted_path};
+use crate::invocation::Context;
 use crate::show::{self, Show};
 
 /// The file of a node whose certificate the operator's CA has issued.
@@ -35,9 +36,17 @@ pub(super) enum Install {
     Both,
 }
 
-pub(super) fn run(show: Show, args: &RenewCertificates) -> Result {
+/// Renews the files. If `context` is `None`, the running cluster is not asked.
+pub(super) async fn run(
+    show: Show,
+    context: Option<Result<Context>>,
+    args: &RenewCertificates,
+) -> Result {
     let mut files = FileSet::default();
     let (folder, mut nodes) = read(&args.nodes, &files)?;
+    if let Some(context) = &context {
+        membership::check(context.as_ref().ok(), &folder, &nodes).await?;
+    }
     for (place, node) in nodes.iter_mut().enumerate() {
         let ca = folder.named(&node.certificate.issuer)?;
         let validity = (args.nodes.validity, place);

@@ -17,7 +17,7 @@ use ticketrail_views::overview::KnownNode;
 
 use super::super::cluster::{ask_members, no_answer};
 use super::renew::{self, Install, Node};
-use super::{CaFolder, blocks};
+use super::{CaFolder, blocks, membership};
 use crate::args::{CaStep, NodeFiles};
 use crate::failure::{Failure, Result};
 use crate::file_set::{FileSet, quoted_path};
@@ -29,7 +29,7 @@ const OFFLINE: &str = "if you have checked each node yourself, add --offline";
 /// Runs one step of replacing the CA. If `context` is `None`, the running cluster is not checked.
 pub(super) async fn run(
     show: Show,
-    context: Option<impl FnOnce() -> Result<Context>>,
+    context: Option<Result<Context>>,
     step: CaStep,
     args: &NodeFiles,
 ) -> Result {
@@ -47,8 +47,11 @@ pub(super) async fn run(
     for node in &nodes {
         check_file(step, node, next, &files)?;
     }
-    if let Some(context) = context.filter(|_| step != CaStep::Trust) {
-        check_members(&context()?, &nodes, next).await?;
+    if let Some(context) = context {
+        membership::check(context.as_ref().ok(), &folder, &nodes).await?;
+        if step != CaStep::Trust {
+            check_members(&context?, &nodes, next).await?;
+        }
     }
 
     let issuer = match step {

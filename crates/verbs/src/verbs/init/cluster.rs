@@ -20,8 +20,10 @@ pub(super) struct Cluster {
     /// The lowest node id that the cluster has never used.
     pub(super) next_id: u64,
     pub(super) tls: InUse,
-    /// The cluster's id, if adding a node needs a login.
-    pub(super) closed_id: Option<String>,
+    /// The cluster's id, in hexadecimal.
+    pub(super) id: String,
+    /// Adding a node needs a login.
+    pub(super) is_closed: bool,
 }
 
 /// A member of the cluster, whether it is up or not.
@@ -63,7 +65,8 @@ impl Cluster {
         let rights = newest.openness.as_ref().map(|told| &told.anonymous_rights);
         let is_closed = rights.is_some_and(|rights| !rights.iter().any(|word| word == "admin"));
         Ok(Self {
-            closed_id: is_closed.then(|| show::hex(&newest.cluster_id)),
+            id: show::hex(&newest.cluster_id),
+            is_closed,
             members: members.collect(),
             next_id: newest.next_node_id,
             tls: InUse::of(&answers),
@@ -72,9 +75,10 @@ impl Cluster {
 
     /// Fails if joining needs a login. A node's only login is its certificate, so nodes without one could not add themselves.
     pub(super) fn check_open(&self, nodes: &[Node]) -> Result {
-        let Some(cluster_id) = &self.closed_id else {
+        if !self.is_closed {
             return Ok(());
-        };
+        }
+        let cluster_id = &self.id;
         let steps = nodes.iter().map(|node| {
             let (id, data_dir) = (node.id, quoted_path(&node.data_dir));
             let [client, peer] = [0, PEERS_ABOVE].map(|above| quoted_address(&node.at(above)));
@@ -115,8 +119,11 @@ impl Cluster {
             "\
 # Members to join through, for the very first start; later the cluster is known.
 join = {}
+# The node refuses to start in any other cluster.
+cluster_id = {}
 ",
-            quoted_in_toml(&self.through())
+            quoted_in_toml(&self.through()),
+            quoted_in_toml(&self.id)
         )
     }
 }

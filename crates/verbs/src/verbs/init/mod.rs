@@ -346,7 +346,8 @@ mod tests {
             is_up: !address.starts_with("lost "),
         };
         let cluster = Cluster {
-            closed_id: None,
+            id: String::new(),
+            is_closed: false,
             members: (1..).zip(members).map(member).collect(),
             next_id: members.len() as u64 + 1,
             tls: InUse::default(),

@@ -237,7 +237,8 @@ mod tests {
             ..NodeTls::default()
         });
         Cluster {
-            closed_id: None,
+            id: String::new(),
+            is_closed: false,
             members: vec![Member {
                 id: 1,
                 address: "a:7400".to_owned(),
