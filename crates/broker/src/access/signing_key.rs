@@ -15,6 +15,7 @@ use super::token::bytes_of_hex;
 
 /// As hexadecimal digits, these are the 40 characters of one of Amazon's secrets. They need no escaping in a URL.
 const SECRET_BYTES: usize = 20;
+const FINGERPRINT_BYTES: usize = 8;
 
 /// The content of `sqs.signing_key_file`. `Debug` does not show it.
 #[derive(Clone, PartialEq, Eq)]
@@ -38,10 +39,21 @@ impl SigningKey {
 
     /// The secret of an access key. A change of this function invalidates all keys that were ever issued.
     pub(crate) fn secret_of(&self, id: SecretId) -> String {
+        self.derived(&id_text(id), SECRET_BYTES)
+    }
+
+    /// A text by which two nodes' keys can be compared. It reveals no secret, since no access key has such an id.
+    #[must_use]
+    pub fn fingerprint(&self) -> String {
+        self.derived("fingerprint", FINGERPRINT_BYTES)
+    }
+
+    /// The first `bytes` of the HMAC of `text`, in hexadecimal.
+    fn derived(&self, text: &str, bytes: usize) -> String {
         let mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes a key of any length");
-        let mac = mac.chain_update(id_text(id)).finalize().into_bytes();
+        let mac = mac.chain_update(text).finalize().into_bytes();
         let mut digits = format!("{mac:x}");
-        digits.truncate(2 * SECRET_BYTES);
+        digits.truncate(2 * bytes);
         digits
     }
 

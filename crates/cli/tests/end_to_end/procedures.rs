@@ -4,6 +4,9 @@ mod site;
 
 use std::net::TcpListener;
 
+use serde_json::json;
+use ticketrail_tests::cluster::ports;
+
 use self::site::Site;
 
 #[test]
@@ -61,4 +64,29 @@ fn renewal_refuses_the_files_of_another_cluster_and_of_a_removed_node() {
     );
     site.refused("certificate renew ticketrail-2.pem", "is of node 2");
     site.ok(renew);
+}
+
+#[test]
+fn the_status_shows_an_administrator_which_settings_differ() {
+    let mut site = Site::init(&[]);
+    site.start(1);
+    site.join(2);
+    let (file, port) = ("ticketrail-2.toml", ports::free());
+    let own = format!("redis = {{ listen = '127.0.0.1:{port}', namespace = 'hidden' }}");
+    site.write(file, &format!("{own}\n{}", site.read(file)));
+    site.start(2);
+    let said = site.ok("cluster status");
+    for line in [
+        "redis.listen: not set on node 1; open on node 2",
+        "redis.namespace: \"default\" on node 1; \"hidden\" on node 2",
+    ] {
+        assert!(said.contains(line), "{said}");
+    }
+    let values = json!([{"value": null, "node_ids": [1]}, {"value": "open", "node_ids": [2]}]);
+    let expected = json!({"setting": "redis.listen", "values": values});
+    assert_eq!(site.status()["differing_settings"][0], expected);
+
+    site.ok("user create shop --write-token shop.token");
+    let said = site.ok("cluster status --token-file shop.token");
+    assert!(!said.contains("hidden"), "{said}");
 }

@@ -38,7 +38,12 @@ impl Gateway {
     /// The cluster as this node sees it. Any caller that passes the login check may ask.
     pub fn cluster_status(&self, caller: &Caller) -> Result<v1::GetClusterResponse, Problem> {
         caller.check_login()?;
-        Ok(self.control.status(self.health()))
+        let mut status = self.control.status(self.health());
+        // The settings name namespaces, users and load balancers.
+        if !caller.is_admin() {
+            status.shared_settings.clear();
+        }
+        Ok(status)
     }
 
     /// The use of the cluster's caps. It names namespaces, so only an administrator may ask.

@@ -29,6 +29,14 @@ impl Proxies {
         self.0.is_empty()
     }
 
+    /// The networks in order, as a setting lists them. `None` if there are none.
+    #[must_use]
+    pub fn to_setting(&self) -> Option<String> {
+        let mut networks: Vec<String> = self.0.iter().map(ToString::to_string).collect();
+        networks.sort();
+        (!networks.is_empty()).then(|| networks.join(","))
+    }
+
     pub(super) fn contains(&self, address: IpAddr) -> bool {
         (self.0.iter()).any(|network| network.contains(&address.to_canonical()))
     }

@@ -15,7 +15,7 @@ use super::validated::{
 use crate::limits;
 
 /// A retention without an end, as Kafka writes it.
-const FOR_EVER: i64 = -1;
+pub(super) const FOR_EVER: i64 = -1;
 
 /// Section `[kafka]`, not yet validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]

@@ -12,6 +12,7 @@ mod raw;
 mod redis;
 mod restart;
 mod setting;
+mod shared;
 mod snapshots;
 mod sqs;
 mod tls;

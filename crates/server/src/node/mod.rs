@@ -43,6 +43,8 @@ pub(crate) struct Node {
     pub(crate) encryption: Encryption,
     /// Checks whether the node would come back after a restart.
     pub(crate) restart_check: Arc<RestartCheck>,
+    /// The settings that should be the same on all nodes.
+    pub(crate) shared_settings: Vec<v1::SharedSetting>,
 }
 
 pub(crate) type SharedNode = Arc<Node>;

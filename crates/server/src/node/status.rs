@@ -48,6 +48,7 @@ impl Node {
             tls: self.tls_report(),
             openness: Some(self.openness()),
             restart_check: self.restart_check.report(),
+            shared_settings: self.shared_settings.clone(),
             went_on_without_node_ids: view.status.went_on_without.iter().map(|id| id.0).collect(),
         }
     }

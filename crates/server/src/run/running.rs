@@ -202,6 +202,7 @@ impl Running {
             reachable_by_others: !ports.iter().all(is_on_loopback),
             encryption: encryption.clone(),
             restart_check,
+            shared_settings: config.shared_settings(),
         });
         let gateway = Gateway::new(GatewayParts {
             broker,

@@ -156,6 +156,7 @@ class GetClusterResponse(google.protobuf.message.Message):
     OPENNESS_FIELD_NUMBER: builtins.int
     WENT_ON_WITHOUT_NODE_IDS_FIELD_NUMBER: builtins.int
     RESTART_CHECK_FIELD_NUMBER: builtins.int
+    SHARED_SETTINGS_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -236,6 +237,12 @@ class GetClusterResponse(google.protobuf.message.Message):
         for a node that has no file to check.
         """
 
+    @property
+    def shared_settings(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___SharedSetting]:
+        """The settings of the answering node that should be the same on all nodes. Empty unless the caller has the permission `admin`.
+        Since release 0.5.0.
+        """
+
     def __init__(
         self,
         *,
@@ -261,11 +268,40 @@ class GetClusterResponse(google.protobuf.message.Message):
         openness: global___Openness | None = ...,
         went_on_without_node_ids: collections.abc.Iterable[builtins.int] | None = ...,
         restart_check: global___RestartCheck | None = ...,
+        shared_settings: collections.abc.Iterable[global___SharedSetting] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "shared_settings", b"shared_settings", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
+
+@typing.final
+class SharedSetting(google.protobuf.message.Message):
+    """A setting that should be the same on all nodes, since a client may use any of them."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    VALUE_JSON_FIELD_NUMBER: builtins.int
+    IS_DEFAULT_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    """Its key in the configuration file, such as `redis.namespace`. A key that ends in `listen` has the node's own addresses, so nodes
+    should agree only in whether it is set.
+    """
+    value_json: builtins.str
+    """Its value as JSON; `null` if it has none. For `sqs.signing_key_file` it is a fingerprint of the key."""
+    is_default: builtins.bool
+    """The node would have this value without the setting."""
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        value_json: builtins.str = ...,
+        is_default: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["is_default", b"is_default", "name", b"name", "value_json", b"value_json"]) -> None: ...
+
+global___SharedSetting = SharedSetting
 
 @typing.final
 class ListCapsRequest(google.protobuf.message.Message):

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::ops::Deref;
 use std::process::{Child, Command, Stdio};
 
+use serde_json::Value;
 use ticketrail_tests::cluster::{WORKER_THREADS_VARIABLE, ports, worker_threads};
 
 use crate::certificates::operator::Operator;
@@ -43,6 +44,10 @@ impl Site {
         let file = format!("ticketrail-{id}.toml");
         self.write(&file, &format!("learner = true\n{}", self.read(&file)));
         said
+    }
+
+    pub(super) fn status(&self) -> Value {
+        serde_json::from_str(&self.ok("cluster status --output json")).unwrap()
     }
 
     /// Starts a node, adds it to the operator's context, and waits until all nodes are ready.

@@ -7,6 +7,7 @@ mod disconnect;
 mod members;
 mod openness;
 mod restart_check;
+pub(super) mod settings;
 mod status;
 mod tls;
 mod upgrade;

@@ -11,6 +11,7 @@ use ticketrail_views::overview::{self, Answers, KnownNode, tls_policy};
 use ticketrail_views::text::units::{count_of, show_bytes, show_count};
 
 use super::openness;
+use super::settings::{self, Difference};
 use super::upgrade::Upgrade;
 use crate::failure::{Failure, Result, tls_advice};
 use crate::invocation::Context;
@@ -288,6 +289,7 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
             .map(|refused| refused.message.clone()),
     );
     remarks.extend(Upgrade::of(newest, answers).map(|upgrade| upgrade.to_string()));
+    remarks.extend(settings::remark(&differences(answers)));
     remarks.extend(tls_remarks(newest, &rows));
     remarks.extend(
         openness::of(newest, answers)
@@ -295,6 +297,10 @@ fn remarks(newest: &GetClusterResponse, answers: &Answers) -> Vec<String> {
             .and_then(openness::remark),
     );
     remarks
+}
+
+fn differences(answers: &Answers) -> Vec<Difference> {
+    settings::differences(&settings::of_members(answers))
 }
 
 /// TLS details that the status table omits: full handshake errors, certificate warnings, and the number of plain connections.
@@ -386,6 +392,7 @@ fn json(newest: &GetClusterResponse, answers: &Answers) -> Value {
         "open": openness.is_none_or(|openness| !openness.anonymous_rights.is_empty()),
         "anonymous_rights": openness.map(|openness| &openness.anonymous_rights),
         "reachable_by_others": openness.map(|openness| openness.reachable_by_others),
+        "differing_settings": Value::from_iter(differences(answers).iter().map(Difference::json)),
         "nodes": nodes,
     })
 }
