@@ -37,6 +37,7 @@ const SERVER: Server = Server {
     check_config: serve::check_config,
     new_token: ticketrail_server::new_token,
     new_signing_key: ticketrail_server::new_signing_key,
+    signing_key_fingerprint: ticketrail_server::signing_key_fingerprint,
     create_data_folder: ticketrail_server::create_private_folder,
 };
 

@@ -23,6 +23,8 @@ pub struct Server {
     pub new_token: NewToken,
     /// Makes the key behind access keys.
     pub new_signing_key: NewSigningKey,
+    /// The fingerprint that a node reports for the text of a signing key file; `None` if the text is no key.
+    pub signing_key_fingerprint: fn(&str) -> Option<String>,
     /// Creates a folder with the permissions of a node's data folder.
     pub create_data_folder: fn(&Path) -> io::Result<()>,
 }

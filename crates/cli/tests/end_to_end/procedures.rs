@@ -90,3 +90,40 @@ fn the_status_shows_an_administrator_which_settings_differ() {
     let said = site.ok("cluster status --token-file shop.token");
     assert!(!said.contains("hidden"), "{said}");
 }
+
+#[test]
+fn a_node_that_joins_gets_the_ports_settings_key_and_names_of_the_members() {
+    // The second node on a machine gets the next port.
+    let [amqp, redis, sqs, kafka, console] = [(); 5].map(|()| ports::free_with(&[1]));
+    let flags = format!("--amqp {amqp} --redis {redis} --sqs {sqs} --kafka {kafka}");
+    let mut site = Site::init(&[&flags, "--names shop.example"]);
+    let first = "ticketrail-1.toml";
+    let own = format!("election_timeout_ms = 1500\nconsole.listen = '127.0.0.1:{console}'");
+    site.write(first, &format!("{own}\n{}", site.read(first)));
+    site.start(1);
+
+    site.join(2);
+    let second = site.written("ticketrail-2.toml");
+    assert_eq!(
+        second.kafka.listen,
+        Some(format!("127.0.0.1:{}", kafka + 1))
+    );
+    assert_eq!(second.election_timeout_ms, Some(1_500));
+    assert_eq!(second.limits.body_bytes_max, None);
+    assert_eq!(
+        site.shown("ticketrail-2.toml")[0]["names"][3],
+        "shop.example"
+    );
+    site.start(2);
+    let status = site.status();
+    assert_eq!(status["nodes"][1]["up"], true);
+    assert_eq!(status["differing_settings"], json!([]));
+
+    site.write("ticketrail-signing.key", &"0".repeat(64));
+    let said = site.join(3);
+    assert!(
+        said.contains("the members' signing key is not in"),
+        "{said}"
+    );
+    assert_eq!(site.written("ticketrail-3.toml").sqs.signing_key_file, None);
+}

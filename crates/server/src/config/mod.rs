@@ -30,7 +30,7 @@ pub use overload::OverloadLimits;
 pub use raw::{RawConfig, RawConsole, RawLimits, RawLog, RawMetrics, RawStop};
 pub use redis::{RawRedis, RedisConfig};
 pub use snapshots::{RawSnapshots, Snapshots};
-pub use sqs::{RawSqs, SqsConfig, new_signing_key};
+pub use sqs::{RawSqs, SqsConfig, new_signing_key, signing_key_fingerprint};
 pub use tls::{RawTls, TlsConfig};
 pub use tracing::RawTracing;
 pub use users::{RawUsers, UsersConfig, new_token};

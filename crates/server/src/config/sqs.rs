@@ -70,6 +70,12 @@ pub fn new_signing_key() -> String {
     SigningKey::new_text(rand::random)
 }
 
+/// The fingerprint that a node reports for this text in its `sqs.signing_key_file`; `None` if the text is no key.
+#[must_use]
+pub fn signing_key_fingerprint(text: &str) -> Option<String> {
+    SigningKey::parse(text).ok().map(|key| key.fingerprint())
+}
+
 fn url(written: &str) -> Result<String, ConfigError> {
     let url = written.trim_end_matches('/');
     let rest = url.strip_prefix("https://").or(url.strip_prefix("http://"));

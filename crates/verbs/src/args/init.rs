@@ -16,7 +16,8 @@ pub(crate) struct Init {
     /// + 100, and metrics on PORT + 200. Put an IPv6 address in brackets
     #[arg(long, value_name = "LIST", required = true, value_delimiter = ',')]
     pub(crate) nodes: Vec<String>,
-    /// Let the nodes join the cluster at --endpoints, with ids that were never used there. By default they form a new cluster
+    /// Let the nodes join the cluster at --endpoints, with ids that were never used there, and with the members' ports and shared
+    /// settings. By default they form a new cluster
     #[arg(long)]
     pub(crate) join: bool,
     /// Require TLS and authentication. Creates a certificate authority (CA), puts a certificate and a private key into each node's file,

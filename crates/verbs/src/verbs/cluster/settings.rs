@@ -14,7 +14,7 @@ pub(in crate::verbs) struct Difference {
 }
 
 /// The settings of each member that has reported them. A node of release 0.4.0 reports none.
-pub(in crate::verbs) fn of_members(answers: &Answers) -> Vec<(u64, &[SharedSetting])> {
+pub(super) fn of_members(answers: &Answers) -> Vec<(u64, &[SharedSetting])> {
     let members = answers.nodes().into_iter();
     let members = members.filter(|known| known.node.is_some());
     let all =

@@ -1,6 +1,7 @@
 //! The cluster that new nodes join.
 
 use ticketrail_client::Error;
+use ticketrail_client::proto::SharedSetting;
 
 use super::super::certificate::InUse;
 use super::super::cluster::{ask_members, no_answer};
@@ -34,6 +35,8 @@ pub(super) struct Member {
     /// The address at which this program reaches the member, as `host:port`.
     pub(super) endpoint: String,
     pub(super) is_up: bool,
+    /// Empty if the member did not report them.
+    pub(super) settings: Vec<SharedSetting>,
 }
 
 impl Cluster {
@@ -60,6 +63,10 @@ impl Cluster {
                 endpoint: asked.map_or(address, |(_, asked)| asked).to_owned(),
                 // An answer alone is not enough: a node with an empty disk that is waiting for its id answers, too.
                 is_up: known.own.is_some_and(|own| own.commit_index > 0),
+                settings: known
+                    .own
+                    .map(|own| own.shared_settings.clone())
+                    .unwrap_or_default(),
             })
         });
         let rights = newest.openness.as_ref().map(|told| &told.anonymous_rights);
@@ -71,6 +78,12 @@ impl Cluster {
             next_id: newest.next_node_id,
             tls: InUse::of(&answers),
         })
+    }
+
+    /// The member whose settings new nodes copy: the oldest that has reported them.
+    pub(super) fn model(&self) -> Option<&Member> {
+        let mut up = self.members.iter().filter(|member| member.is_up);
+        up.find(|member| !member.settings.is_empty())
     }
 
     /// Fails if joining needs a login. A node's only login is its certificate, so nodes without one could not add themselves.

@@ -2,10 +2,10 @@
 
 mod cluster;
 mod first_admin;
-mod gateway_ports;
 pub(super) mod local;
 mod secure;
 mod service;
+mod shared;
 pub(super) mod signing_key;
 
 use std::collections::BTreeMap;
@@ -82,10 +82,15 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     };
     let admin = (args.secure && !args.join)
         .then(|| FirstAdmin::create(&args.to, server.new_token, &mut files));
-    let signing_key = SigningKeyFile::for_nodes(args, server.new_signing_key, &mut files);
+    let signing_key = SigningKeyFile::for_nodes(args, cluster.as_ref(), server, &mut files);
+    let shared = shared::of_nodes(args, &nodes, cluster.as_ref());
     for (place, node) in nodes.iter().enumerate() {
-        let settings = |signing_key| {
-            let mut all = text(node, &entrance) + &gateway_ports::text(args, node, signing_key);
+        let settings = |signing_key: Option<&SigningKeyFile>| {
+            let mut sections = shared[place].clone();
+            if let Some(key) = signing_key {
+                key.add_to(&mut sections, node);
+            }
+            let mut all = text(node, &format!("{entrance}{}", sections.text()));
             all.extend(admin.as_ref().map(FirstAdmin::text));
             all.extend(secure.as_ref().map(|secure| secure.text(place, node)));
             all
@@ -105,6 +110,9 @@ pub(super) async fn run(context: &Context, args: &Init, server: Server) -> Resul
     if let Some(admin) = &admin {
         admin.tell();
         SigningKeyFile::tell(args);
+    }
+    if let Some(cluster) = &cluster {
+        shared::tell(cluster);
     }
     for (place, node) in nodes.iter().enumerate() {
         let file = quoted_path(&node.file);
@@ -289,7 +297,8 @@ fn nodes(args: &Init, cluster: Option<&Cluster>) -> Result<Vec<Node>> {
     Ok(nodes)
 }
 
-fn text(node: &Node, entrance: &str) -> String {
+/// `more` has the settings that follow `data_dir`, and may end with sections.
+fn text(node: &Node, more: &str) -> String {
     format!(
         "\
 # Configuration of one node, for `ticketrail serve --config FILE`. Changes apply at the next start.
@@ -307,7 +316,7 @@ peer_listen = {peers}
 # The package's service can write only to /var/lib/ticketrail; another directory needs the drop-in that `ticketrail init --data-dir` prints.
 data_dir = {data_dir}
 
-{entrance}
+{more}
 [metrics]
 # Address of /metrics, /healthz and /readyz. It shows queue names, so keep it away from clients.
 listen = {metrics}
@@ -344,6 +353,7 @@ mod tests {
             address: address.trim_start_matches("lost ").to_owned(),
             endpoint: String::new(),
             is_up: !address.starts_with("lost "),
+            settings: Vec::new(),
         };
         let cluster = Cluster {
             id: String::new(),

@@ -244,6 +244,7 @@ mod tests {
                 address: "a:7400".to_owned(),
                 endpoint: "a:7400".to_owned(),
                 is_up: true,
+                settings: Vec::new(),
             }],
             next_id: 2,
             tls: InUse(tls.map(|tls| (1, tls)).into_iter().collect()),

@@ -2,15 +2,21 @@
 
 use std::path::{Path, PathBuf};
 
+use serde_json::Value;
+
+use super::super::cluster::settings::value_of;
 use super::super::host::{SETTINGS_FOLDER, install};
+use super::cluster::Cluster;
+use super::shared::Sections;
 use super::{Node, quoted_in_toml};
 use crate::args::Init;
 use crate::file_set::{FileSet, Readers, in_folder, is_there, quoted_path};
-use crate::server::NewSigningKey;
+use crate::server::{NewSigningKey, Server};
 use crate::show;
 
-/// The section of the settings that names the file.
-pub(super) const SECTION: &str = "sqs";
+/// The setting that names the file, and its section.
+pub(super) const SETTING: &str = "sqs.signing_key_file";
+const SECTION: &str = "sqs";
 const NAME: &str = "ticketrail-signing.key";
 
 pub(crate) struct SigningKeyFile(pub(crate) PathBuf);
@@ -29,12 +35,20 @@ impl SigningKeyFile {
         Self(path)
     }
 
-    /// The key that the new nodes get. Every secure cluster gets a file, but only nodes that serve SQS are told to read it.
+    /// The key that the new nodes get. Every secure cluster gets a file, but only nodes that serve SQS are told to read it, and
+    /// those that join members with a key.
     pub(super) fn for_nodes(
         args: &Init,
-        new_key: NewSigningKey,
+        cluster: Option<&Cluster>,
+        server: Server,
         files: &mut FileSet,
     ) -> Option<Self> {
+        let model = cluster.and_then(Cluster::model);
+        let of_members =
+            model.and_then(|model| model.settings.iter().find(|one| one.name == SETTING));
+        if let Some(Value::String(fingerprint)) = of_members.map(value_of) {
+            return Self::with_fingerprint(folder(args), &fingerprint, server);
+        }
         if !args.secure {
             return None;
         }
@@ -52,8 +66,23 @@ impl SigningKeyFile {
             }
             return None;
         }
-        let file = Self::keep_or_create(folder, new_key, files);
+        let file = Self::keep_or_create(folder, server.new_signing_key, files);
         serves_sqs.then_some(file)
+    }
+
+    /// The file in `folder`, if it has the members' key.
+    fn with_fingerprint(folder: &Path, wanted: &str, server: Server) -> Option<Self> {
+        let path = in_folder(folder, NAME);
+        let text = FileSet::default().read(&path).unwrap_or_default();
+        if (server.signing_key_fingerprint)(&text).as_deref() == Some(wanted) {
+            return Some(Self(path));
+        }
+        show::remark(&format!(
+            "warning: the members' signing key is not in {}, so the new nodes accept no access keys. Copy the file of a member's \
+             `{SETTING}` to them, and add that setting",
+            quoted_path(&path)
+        ));
+        None
     }
 
     /// Says what a new cluster's file is for. It is a secret even while no node reads it.
@@ -64,16 +93,17 @@ impl SigningKeyFile {
         ));
     }
 
-    /// The lines of a node's settings that name the file.
-    pub(super) fn text(&self, node: &Node) -> String {
+    /// Names the file in a node's settings.
+    pub(super) fn add_to(&self, sections: &mut Sections, node: &Node) {
         let path = match node.is_here() {
             true => std::path::absolute(&self.0).unwrap_or_else(|_| self.0.clone()),
             false => Path::new(SETTINGS_FOLDER).join(NAME),
         };
-        format!(
-            "# Access keys are derived from this file. It must be the same on each node, and is in no backup.\nsigning_key_file = {}\n",
-            quoted_in_toml(&path.display().to_string())
-        )
+        sections.add(
+            SETTING,
+            "Access keys are derived from this file. It must be the same on each node, and is in no backup.",
+            &quoted_in_toml(&path.display().to_string()),
+        );
     }
 
     /// The command that copies the file to a node on another machine.
