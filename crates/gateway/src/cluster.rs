@@ -62,6 +62,8 @@ pub struct PortReport {
     pub port: Option<PortAddress>,
     /// The node is in contact with a majority.
     pub serving: bool,
+    /// The node has all confirmed entries, and keeps receiving new ones.
+    pub healthy: bool,
     /// The client that was asked about has lately arrived there.
     pub client_arrived: bool,
 }

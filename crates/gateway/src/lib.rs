@@ -47,7 +47,7 @@ pub mod runtime;
 pub mod tls;
 
 pub use gateway::{
-    Admitted, Call, Gateway, GatewayParts, LiveNode, LiveNodes, QuorumLoss, Readiness, Route,
-    Stopping, Streams, WorkerReports,
+    Admitted, Call, Gateway, GatewayParts, LiveNode, LiveNodes, MemberHealth, QuorumLoss,
+    Readiness, Route, Stopping, Streams, WorkerReports,
 };
 pub use protocol::{Port, Protocol, Serving};

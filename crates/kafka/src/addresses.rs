@@ -2,8 +2,10 @@
 //!
 //! A Kafka client never says which address it dialled, and goes on only with those that it is told. So the node chooses them by where
 //! the client comes from (`rules`, `network`), and logs if the client does not arrive (`stranded`).
+//! `replicas` says which nodes are in sync.
 
 mod network;
+mod replicas;
 mod rules;
 mod stranded;
 
@@ -15,6 +17,7 @@ use ticketrail_gateway::listen::Connection;
 use ticketrail_proto::error::Problem;
 
 use self::network::NetworkCache;
+pub(crate) use self::replicas::Replicas;
 use self::rules::{Address, Source};
 pub(crate) use self::rules::{Broker, Brokers};
 use self::stranded::Stranded;

@@ -107,6 +107,27 @@ def test_one_address_serves_for_all_nodes(new_cluster, balancer, connect, name, 
         assert groups(connect(node)) == [group]
 
 
+def test_a_node_that_is_down_is_a_replica_out_of_sync(new_cluster, connect, name):
+    cluster = new_cluster(3)
+    kept, lost = cluster.leader(), cluster.follower()
+    others = sorted(node.id for node in cluster.nodes if node is not lost)
+    connect(kept).create(name)
+
+    def replicas(client_id="raw"):
+        with contextlib.suppress(ConnectionError), Client(kept, client_id) as raw:
+            (one,) = ok(raw.describe(name)).partitions
+            assert one.replica_nodes[0] == one.leader_id
+            return sorted(one.replica_nodes), sorted(one.isr_nodes), list(one.offline_replicas)
+
+    single = f"tr_address={kept.kafka_address}"
+    lost.kill()
+    wait_for(lambda: replicas() == ([1, 2, 3], others, [lost.id]))
+    wait_for(lambda: replicas(single) == ([0, lost.id], [0], [lost.id]))
+    lost.start()
+    wait_for(lambda: replicas() == ([1, 2, 3], [1, 2, 3], []))
+    wait_for(lambda: replicas(single) == ([0], [0], []))
+
+
 @pytest.mark.slow
 def test_only_nodes_that_serve_are_listed(new_cluster):
     cluster = new_cluster(3)

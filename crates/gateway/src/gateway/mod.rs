@@ -28,7 +28,7 @@ pub use gate::{Admitted, Call, Route};
 pub use health::Readiness;
 pub(crate) use health::quorum_lost_for;
 use live_nodes::Directory;
-pub use live_nodes::{LiveNode, LiveNodes};
+pub use live_nodes::{LiveNode, LiveNodes, MemberHealth};
 pub use quorum_loss::QuorumLoss;
 pub use stopping::{Stopping, Streams};
 

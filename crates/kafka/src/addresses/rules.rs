@@ -11,7 +11,7 @@ use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 use super::network::Place;
 
 /// The broker that stands for all nodes behind one address. No node has this id.
-const SINGLE_ID: i32 = 0;
+pub(super) const SINGLE_ID: i32 = 0;
 /// Node ids below this are broker ids, and larger ones are hashed into as many above it. Java's client uses the upper half of `i32`
 /// for its connections to coordinators.
 const PLAIN_IDS: u64 = 1 << 29;
@@ -200,7 +200,7 @@ fn of_lone_node(
     })
 }
 
-fn broker_id(NodeId(node): NodeId) -> i32 {
+pub(super) fn broker_id(NodeId(node): NodeId) -> i32 {
     let id = match node < PLAIN_IDS {
         true => node,
         false => PLAIN_IDS + xxh3_64(&node.to_be_bytes()) % PLAIN_IDS,

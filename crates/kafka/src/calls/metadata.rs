@@ -8,7 +8,7 @@ use ticketrail_proto::error::Problem;
 
 use super::cluster::{cluster_id, controller_id, reserve_partitions};
 use super::operations;
-use crate::addresses::{Broker, Brokers};
+use crate::addresses::{Broker, Replicas};
 use crate::call::{Call, NOTICES};
 use crate::error::{Code, Subject};
 use crate::limits::{AUTO_CREATED_TOPICS_MAX, DESCRIBED_PARTITIONS_MAX};
@@ -44,12 +44,22 @@ pub(crate) async fn metadata(
         }
     };
     let count = refuse_excess(&mut found);
+    let replicas = match count {
+        0 => Replicas::default(),
+        _ => Replicas::find(call.gateway()).await,
+    };
     reserve_partitions(call, found.len(), count).await?;
-    let epoch = call.broker.leader_epoch();
+    let leader_epoch = call.broker.leader_epoch();
     let describe = |found: Found| match found {
         Ok(topic) => DescribedTopic {
             topic_id: topics.id_of(&topic),
-            partitions: partitions(&topic, &brokers, epoch),
+            partitions: EqualPartitions {
+                count: topic.shape.partitions as usize,
+                each: DescribedPartition {
+                    leader_epoch,
+                    ..replicas.partition(&topic.name, &brokers)
+                },
+            },
             authorized_operations: operations::on_topic(
                 call,
                 &topic.name,
@@ -172,25 +182,4 @@ async fn create(call: &Call, topics: &Topics<'_>, name: &str) -> Result<StreamOu
         );
     }
     topics.by_name(name, Right::Watch).map_err(|it| it.code)
-}
-
-/// Every node has every record. The leader stands first, or tools would report that it is not the preferred one.
-fn partitions(topic: &StreamOutline, brokers: &Brokers, leader_epoch: i32) -> EqualPartitions {
-    let leader_id = brokers.choose(&topic.name).id;
-    let others = brokers
-        .all()
-        .iter()
-        .map(|it| it.id)
-        .filter(|it| *it != leader_id);
-    let replica_nodes: Vec<_> = [leader_id].into_iter().chain(others).collect();
-    EqualPartitions {
-        count: topic.shape.partitions as usize,
-        each: DescribedPartition {
-            leader_id,
-            leader_epoch,
-            isr_nodes: replica_nodes.clone(),
-            replica_nodes,
-            ..Default::default()
-        },
-    }
 }

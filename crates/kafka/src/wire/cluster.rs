@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::{Api, Encode, NoItems, OPERATIONS_OMITTED, Request, Topic, Writer, map};
+use super::{Api, Encode, OPERATIONS_OMITTED, Request, Topic, Writer, map};
 use crate::error::{Code, Error};
 
 requests! {
@@ -107,7 +107,7 @@ responses! {
         leader_epoch: i32 [7..] = -1,
         replica_nodes: Vec<i32>,
         isr_nodes: Vec<i32>,
-        offline_replicas: NoItems [5..],
+        offline_replicas: Vec<i32> [5..],
     }
 }
 

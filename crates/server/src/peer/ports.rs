@@ -32,6 +32,7 @@ impl Peers {
                 .listen
                 .map(|listen| PortAddress { listen, advertise }),
             serving: answer.serving,
+            healthy: answer.serving && !answer.unhealthy,
             client_arrived: answer.client_arrived,
         })
     }
@@ -53,6 +54,7 @@ impl PeerEndpoint {
             advertise: advertise.flatten(),
             serving: report.serving,
             client_arrived: report.client_arrived,
+            unhealthy: !report.healthy,
         })
     }
 }

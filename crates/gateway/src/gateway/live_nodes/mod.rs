@@ -42,6 +42,17 @@ pub struct LiveNode {
     pub member: PeerAddress,
 }
 
+/// A member of the cluster, whatever it serves.
+#[derive(Clone, Copy, Debug)]
+pub struct MemberHealth {
+    /// The node.
+    pub id: NodeId,
+    /// It counts towards the majority.
+    pub is_voter: bool,
+    /// It answers, has all confirmed entries, and keeps receiving new ones.
+    pub is_healthy: bool,
+}
+
 /// What this node knows of its own advertised ports and of those of the others.
 #[derive(Default)]
 pub(super) struct Directory {
@@ -77,17 +88,12 @@ impl Gateway {
         protocol: &'static str,
     ) -> Result<LiveNodes, Problem> {
         let members = self.broker.replica().status().members;
-        let probes = self.directory.probes(protocol, &members);
-        let findings = members.keys().zip(probes).map(|(&node, probe)| {
-            let gateway = Arc::clone(self);
-            probe.finding(move || Arc::clone(&gateway).ask_port(node, protocol, None))
-        });
-        let findings = join_all(Vec::from_iter(findings)).await;
+        let findings = self.findings(protocol, &members).await;
         let (mut nodes, mut voters, mut answers) = (Vec::new(), 0, 0);
         for ((&id, member), finding) in members.iter().zip(findings) {
             voters += usize::from(member.voter);
             answers += usize::from(member.voter && finding != Finding::Silent);
-            if let Finding::Serves(port) = finding {
+            if let Finding::Serves { port, .. } = finding {
                 let member = member.address.clone();
                 nodes.push(LiveNode { id, port, member });
             }
@@ -100,6 +106,19 @@ impl Gateway {
             }),
             _ => Err(Problem::no_leader(limits::RETRY_AFTER)),
         }
+    }
+
+    /// All members by ascending id, from the same answers as [`Self::live_nodes`].
+    pub async fn member_health(self: &Arc<Self>, protocol: &'static str) -> Vec<MemberHealth> {
+        let members = self.broker.replica().status().members;
+        let findings = self.findings(protocol, &members).await;
+        let all = members.iter().zip(findings);
+        all.map(|((&id, member), finding)| MemberHealth {
+            id,
+            is_voter: member.voter,
+            is_healthy: finding.is_healthy(),
+        })
+        .collect()
     }
 
     /// Notes that a client has reached this node at the address that it was told.
@@ -125,6 +144,7 @@ impl Gateway {
     /// What this node tells the others of its port for `protocol`.
     pub fn port_report(&self, protocol: &str, client: Option<ClientKey>) -> PortReport {
         let is_open = !self.stopping.is_refusing() && !self.quorum_loss.is();
+        let health = self.health();
         PortReport {
             port: self
                 .directory
@@ -132,9 +152,24 @@ impl Gateway {
                 .get(protocol)
                 .filter(|_| is_open)
                 .cloned(),
-            serving: self.health().serving,
+            serving: health.serving,
+            healthy: health.unhealthy.is_none(),
             client_arrived: client.is_some_and(|client| self.directory.arrivals.may_have(client)),
         }
+    }
+
+    /// The finding about each member, in their order.
+    async fn findings(
+        self: &Arc<Self>,
+        protocol: &'static str,
+        members: &BTreeMap<NodeId, Member>,
+    ) -> Vec<Finding> {
+        let probes = self.directory.probes(protocol, members);
+        let findings = members.keys().zip(probes).map(|(&node, probe)| {
+            let gateway = Arc::clone(self);
+            probe.finding(move || Arc::clone(&gateway).ask_port(node, protocol, None))
+        });
+        join_all(Vec::from_iter(findings)).await
     }
 
     async fn ask_port(

@@ -8,11 +8,25 @@ use crate::limits;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum Finding {
-    Serves(PortAddress),
+    Serves {
+        port: PortAddress,
+        healthy: bool,
+    },
     /// The node answers, but it lacks the port or a majority, or it stops.
-    Declines,
+    Declines {
+        healthy: bool,
+    },
     #[default]
     Silent,
+}
+
+impl Finding {
+    pub(super) fn is_healthy(&self) -> bool {
+        match self {
+            Self::Serves { healthy, .. } | Self::Declines { healthy } => *healthy,
+            Self::Silent => false,
+        }
+    }
 }
 
 /// Clones share their findings.
@@ -58,8 +72,8 @@ impl State {
     fn begin_if_due(&mut self) -> bool {
         let is_newer = |than| self.found_at.is_some_and(|at| at.elapsed() < than);
         let fresh = match self.finding {
-            Finding::Serves(_) => limits::PORT_FINDING_FRESH,
-            Finding::Declines | Finding::Silent => limits::PORT_ASK_PAUSE,
+            Finding::Serves { .. } => limits::PORT_FINDING_FRESH,
+            Finding::Declines { .. } | Finding::Silent => limits::PORT_ASK_PAUSE,
         };
         if self.awaited_until.is_some() || is_newer(fresh) {
             return false;
@@ -85,11 +99,11 @@ async fn examine<F: Future<Output = Option<PortReport>>>(mut ask: impl FnMut() -
                 None => ask().await,
                 report => report,
             };
-            match report.map(|report| (report.port, report.serving)) {
+            match report.map(|report| (report.port, report.serving, report.healthy)) {
                 None => return Finding::Silent,
-                Some((None, _)) => return Finding::Declines,
-                Some((Some(port), true)) => return Finding::Serves(port),
-                Some((Some(_), false)) => at_the_deadline = Finding::Declines,
+                Some((None, _, healthy)) => return Finding::Declines { healthy },
+                Some((Some(port), true, healthy)) => return Finding::Serves { port, healthy },
+                Some((Some(_), false, _)) => at_the_deadline = Finding::Declines { healthy: false },
             }
             sleep(limits::PORT_ASK_PAUSE).await;
         }
@@ -119,11 +133,12 @@ mod tests {
                     advertise: None,
                 }),
                 serving: start.elapsed() >= election,
+                healthy: true,
                 client_arrived: false,
             })
         };
         let finding = probe.clone().finding(ask).await;
-        (matches!(finding, Finding::Serves(_)), start.elapsed())
+        (matches!(finding, Finding::Serves { .. }), start.elapsed())
     }
 
     #[tokio::test(start_paused = true)]
@@ -156,6 +171,25 @@ mod tests {
             );
             sleep(limits::PORT_SILENCE_MAX).await;
             assert!(look(&probe, NOW, NOW).await.0, "it is back");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn health_does_not_depend_on_the_port() {
+        let port = PortAddress {
+            listen: "a:1".into(),
+            advertise: None,
+        };
+        for (port, healthy) in [(Some(port), false), (None, true)] {
+            let ask = || {
+                std::future::ready(Some(PortReport {
+                    port: port.clone(),
+                    serving: true,
+                    healthy,
+                    client_arrived: false,
+                }))
+            };
+            assert_eq!(examine(ask).await.is_healthy(), healthy);
         }
     }
 

@@ -551,6 +551,7 @@ fn reporting_a_port() {
         advertise: Some("a:9093".to_owned()),
         serving: true,
         client_arrived: true,
+        unhealthy: false,
     };
     golden("peer/report_port_response", &response);
 }
