@@ -500,7 +500,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'ticketrail_group_lag_seconds{job="ticketrail",instance="a",namespace="default",queue="events",group="search"}', values: "0+60x60"}
-      - {series: 'ticketrail_group_kafka_members{job="ticketrail",instance="a",namespace="default",queue="events",group="search"}', values: "0x60"}
+      - {series: 'ticketrail_group_kafka_members{job="ticketrail",instance="a",namespace="default",queue="events",group="search"}', values: "1x20 0x40"}
+      - {series: 'ticketrail_group_acknowledged_total{job="ticketrail",instance="a",namespace="default",queue="events",group="search"}', values: "0x60"}
     alert_rule_test:
       - eval_time: 40m
         alertname: TicketrailGroupBehind
@@ -510,6 +511,29 @@ tests:
               summary: >-
                 Group search of events is 40m 0s behind, and does not catch up: it is a Kafka group, and `ticketrail group show` lists its members
                 and the lag of each partition
+
+  - name: one look at a topic raises no alert, but a service that has stopped does, with or without members
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_group_kafka_members{job="ticketrail",instance="a",namespace="default",queue="events",group="once"}', values: "1x2 0x58"}
+      - {series: 'ticketrail_group_acknowledged_total{job="ticketrail",instance="a",namespace="default",queue="events",group="once"}', values: "0 5 9x58"}
+      - {series: 'ticketrail_group_lag_seconds{job="ticketrail",instance="a",namespace="default",queue="events",group="once"}', values: "0+60x60"}
+      - {series: 'ticketrail_group_retention_used_ratio{job="ticketrail",instance="a",namespace="default",queue="events",group="once"}', values: "1x60"}
+      - {series: 'ticketrail_group_cut_total{job="ticketrail",instance="a",namespace="default",queue="events",group="once"}', values: "0x30 1+1x29"}
+      - {series: 'ticketrail_group_kafka_members{job="ticketrail",instance="a",namespace="default",queue="events",group="assigns"}', values: "0x60"}
+      - {series: 'ticketrail_group_acknowledged_total{job="ticketrail",instance="a",namespace="default",queue="events",group="assigns"}', values: "0+5x20 100x40"}
+      - {series: 'ticketrail_group_cut_total{job="ticketrail",instance="a",namespace="default",queue="events",group="assigns"}', values: "0x40 7x20"}
+    alert_rule_test:
+      - {eval_time: 45m, alertname: TicketrailGroupBehind}
+      - {eval_time: 45m, alertname: TicketrailGroupNearCut}
+      - eval_time: 45m
+        alertname: TicketrailGroupCut
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail, namespace: default, queue: events, group: assigns}
+            exp_annotations:
+              summary: >-
+                events trimmed 7 messages in 15 minutes that its group assigns had not finished. They are gone: add workers, extend the stream's
+                retention, or delete the group if nobody needs it
 
   - name: a stream that will fill the disk is named, one that reaches a limit before is not
     interval: 1m

@@ -381,11 +381,23 @@ groups:
 
   - name: ticketrail-streams
     rules:
+      # Kafka's users never delete a group: one look at a topic leaves one behind. So a Kafka group is watched only if it has had a member
+      # or a commit in 15 minutes of the last 3 days. A service that stops on a Friday is still reported on Monday.
+      - record: ticketrail:kafka_group_in_use
+        expr: >-
+          max by (job, namespace, queue, group) (
+            ticketrail_group_kafka_members{group!="tr.other"} + changes(ticketrail_group_acknowledged_total[2m])
+          ) > bool 0
+
+      - record: ticketrail:kafka_group_abandoned
+        expr: sum_over_time(ticketrail:kafka_group_in_use[3d:1m]) < 15 and ticketrail:kafka_group_in_use
+
       - alert: TicketrailGroupBehind
         # A group that catches up, as in a replay, is not a problem.
         expr: >-
           max by (job, namespace, queue, group) (ticketrail_group_lag_seconds) > 900
           unless min by (job, namespace, queue, group) (deriv(ticketrail_group_lag_seconds[10m])) < 0
+          unless ticketrail:kafka_group_abandoned
         for: 15m
         labels: {severity: warning}
         annotations:
@@ -398,7 +410,7 @@ groups:
             {{- end }}
 
       - alert: TicketrailGroupNearCut
-        expr: max by (job, namespace, queue, group) (ticketrail_group_retention_used_ratio) > 0.75
+        expr: max by (job, namespace, queue, group) (ticketrail_group_retention_used_ratio) > 0.75 unless ticketrail:kafka_group_abandoned
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -411,6 +423,7 @@ groups:
           max by (job, namespace, queue, group) (
             delta(ticketrail_group_cut_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0
           ) > 0
+          unless ticketrail:kafka_group_abandoned
         labels: {severity: critical}
         annotations:
           summary: >-
