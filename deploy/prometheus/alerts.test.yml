@@ -173,6 +173,32 @@ tests:
       # Dead letters are expected to be old.
       - {eval_time: 11m, alertname: TicketrailOldMessages}
 
+  - name: a delay by expiry is no failure, and does not hide that the workers of its target are gone
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_queue_dead_lettered_out_total{job="ticketrail",instance="a",namespace="default",queue="delay"}', values: "1+5x30"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="delay"}', values: "0x30"}
+      - {series: 'ticketrail_queue_consumers{job="ticketrail",instance="a",namespace="default",queue="delay"}', values: "0x30"}
+      - {series: 'ticketrail_queue_oldest_ready_age_seconds{job="ticketrail",instance="a",namespace="default",queue="delay"}', values: "3000x30"}
+      - {series: 'ticketrail_queue_dead_lettered_in_total{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "1+5x30"}
+      - {series: 'ticketrail_queue_ready{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "3x30"}
+      - {series: 'ticketrail_queue_in_flight{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "0x30"}
+      - {series: 'ticketrail_queue_consumers{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "1x10 0x20"}
+      - {series: 'ticketrail_queue_published_total{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "9x30"}
+      - {series: 'ticketrail_queue_acknowledged_total{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "9x30"}
+      - {series: 'ticketrail_queue_delivered_total{job="ticketrail",instance="a",namespace="default",queue="jobs"}', values: "9x30"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: TicketrailGivenUp}
+      - {eval_time: 10m, alertname: TicketrailDeadLetters}
+      - {eval_time: 10m, alertname: TicketrailOldMessages}
+      - {eval_time: 20m, alertname: TicketrailDeadLetters}
+      - eval_time: 20m
+        alertname: TicketrailWorkersLost
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: jobs}
+            exp_annotations:
+              summary: "3 messages wait in jobs, and its workers are gone: `ticketrail queue show` names the last one, and says when it left"
+
   - name: permanent failures are reported for a quarter of an hour
     interval: 1m
     input_series:

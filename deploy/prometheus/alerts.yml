@@ -141,10 +141,23 @@ groups:
 
   - name: ticketrail-queues
     rules:
+      # AMQP's frameworks delay a message in a queue that nobody consumes: it expires, and is dead-lettered to a work queue. So dead letters
+      # are ordinary work in a queue that has consumers, or that has both publishes and acks of its own.
+      - record: ticketrail:queue_collects_dead_letters
+        expr: >-
+          max by (job, namespace, queue) (ticketrail_queue_dead_lettered_in_total) > 0
+          unless max by (job, namespace, queue) (ticketrail_queue_consumers) > 0
+          unless max by (job, namespace, queue) (ticketrail_queue_published_total * ticketrail_queue_acknowledged_total) > 0
+
+      - record: ticketrail:queue_only_delays
+        expr: >-
+          max by (job, namespace, queue) (ticketrail_queue_dead_lettered_out_total) > 0
+          and max by (job, namespace, queue) (ticketrail_queue_delivered_total + ticketrail_queue_consumers) == 0
+
       - alert: TicketrailDeadLetters
         expr: >-
           max by (job, namespace, queue) (ticketrail_queue_ready + ticketrail_queue_in_flight) > 0
-          and max by (job, namespace, queue) (ticketrail_queue_dead_lettered_in_total) > 0
+          and ticketrail:queue_collects_dead_letters
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -206,6 +219,7 @@ groups:
           max by (job, namespace, queue) (ticketrail_queue_recent_losses{how="dead_lettered"}) > 0
           or max by (job, namespace, queue) (
             delta(ticketrail_queue_dead_lettered_out_total[15m]) unless on (job, instance) min_over_time(ticketrail_ready[15m]) == 0
+            unless on (job, namespace, queue) ticketrail:queue_only_delays
           ) > 0
         labels: {severity: warning}
         annotations:
@@ -285,7 +299,8 @@ groups:
       - alert: TicketrailOldMessages
         expr: >-
           max by (job, namespace, queue) (ticketrail_queue_oldest_ready_age_seconds) > 900
-          unless max by (job, namespace, queue) (ticketrail_queue_dead_lettered_in_total) > 0
+          unless ticketrail:queue_only_delays
+          unless ticketrail:queue_collects_dead_letters
           unless max by (job, namespace, queue) (ticketrail_queue_paused) > 0
         for: 5m
         labels: {severity: warning}
@@ -306,7 +321,7 @@ groups:
           unless sum by (job, namespace, queue) (ticketrail_queue_workers) > 0
           unless max by (job, namespace, queue) (ticketrail_queue_consumers) > 0
           unless max by (job, namespace, queue) (changes(ticketrail_queue_delivered_total[2m])) > 0
-          unless max by (job, namespace, queue) (ticketrail_queue_dead_lettered_in_total) > 0
+          unless ticketrail:queue_collects_dead_letters
           unless max by (job, namespace, queue) (ticketrail_queue_paused) > 0
         for: 5m
         labels: {severity: warning}

@@ -1,6 +1,7 @@
 """What operators see of AMQP clients: metrics, the lists of clients and workers, and the audit log."""
 
 import pytest
+from pika import BasicProperties
 from support import PATIENCE_S, get, objects, refused, wait_for
 
 pytestmark = pytest.mark.differs
@@ -127,3 +128,26 @@ def test_a_commit_that_is_repeated_without_its_unroutable_message_counts_once(ch
     channel.basic_publish("", "nowhere", b"")
     channel.tx_commit()
     assert [node.metric(one) - earlier for one, earlier in zip(series, before, strict=True)] == [1, 0, 1, 1]
+
+
+def test_expiry_into_another_queue_is_a_loss_only_if_the_first_is_consumed(cluster, channel):
+    channel.queue_declare("jobs")
+    channel.queue_bind("jobs", "amq.direct", "jobs")
+    exchanges = {"delay-by-name": "", "delay-by-exchange": "amq.direct", "overworked": ""}
+    for queue, exchange in exchanges.items():
+        channel.queue_declare(
+            queue, arguments={"x-dead-letter-exchange": exchange, "x-dead-letter-routing-key": "jobs"}
+        )
+    channel.basic_publish("", "overworked", b"taken")
+    get(channel, "overworked")
+    for queue in exchanges:
+        channel.basic_publish("", queue, b"late", BasicProperties(expiration="1"))
+        get(channel, "jobs")
+
+    def reported():
+        losses = [line for line in cluster.leader().metrics().splitlines() if "queue_recent_losses{" in line]
+        warnings = [line for line in cluster.log().splitlines() if "add consumers" in line]
+        return [[queue for queue in exchanges if any(queue in line for line in lines)] for lines in (losses, warnings)]
+
+    wait_for(lambda: all("overworked" in queues for queues in reported()))
+    assert reported() == [["overworked"]] * 2

@@ -72,6 +72,7 @@ impl RecentLosses {
             };
             let loss = match (fate, reason) {
                 (GivenUp::Parked, _) => continue,
+                _ if is_delay(state, *queue, *reason, *fate) => continue,
                 (GivenUp::DeadLettered, _) => Loss::DeadLettered,
                 (GivenUp::Dropped, DeathReason::Expired) => Loss::Expired,
                 (GivenUp::Dropped, _) => Loss::Dropped,
@@ -124,6 +125,14 @@ impl Noted {
         }
         losses
     }
+}
+
+/// Whether messages have only come to the end of a delay. AMQP's frameworks let them expire into another queue from one that nobody consumes.
+pub(super) fn is_delay(state: &State, queue: QueueId, reason: DeathReason, fate: GivenUp) -> bool {
+    (reason, fate) == (DeathReason::Expired, GivenUp::DeadLettered)
+        && state.queue_by_id(queue).is_some_and(|view| {
+            view.group.is_none() && view.consumers == 0 && view.counters.granted == 0
+        })
 }
 
 fn first_minute(now: WallTime) -> u64 {

@@ -11,6 +11,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Hub;
+use super::recent_losses::is_delay;
 use crate::runtime::lock;
 
 /// A notification for a session that this node serves.
@@ -140,7 +141,7 @@ impl Hub {
                     fate,
                 } => {
                     // Replayed entries were already reported.
-                    if !applied.replaying {
+                    if !applied.replaying && !is_delay(state, *queue, *reason, *fate) {
                         self.given_up.add(*queue, *count, *reason, *fate);
                     }
                     if *fate == GivenUp::Parked {
