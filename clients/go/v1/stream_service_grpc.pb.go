@@ -52,7 +52,7 @@ type StreamServiceClient interface {
 	// log. To follow a stream, call it again with `next_offset` and a `wait`.
 	//
 	// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-	// slow reader wants next.
+	// slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
 	ReadStream(ctx context.Context, in *ReadStreamRequest, opts ...grpc.CallOption) (*ReadStreamResponse, error)
 }
 
@@ -166,7 +166,7 @@ type StreamServiceServer interface {
 	// log. To follow a stream, call it again with `next_offset` and a `wait`.
 	//
 	// Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-	// slow reader wants next.
+	// slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
 	ReadStream(context.Context, *ReadStreamRequest) (*ReadStreamResponse, error)
 	mustEmbedUnimplementedStreamServiceServer()
 }

@@ -94,6 +94,7 @@ export function messageItem(of, message, withQueue = false) {
   return h("li", {}, h("a", { href: messageLink(of.namespace, of.queue, message.message_id, message.offset, of.group) }, `message ${message.message_id}`),
     withQueue && [" in ", queueLink(of.namespace, of.queue)],
     h("small", {}, ` offset ${message.offset}, ${message.state}, ${clock(message.published_at)}${tries}`,
+      message.in_partition && `, partition ${message.in_partition.partition} at offset ${message.in_partition.offset}`,
       message.group_key && [", ordering key ", named(message.group_key)],
       message.extra?.tombstone && ", a tombstone",
       message.reason && [`, ${death(message.reason)} in `, readerName(message.source_queue, message.source_group)], " ",

@@ -101,6 +101,7 @@ function whole(of, { message, route, is_dead_letter: isLetter, holders }, past, 
       message.state !== "kept" && !of.group && h("a", { href: statusLink(of.namespace, of.queue, message.message_id) }, "See its status and progress"),
       others > 0 && h("a", { href: path("messages", of.namespace, message.message_id) }, `${many(others, "event")} of its other copies`)),
     h("h2", {}, "Routing"), way(of.namespace, message, route),
+    message.in_partition && h("p", {}, `Kafka's clients see it in partition ${message.in_partition.partition}, at offset ${message.in_partition.offset}.`),
     h("h2", {}, "Body"), bodyView(message),
     h("h2", {}, "Headers"), headerList(message),
   ];

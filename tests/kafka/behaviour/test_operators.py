@@ -145,6 +145,27 @@ def test_a_group_is_moved_without_members_and_deleted(cluster, raw, topic, behin
     assert raw.position(behind, topic) == -1
 
 
+def test_messages_show_their_partition_and_are_found_by_it(cluster, raw, console, topic):
+    for partition, count in [(2, 3), (0, 2), (2, 1), (0, 1)]:
+        ok(raw.produce(topic, batch(numbers(count)), partition))
+    places = [(2, 0), (2, 1), (2, 2), (0, 0), (0, 1), (2, 3), (0, 2)]
+
+    def places_of(messages):
+        return [(one["in_partition"]["partition"], one["in_partition"]["offset"]) for one in messages]
+
+    assert places_of(objects(cluster.cli, "queue", "peek", topic)) == places
+    for start, count in [(1, 6), (4, 2), (6, 1)]:
+        read = objects(cluster.cli, "stream", "read", topic, f"--from={start}", f"--count={count}")
+        assert places_of(read) == places[start : start + count]
+    (line,) = cluster.cli("stream", "read", topic, "--partition=2", "--offset=3").stdout.splitlines()
+    assert line.startswith("5 ") and "(partition 2, offset 3)" in line
+    found = console(f"stream/record?namespace=default&queue={topic}&partition=0&offset=1")
+    shown = console(f"message?namespace=default&queue={topic}&id={found['message_id']}&offset={found['offset']}")
+    assert (found["offset"], places_of([shown["message"]])) == (4, [(0, 1)])
+    for partition, offset, words in [(3, 0, "below 3"), (0, 3, "has no record"), (0, 4, "outside of partition 0")]:
+        assert words in refusal(cluster, "stream", "read", topic, f"--partition={partition}", f"--offset={offset}")
+
+
 def test_commands_for_leases_say_what_to_do_instead(cluster, topic, behind):
     for command in [
         f"queue peek {topic} --group {behind}",

@@ -2,6 +2,7 @@
 //! history. `leases` lists and ends leases, `delayed` cancels delayed messages, and `removal` and `replace` change individual messages.
 //!
 //! Start at `peek`. It scans a queue with `reader` and selects messages with `filter`; the dead-letter code uses both modules too.
+//! `partition_offsets` finds where Kafka's clients see a message.
 
 mod death_headers;
 pub(crate) mod delayed;
@@ -10,6 +11,7 @@ pub(crate) mod filter;
 pub(crate) mod group_type;
 pub(crate) mod keys;
 pub(crate) mod leases;
+mod partition_offsets;
 pub(crate) mod peek;
 pub(crate) mod reader;
 mod removal;

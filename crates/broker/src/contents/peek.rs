@@ -12,6 +12,7 @@ use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
 use super::group_type::refuse_positions;
+use super::partition_offsets::PARTITION_OFFSET_BYTES;
 use super::reader::{CALL_LOOKS, Found, PeekFilter, Reader};
 use crate::bodies::Copied;
 use crate::broker::Broker;
@@ -112,6 +113,8 @@ pub struct PeekedMessage {
     pub message: Bytes,
     /// The lease time from which the remaining lease or delay is measured.
     lease_now: LeaseTime,
+    /// Its place for Kafka's clients, if that was looked up.
+    pub(crate) in_partition: Option<v1::PartitionOffset>,
 }
 
 impl PeekedMessage {
@@ -166,6 +169,7 @@ impl PeekedMessage {
             corrected_from,
             failures: peeked.failures.map(public::failures),
             arrived_by: arrived_by(&peeked.deaths),
+            in_partition: self.in_partition,
         })
     }
 
@@ -176,6 +180,7 @@ impl PeekedMessage {
             routing_key: copied.routing_key,
             message: copied.message,
             lease_now: LeaseTime(0),
+            in_partition: None,
         }
     }
 }
@@ -198,6 +203,7 @@ impl AuthorizedBroker {
         let _from_disk = self.admission().answer_from_disk(deadline).await?;
         let mut share: Option<Share> = None;
         let (mut messages, mut bytes, mut from) = (Vec::new(), ANSWER_SPARE_BYTES, query.from);
+        let mut id = None;
         let next = 'page: loop {
             let count = PEEK_AT_ONCE.min(query.size.get() - messages.len());
             if count == 0 {
@@ -207,6 +213,7 @@ impl AuthorizedBroker {
                 refuse_positions(&view).map(|()| view.id)
             });
             let (queue, broker) = (queue.await??, self.broker());
+            id = Some(queue);
             let part = broker.scan(queue, filter, from, count, deadline).await?;
             let is_empty = part.messages.is_empty();
             for peeked in part.messages {
@@ -214,7 +221,7 @@ impl AuthorizedBroker {
                     continue;
                 };
                 let message = found.into_public(query.without_bodies)?;
-                let with_it = bytes + message.encoded_len() + FIELD_BYTES;
+                let with_it = bytes + message.encoded_len() + PARTITION_OFFSET_BYTES + FIELD_BYTES;
                 if with_it > ANSWER_BYTES_MAX && !messages.is_empty() {
                     break 'page Some(Offset(message.offset));
                 }
@@ -231,6 +238,9 @@ impl AuthorizedBroker {
                 end => break end,
             }
         };
+        if let Some(id) = id {
+            self.add_partitions(id, &mut messages).await;
+        }
         if let Some(share) = &mut share {
             share.shrink_to(bytes);
         }
@@ -239,6 +249,17 @@ impl AuthorizedBroker {
             next,
             share,
         })
+    }
+
+    async fn add_partitions(&self, queue: QueueId, messages: &mut [v1::PeekedMessage]) {
+        // A delayed message has no offset in its stream yet.
+        let is_kept = |message: &v1::PeekedMessage| message.state() == v1::MessageState::Kept;
+        let kept = Vec::from_iter(messages.iter_mut().filter(|message| is_kept(message)));
+        let offsets = Vec::from_iter(kept.iter().map(|message| message.offset));
+        let places = self.broker().partition_offsets(queue, &offsets).await;
+        for (message, place) in kept.into_iter().zip(places) {
+            message.in_partition = place;
+        }
     }
 }
 

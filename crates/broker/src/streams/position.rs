@@ -1,7 +1,10 @@
 //! Stream positions as clients specify them. A command cannot carry a time as a position, so the serving node resolves it to an offset.
 
-use ticketrail_core::{Offset, QueueId, State, StreamPosition, StreamView, TimedOffset, WallTime};
-use ticketrail_proto::error::Problem;
+use ticketrail_core::{
+    Offset, PartitionRun, PartitionView, QueueId, State, StreamPosition, StreamView, TimedOffset,
+    WallTime,
+};
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::stream_position::Kind;
 
@@ -73,6 +76,46 @@ impl<'a> Stream<'a> {
             }
         };
         Err(Problem::position_out_of_range(&what, first.0, end.0))
+    }
+
+    /// Checks a place in a partition, which the request has in `field`. Returns what the partition keeps, and its records from that place
+    /// on, unless that is its end.
+    pub(crate) fn in_partition(
+        self,
+        at: v1::PartitionOffset,
+        field: &str,
+    ) -> Result<(PartitionView, Option<PartitionRun>), Problem> {
+        let v1::PartitionOffset { partition, offset } = at;
+        let Some(kept) = self.state.partition(self.id, partition) else {
+            let count = self.state.partition_count(self.id);
+            let must = format!("below {count}, the number of the stream's partitions");
+            return Err(Problem::invalid_field(format!("{field}.partition"), must));
+        };
+        let PartitionView { start, end } = kept;
+        if !(start..=end).contains(&offset) {
+            let message = format!(
+                "offset {offset} is outside of partition {partition}, which begins at offset {start} and ends at {end}; choose an offset in it"
+            );
+            return Err(Problem::new(Reason::PositionOutOfRange, message)
+                .with("first_offset", start)
+                .with("end_offset", end));
+        }
+        let mut runs = self
+            .state
+            .partition_runs(self.id, partition, offset, u64::MAX, 1);
+        Ok((kept, runs.pop()))
+    }
+
+    /// The stream's offset of a partition's record.
+    pub(crate) fn record(self, at: v1::PartitionOffset, field: &str) -> Result<Offset, Problem> {
+        let why = match self.in_partition(at, field)?.1 {
+            Some(run) if run.body.is_some() => return Ok(run.stream_offset),
+            Some(_) => "it was deleted",
+            None => "its next record gets that offset",
+        };
+        let v1::PartitionOffset { partition, offset } = at;
+        let message = format!("partition {partition} has no record at offset {offset}: {why}");
+        Err(Problem::new(Reason::MessageNotFound, message))
     }
 
     /// Resolves a position for a command. `Earliest` and `Latest` stay symbolic, since they may move before the command is applied.

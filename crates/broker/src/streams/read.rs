@@ -29,6 +29,7 @@ use crate::runtime::half_way;
 
 /// How many deleted messages are passed per lock of the state.
 const DELETED_PASSED_MAX: u64 = 10_000;
+const RECORD_FIELD: &str = "start_in_partition";
 
 /// A checked [`v1::ReadStreamRequest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,9 @@ pub struct ReadStream<'a> {
     /// The id that the stream must have.
     stream_id: Option<u64>,
     start: StartPosition,
+    /// The record at which to begin. It replaces `start` once this node has caught up.
+    record: Option<v1::PartitionOffset>,
+    with_partitions: bool,
     max_messages: usize,
     wait: Duration,
 }
@@ -52,10 +56,22 @@ impl<'a> ReadStream<'a> {
     pub fn new(request: &'a v1::ReadStreamRequest) -> Result<Self, Problem> {
         check::queue(&request.namespace, &request.stream, "stream")?;
         let most = request.max_messages.unwrap_or(READ_MESSAGES_DEFAULT);
+        let start = match (request.start, request.start_in_partition) {
+            (start, None) => StartPosition::new(start, "start")?,
+            (None, Some(_)) => StartPosition::At(StreamPosition::Earliest),
+            (Some(_), Some(_)) => {
+                return Err(Problem::invalid_field(
+                    RECORD_FIELD,
+                    "left out if `start` is given",
+                ));
+            }
+        };
         Ok(Self {
             namespace: &request.namespace,
             stream: &request.stream,
-            start: StartPosition::new(request.start, "start")?,
+            start,
+            record: request.start_in_partition,
+            with_partitions: request.with_partitions,
             max_messages: check::within(most, 1..=READ_MESSAGES_MAX, "max_messages")? as usize,
             wait: check::duration(request.wait.as_ref(), RECEIVE_WAIT_MAX, "wait")?,
             incarnation: (request.incarnation != 0).then_some(QueueId(request.incarnation)),
@@ -117,6 +133,11 @@ impl AuthorizedBroker {
     ) -> Result<StreamPage, Problem> {
         let until = deadline.min(Instant::now() + request.wait);
         self.log().read_barrier(deadline).await?;
+        if let Some(at) = request.record {
+            let (namespace, stream) = (request.namespace, request.stream);
+            let offset = self.with_stream(namespace, stream, |it| it.record(at, RECORD_FIELD))?;
+            request.start = StartPosition::At(StreamPosition::Offset(offset));
+        }
         let page = self.empty_page(&request)?;
         request.incarnation = Some(page.stream);
         if request.start == StartPosition::At(StreamPosition::Latest) {
@@ -130,6 +151,13 @@ impl AuthorizedBroker {
             let from = page.next_offset;
             self.fill(&mut page, request.max_messages, deadline).await?;
             if !page.messages.is_empty() {
+                if request.with_partitions {
+                    let offsets = Vec::from_iter(page.messages.iter().map(|it| it.offset().0));
+                    let places = self.broker().partition_offsets(page.stream, &offsets).await;
+                    for (message, place) in page.messages.iter_mut().zip(places) {
+                        message.in_partition = place;
+                    }
+                }
                 return Ok(page);
             }
             if page.next_offset > from {

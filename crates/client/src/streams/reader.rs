@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use prost_types::Timestamp;
-use ticketrail_api::v1;
+use ticketrail_api::{Reason, v1};
 use tokio::time::Instant;
 use tonic::Code;
 
 use super::{ResumePosition, StreamPosition};
 use crate::client::Client;
 use crate::client::call::Repeat;
+use crate::client::compatibility::not_yet;
 use crate::data::convert::{from_proto, millis, to_proto};
 use crate::data::message::Message;
 use crate::error::{Error, Result, TLS_FAILED};
@@ -102,6 +103,36 @@ impl Client {
         self.call_waiting(Route::AnyNode, Repeat::Always, wait, request)
             .await
     }
+
+    /// Reads the record that Kafka's clients see at an offset of a partition.
+    ///
+    /// # Errors
+    ///
+    /// `MESSAGE_NOT_FOUND`, `NOT_YET` from a node before release 0.5.0; and those of [`read_stream_page`](Self::read_stream_page).
+    pub async fn read_record(
+        &self,
+        stream: impl Into<String>,
+        at: v1::PartitionOffset,
+    ) -> Result<v1::PeekedMessage> {
+        let request = v1::ReadStreamRequest {
+            stream: stream.into(),
+            start_in_partition: Some(at),
+            max_messages: Some(1),
+            ..Default::default()
+        };
+        let page = match self.read_stream_page(request).await {
+            Err(error) if error.field() == Some("start") => {
+                return Err(not_yet("reading a record by its partition"));
+            }
+            page => page?,
+        };
+        let Some(mut record) = page.messages.into_iter().next() else {
+            let (reason, text) = (Reason::MessageNotFound, "the record has just been deleted");
+            return Err(Error::new(Code::NotFound, reason.as_str(), text));
+        };
+        record.in_partition = Some(at);
+        Ok(record)
+    }
 }
 
 impl StreamReader {
@@ -123,6 +154,13 @@ impl StreamReader {
     #[must_use]
     pub fn without_bodies(mut self) -> Self {
         self.request.without_bodies = true;
+        self
+    }
+
+    /// Also fetches where Kafka's clients see each message: `in_partition` in the messages of [`next_page`](Self::next_page).
+    #[must_use]
+    pub fn with_partitions(mut self) -> Self {
+        self.request.with_partitions = true;
         self
     }
 

@@ -8,7 +8,7 @@ use axum::{Json, Router};
 use prost_types::Timestamp;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use ticketrail_client::proto::{ReadStreamRequest, ReadStreamResponse};
+use ticketrail_client::proto::{PartitionOffset, ReadStreamRequest, ReadStreamResponse};
 use ticketrail_client::{Client, QueueSettings, Reason, Result, StreamPosition};
 use ticketrail_views::json::{change, group};
 
@@ -23,6 +23,7 @@ const PAGE_SIZE: u32 = 50;
 pub(super) fn routes() -> Router {
     Router::new()
         .route("/api/stream/messages", get(messages))
+        .route("/api/stream/record", get(record))
         .route("/api/group", get(show))
         .route("/api/group/create", post(create))
         .route("/api/group/seek", post(seek))
@@ -95,9 +96,35 @@ async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<Re
         stream: stream.to_owned(),
         start: Some(start.into()),
         max_messages: Some(PAGE_SIZE),
+        with_partitions: true,
         ..ReadStreamRequest::default()
     };
     client.read_stream_page(request).await
+}
+
+/// A place in a partition, as a page names it.
+#[derive(Deserialize)]
+struct InPartition {
+    #[serde(flatten)]
+    of: QueueName,
+    partition: Exact,
+    offset: Exact,
+}
+
+impl InPartition {
+    fn place(&self) -> PartitionOffset {
+        PartitionOffset {
+            // No stream has so many partitions, which the cluster says.
+            partition: u32::try_from(self.partition.0).unwrap_or(u32::MAX),
+            offset: self.offset.0,
+        }
+    }
+}
+
+async fn record(shared: UserState, Query(query): Query<InPartition>) -> Answer {
+    let client = shared.of(&query.of.namespace);
+    let found = client.read_record(&query.of.queue, query.place()).await?;
+    Ok(Json(beginning(&found)))
 }
 
 async fn show(shared: UserState, Query(of): Query<QueueName>) -> Answer {

@@ -114,7 +114,8 @@ pub(crate) enum Stream {
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail stream read events --from '10m ago' --count 20\n  \
-                  ticketrail stream read events --from latest --follow"
+                  ticketrail stream read events --from latest --follow\n  \
+                  ticketrail stream read events --partition 2 --offset 17"
 )]
 pub(crate) struct Read {
     /// The stream
@@ -122,6 +123,12 @@ pub(crate) struct Read {
     /// Where to begin: earliest, latest, an offset, a `next_position`, or a time such as '2h ago' or '2026-01-31 18:30'
     #[arg(long, default_value = "earliest", value_parser = parse_position, value_name = "POSITION")]
     pub(crate) from: Position,
+    /// Print only the record that Kafka's clients see in this partition, at --offset
+    #[arg(long, value_name = "N", requires = "offset", conflicts_with_all = ["from", "count", "follow"])]
+    pub(crate) partition: Option<u32>,
+    /// That record's offset in its partition
+    #[arg(long, value_name = "OFFSET", requires = "partition", conflicts_with_all = ["from", "count", "follow"])]
+    pub(crate) offset: Option<u64>,
     /// Stop after N messages
     #[arg(long, short = 'n', value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) count: Option<u64>,

@@ -152,6 +152,7 @@ pub(crate) fn kept_line(kept: &PeekedMessage) -> String {
     let message = kept.message.as_ref();
     let properties = message.and_then(|message| message.properties.as_ref());
     let remarks = origin.into_iter().chain(key::of_message(properties));
+    let remarks = remarks.chain(in_partition(kept));
     let remarks: String = remarks.map(|remark| format!(" ({remark})")).collect();
     // A Redis entry with several fields has only headers.
     let body = message.map(|message| match kept.body_bytes {
@@ -164,6 +165,12 @@ pub(crate) fn kept_line(kept: &PeekedMessage) -> String {
         body.unwrap_or_default()
     );
     line.replace(is_terminal_control, " ").trim_end().to_owned()
+}
+
+/// Where Kafka's clients see a message.
+fn in_partition(peeked: &PeekedMessage) -> Option<String> {
+    let at = peeked.in_partition?;
+    Some(format!("partition {}, offset {}", at.partition, at.offset))
 }
 
 /// A message's priority, unless it is the default.
@@ -198,6 +205,7 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
     let mut remarks = Vec::from_iter(origin(&peeked.exchange, &peeked.routing_key));
     remarks.extend(priority(&message));
     remarks.extend(key::of_message(message.properties()));
+    remarks.extend(in_partition(peeked));
     let extra = message.properties().and_then(|all| all.extra.as_ref());
     remarks.extend(extra.and_then(|extra| extra.tombstone.then(|| "tombstone".to_owned())));
     let expires_at = peeked.expires_at.as_ref();

@@ -1,6 +1,6 @@
 //! `ticketrail stream read`: reads a stream's messages without changing any state.
 
-use ticketrail_client::proto::PeekedMessage;
+use ticketrail_client::proto::{PartitionOffset, PeekedMessage};
 use ticketrail_views::text::position::Position;
 
 use crate::args::{Read, Stream};
@@ -19,6 +19,19 @@ pub(super) async fn run(context: &Context, verb: Stream) -> Result {
 }
 
 async fn read(context: &Context, args: &Read) -> Result {
+    if let Some((partition, offset)) = args.partition.zip(args.offset) {
+        let at = PartitionOffset { partition, offset };
+        let mut record = context.client.read_record(&args.stream, at).await?;
+        if let Some(message) = record.message.as_mut().filter(|_| args.no_bodies) {
+            message.body.clear();
+        }
+        return Ok(print(
+            context,
+            args,
+            &record,
+            &(record.offset + 1).to_string(),
+        )?);
+    }
     let start = position::meant(context, &args.stream, args.from).await?;
     let mut left = args.count.unwrap_or(u64::MAX);
     let page_size = u32::try_from(left).map_or(PAGE, |left| left.min(PAGE));
@@ -27,6 +40,9 @@ async fn read(context: &Context, args: &Read) -> Result {
         _ => context.client.read_stream(&args.stream, start),
     };
     let mut reader = reader.page_size(page_size);
+    if !args.raw {
+        reader = reader.with_partitions();
+    }
     if args.no_bodies {
         reader = reader.without_bodies();
     }
@@ -88,7 +104,8 @@ fn print(
             .message
             .as_ref()
             .map_or(&[][..], |message| &message.body);
-        context.show.body(body, args.count == Some(1))
+        let is_single = args.count == Some(1) || args.partition.is_some();
+        context.show.body(body, is_single)
     } else if context.show.is_json() {
         let mut object = message::peeked_json(kept, !args.no_bodies);
         object["next_position"] = next_position.into();

@@ -36,6 +36,10 @@ pub fn peeked_json(peeked: &PeekedMessage, with_body: bool) -> Value {
         "failures": peeked.failures.as_ref().map(failures_json),
     });
     extend(&mut object, fields);
+    if let Some(at) = peeked.in_partition {
+        let place = json!({ "partition": at.partition, "offset": at.offset });
+        object.insert("in_partition".to_owned(), place);
+    }
     Value::Object(object)
 }
 

@@ -1443,6 +1443,7 @@ class PeekedMessage(google.protobuf.message.Message):
     CORRECTED_FROM_FIELD_NUMBER: builtins.int
     FAILURES_FIELD_NUMBER: builtins.int
     ARRIVED_BY_FIELD_NUMBER: builtins.int
+    IN_PARTITION_FIELD_NUMBER: builtins.int
     state: global___MessageState.ValueType
     """Its state."""
     message_id: builtins.int
@@ -1501,6 +1502,12 @@ class PeekedMessage(google.protobuf.message.Message):
     def arrived_by(self) -> ticketrail.v1.message_pb2.Route:
         """The route by which the message came to this queue as a dead letter. Absent if it came as it was published. Since release 0.4.0."""
 
+    @property
+    def in_partition(self) -> global___PartitionOffset:
+        """Its place for Kafka's clients, if it is kept by a stream with several partitions. Only in responses of Peek, and of ReadStream with
+        `with_partitions`. Since release 0.5.0.
+        """
+
     def __init__(
         self,
         *,
@@ -1521,11 +1528,34 @@ class PeekedMessage(google.protobuf.message.Message):
         corrected_from: ticketrail.v1.message_pb2.CorrectedFrom | None = ...,
         failures: ticketrail.v1.message_pb2.Failures | None = ...,
         arrived_by: ticketrail.v1.message_pb2.Route | None = ...,
+        in_partition: global___PartitionOffset | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "expires_at", b"expires_at", "failures", b"failures", "message", b"message", "position", b"position", "published_at", b"published_at", "time_remaining", b"time_remaining"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "body_bytes", b"body_bytes", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivery_count", b"delivery_count", "exchange", b"exchange", "expires_at", b"expires_at", "failures", b"failures", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "redriven_by", b"redriven_by", "routing_key", b"routing_key", "state", b"state", "time_remaining", b"time_remaining"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "corrected_from", b"corrected_from", "expires_at", b"expires_at", "failures", b"failures", "in_partition", b"in_partition", "message", b"message", "position", b"position", "published_at", b"published_at", "time_remaining", b"time_remaining"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["arrived_by", b"arrived_by", "body_bytes", b"body_bytes", "corrected_from", b"corrected_from", "deaths", b"deaths", "delivery_count", b"delivery_count", "exchange", b"exchange", "expires_at", b"expires_at", "failures", b"failures", "in_partition", b"in_partition", "message", b"message", "message_id", b"message_id", "offset", b"offset", "position", b"position", "published_at", b"published_at", "redriven_by", b"redriven_by", "routing_key", b"routing_key", "state", b"state", "time_remaining", b"time_remaining"]) -> None: ...
 
 global___PeekedMessage = PeekedMessage
+
+@typing.final
+class PartitionOffset(google.protobuf.message.Message):
+    """A place in a stream, as Kafka's clients name it. Since release 0.5.0."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    PARTITION_FIELD_NUMBER: builtins.int
+    OFFSET_FIELD_NUMBER: builtins.int
+    partition: builtins.int
+    """The partition, from 0."""
+    offset: builtins.int
+    """The offset in that partition. With only one partition, it is also the offset in the stream."""
+    def __init__(
+        self,
+        *,
+        partition: builtins.int = ...,
+        offset: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["offset", b"offset", "partition", b"partition"]) -> None: ...
+
+global___PartitionOffset = PartitionOffset
 
 @typing.final
 class ListConsumersRequest(google.protobuf.message.Message):

@@ -609,6 +609,8 @@ class ReadStreamRequest(google.protobuf.message.Message):
     WITHOUT_BODIES_FIELD_NUMBER: builtins.int
     INCARNATION_FIELD_NUMBER: builtins.int
     STREAM_ID_FIELD_NUMBER: builtins.int
+    START_IN_PARTITION_FIELD_NUMBER: builtins.int
+    WITH_PARTITIONS_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The stream's namespace."""
     stream: builtins.str
@@ -628,13 +630,21 @@ class ReadStreamRequest(google.protobuf.message.Message):
     POSITION_OUT_OF_RANGE, and the metadata `stream_id` has the new one. If empty, it is not checked. Since release 0.4.0: an older node
     does not check it, and returns none.
     """
+    with_partitions: builtins.bool
+    """Fill in `in_partition` of the messages, which takes a search of each partition. Since release 0.5.0."""
     @property
     def start(self) -> ticketrail.v1.topology_service_pb2.StreamPosition:
-        """Where to begin. Required."""
+        """Where to begin. Required, unless `start_in_partition` is given."""
 
     @property
     def wait(self) -> google.protobuf.duration_pb2.Duration:
         """The longest wait for a message, if `start` is the end of the stream: 0..20 s; default 0."""
+
+    @property
+    def start_in_partition(self) -> ticketrail.v1.consumer_service_pb2.PartitionOffset:
+        """Instead of `start`: begin at this record, which must exist. The messages after it are those of the whole stream. Since release
+        0.5.0: an older node refuses the call, since it lacks `start`.
+        """
 
     def __init__(
         self,
@@ -647,9 +657,11 @@ class ReadStreamRequest(google.protobuf.message.Message):
         without_bodies: builtins.bool = ...,
         incarnation: builtins.int = ...,
         stream_id: builtins.str = ...,
+        start_in_partition: ticketrail.v1.consumer_service_pb2.PartitionOffset | None = ...,
+        with_partitions: builtins.bool = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "max_messages", b"max_messages", "start", b"start", "wait", b"wait"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "incarnation", b"incarnation", "max_messages", b"max_messages", "namespace", b"namespace", "start", b"start", "stream", b"stream", "stream_id", b"stream_id", "wait", b"wait", "without_bodies", b"without_bodies"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "max_messages", b"max_messages", "start", b"start", "start_in_partition", b"start_in_partition", "wait", b"wait"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_messages", b"_max_messages", "incarnation", b"incarnation", "max_messages", b"max_messages", "namespace", b"namespace", "start", b"start", "start_in_partition", b"start_in_partition", "stream", b"stream", "stream_id", b"stream_id", "wait", b"wait", "with_partitions", b"with_partitions", "without_bodies", b"without_bodies"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_max_messages", b"_max_messages"]) -> typing.Literal["max_messages"] | None: ...
 
 global___ReadStreamRequest = ReadStreamRequest

@@ -134,7 +134,7 @@ class StreamServiceServicer(object):
         log. To follow a stream, call it again with `next_offset` and a `wait`.
 
         Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-        slow reader wants next.
+        slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

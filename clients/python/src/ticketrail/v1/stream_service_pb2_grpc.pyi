@@ -108,7 +108,7 @@ class StreamServiceStub:
     log. To follow a stream, call it again with `next_offset` and a `wait`.
 
     Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-    slow reader wants next.
+    slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
     """
 
 class StreamServiceAsyncStub:
@@ -187,7 +187,7 @@ class StreamServiceAsyncStub:
     log. To follow a stream, call it again with `next_offset` and a `wait`.
 
     Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-    slow reader wants next.
+    slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
     """
 
 class StreamServiceServicer(metaclass=abc.ABCMeta):
@@ -280,7 +280,7 @@ class StreamServiceServicer(metaclass=abc.ABCMeta):
         log. To follow a stream, call it again with `next_offset` and a `wait`.
 
         Errors: OUT_OF_RANGE POSITION_OUT_OF_RANGE, also if retention has deleted the messages that a
-        slow reader wants next.
+        slow reader wants next. NOT_FOUND MESSAGE_NOT_FOUND if there is no record at `start_in_partition`.
         """
 
 def add_StreamServiceServicer_to_server(servicer: StreamServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...
