@@ -6,7 +6,7 @@ import { action, confirmed, fill, go, h, named, path, refill } from "./dom.js";
 import { about, count, many, rate } from "./format.js";
 import { queueLink } from "./forms.js";
 import { lagSeconds } from "./group-table.js";
-import { memberTable, partitionTable } from "./kafka-group.js";
+import { memberTable, partitionTable, recordForm } from "./kafka-group.js";
 import { keysSection } from "./keys.js";
 import { lettersLink } from "./letter-groups.js";
 import { groupsOf, queueOf, watch } from "./live.js";
@@ -115,23 +115,27 @@ function leaseParts(of, seek, activity, params) {
   };
 }
 
-/** @param {GroupName} of @param {Element} seek @param {Element} activity @returns {Parts} */
-function kafkaParts(of, seek, activity) {
+/** @param {GroupName} of @param {Element} seek @param {Element} activity @param {URLSearchParams} params @returns {Parts} */
+function kafkaParts(of, seek, activity, params) {
   const [partitions, members, counts, settings] = [h("div"), h("div"), h("dl", { class: "counts" }), settingsForm(of, "kafka_group")];
   const [movable, inUse] = [h("div", {}, seek), h("p", { class: "note" }, "To move the group, stop its consumers first.")];
+  const record = h("div", {}, h("h2", {}, "One record"), recordForm(of, params));
+  let isLedToRecord = params.has("partition");
   return {
     sections: [h("p", { class: "note" }, "The mark is at the oldest message that no commit has passed."), movable, inUse,
-      h("h2", {}, "Partitions"), partitions,
+      h("h2", {}, "Partitions"), partitions, record,
       h("h2", {}, "Members"), members,
       h("h2", {}, "Activity"), activity, counts,
       h("h2", {}, "Settings"), settings.element],
     show(group) {
       movable.hidden = group.stats.consumers > 0;
       inUse.hidden = !movable.hidden;
-      refill(partitions, partitionTable(group));
+      refill(partitions, partitionTable(of, group));
       refill(members, memberTable(group));
       refill(counts, countList(KAFKA_COUNTS, group.stats));
       settings.show(group.settings);
+      if (isLedToRecord) record.scrollIntoView();
+      isLedToRecord = false;
     },
   };
 }

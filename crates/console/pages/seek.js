@@ -76,6 +76,6 @@ function place({ offset, time }) {
 }
 
 /** @param {Seek} seek */
-function counts({ replayed, skipped }) {
+export function counts({ replayed, skipped }) {
   return `${many(replayed, "message")} ${replayed === 1 ? "is" : "are"} redelivered. ${many(skipped, "message")} ${skipped === 1 ? "is" : "are"} skipped.`;
 }

@@ -145,6 +145,30 @@ def test_a_group_is_moved_without_members_and_deleted(cluster, raw, topic, behin
     assert raw.position(behind, topic) == -1
 
 
+def test_a_group_is_moved_in_one_partition(cluster, raw, client, console, topic, behind):
+    seek = ("group", "seek", topic, behind, "--yes")
+
+    def positions():
+        return [raw.position(behind, topic, partition) for partition in range(3)]
+
+    (member,) = form(Member(raw, behind, topic))
+    assert "stop" in refusal(cluster, *seek, "--partition=0", "--to=5")
+    ok(member.leave())
+    for partition, to, words in [(3, 0, "below 3"), (0, 11, "outside of partition 0"), (0, "2h ago", "an offset")]:
+        assert words in refusal(cluster, *seek, f"--partition={partition}", f"--to={to}")
+    client.create_group(topic, "ours", start="earliest")
+    assert "Kafka's consumers" in refusal(cluster, "group", "seek", topic, "ours", "--partition=0", "--to=1")
+    (planned,) = objects(cluster.cli, *seek, "--partition=0", "--to=5", "--dry-run")
+    assert (planned["previous_offset"], planned["skipped"], positions()) == (4, 1, [4, 10, -1])
+
+    assert "1 message is skipped" in cluster.cli(*seek, "--partition=0", "--to=5").stdout
+    assert positions() == [5, 10, -1]
+    assert "to offset 5 of partition 0" in cluster.cli("audit").stdout
+    cluster.cli(*seek, "--partition=2", "--to=latest")
+    moved = console("group/seek-partition", namespace="default", queue=topic, group=behind, partition=1, offset="7")
+    assert (moved["replayed"], positions()) == (3, [5, 7, 10])
+
+
 def test_messages_show_their_partition_and_are_found_by_it(cluster, raw, console, topic):
     for partition, count in [(2, 3), (0, 2), (2, 1), (0, 1)]:
         ok(raw.produce(topic, batch(numbers(count)), partition))

@@ -1,10 +1,12 @@
 //! Groups whose members share out partitions and commit positions, as Kafka's consumers do.
 //!
 //! The state machine is their coordinator. So any node serves any call from its own state, and a node's death loses nothing, not even in the
-//! middle of a rebalance. `members` has the calls of members, `positions` the commits, and `tools` the calls that look at groups or delete them.
+//! middle of a rebalance. `members` has the calls of members, `positions` the commits, `seek` an operator's move in one partition,
+//! and `tools` the calls that look at groups or delete them.
 
 mod members;
 mod positions;
+mod seek;
 mod tools;
 
 use std::collections::BTreeSet;

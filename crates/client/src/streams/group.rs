@@ -5,6 +5,7 @@ use ticketrail_api::v1;
 use super::StreamPosition;
 use crate::client::Client;
 use crate::client::call::Repeat;
+use crate::client::compatibility::not_yet;
 use crate::error::Result;
 
 /// A handle to a consumer group of a stream: see [`Client::group`].
@@ -110,7 +111,7 @@ impl ConsumerGroup {
     /// `POSITION_OUT_OF_RANGE`; and see [`ConsumerGroup`]. The call is not retried if its outcome is unknown, because a second seek would
     /// redeliver the messages finished since the first. Use [`get`](Self::get) to find the group's position.
     pub async fn seek(&self, to: StreamPosition) -> Result<v1::SeekGroupResponse> {
-        self.send_seek(to, false).await
+        self.send_seek(Some(to), None, false).await
     }
 
     /// What [`seek`](Self::seek) would do now. The group stays where it is.
@@ -119,27 +120,58 @@ impl ConsumerGroup {
     ///
     /// `POSITION_OUT_OF_RANGE`; and see [`ConsumerGroup`].
     pub async fn preview_seek(&self, to: StreamPosition) -> Result<v1::SeekGroupResponse> {
-        self.send_seek(to, true).await
+        self.send_seek(Some(to), None, true).await
+    }
+
+    /// Moves a group of Kafka's consumers in one partition only, while it has no members. The offsets of the answer are the partition's.
+    ///
+    /// # Errors
+    ///
+    /// `QUEUE_IN_USE`, `INVALID_FIELD`, `NOT_YET` from a node before release 0.5.0; and those of [`seek`](Self::seek).
+    pub async fn seek_in_partition(
+        &self,
+        to: v1::PartitionOffset,
+    ) -> Result<v1::SeekGroupResponse> {
+        self.send_seek(None, Some(to), false).await
+    }
+
+    /// What [`seek_in_partition`](Self::seek_in_partition) would do now. The group stays where it is.
+    ///
+    /// # Errors
+    ///
+    /// Those of [`seek_in_partition`](Self::seek_in_partition).
+    pub async fn preview_seek_in_partition(
+        &self,
+        to: v1::PartitionOffset,
+    ) -> Result<v1::SeekGroupResponse> {
+        self.send_seek(None, Some(to), true).await
     }
 
     async fn send_seek(
         &self,
-        to: StreamPosition,
+        to: Option<StreamPosition>,
+        to_in_partition: Option<v1::PartitionOffset>,
         validate_only: bool,
     ) -> Result<v1::SeekGroupResponse> {
         let request = v1::SeekGroupRequest {
             namespace: self.client.namespace.clone(),
             stream: self.stream.clone(),
             name: self.name.clone(),
-            to: Some(to.into()),
+            to: to.map(Into::into),
             validate_only,
+            to_in_partition,
         };
         let repeat = match validate_only {
             true => Repeat::Always,
             false => Repeat::IfNothingDone,
         };
         let what = "moving a group";
-        self.client.call_newer(what, repeat, request).await
+        match self.client.call_newer(what, repeat, request).await {
+            Err(error) if to_in_partition.is_some() && error.field() == Some("to") => {
+                Err(not_yet("moving a group in one partition"))
+            }
+            answer => answer,
+        }
     }
 
     /// Deletes the group, with its position and its parked messages. Its consumers end. The stream keeps its messages.

@@ -27,6 +27,7 @@ pub(super) fn routes() -> Router {
         .route("/api/group", get(show))
         .route("/api/group/create", post(create))
         .route("/api/group/seek", post(seek))
+        .route("/api/group/seek-partition", post(seek_partition))
         .route("/api/group/delete", post(delete))
 }
 
@@ -170,6 +171,23 @@ async fn seek(shared: UserState, Json(wanted): Json<Seek>) -> Answer {
     let sought = match wanted.preview {
         true => named.preview_seek(to).await?,
         false => named.seek(to).await?,
+    };
+    Ok(Json(group::seek_json(&sought)))
+}
+
+#[derive(Deserialize)]
+struct SeekInPartition {
+    #[serde(flatten)]
+    to: InPartition,
+    #[serde(default)]
+    preview: bool,
+}
+
+async fn seek_partition(shared: UserState, Json(wanted): Json<SeekInPartition>) -> Answer {
+    let (named, to) = (shared.group(&wanted.to.of), wanted.to.place());
+    let sought = match wanted.preview {
+        true => named.preview_seek_in_partition(to).await?,
+        false => named.seek_in_partition(to).await?,
     };
     Ok(Json(group::seek_json(&sought)))
 }

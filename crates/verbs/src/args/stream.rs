@@ -66,7 +66,8 @@ pub(crate) enum Group {
 #[derive(Debug, Clone, Args)]
 #[command(
     after_help = "Examples:\n  ticketrail group seek events billing --to '2026-12-01 00:00'\n  \
-                  ticketrail group seek events billing --to '2h ago' --dry-run"
+                  ticketrail group seek events billing --to '2h ago' --dry-run\n  \
+                  ticketrail group seek events billing --partition 2 --to 18"
 )]
 pub(crate) struct Seek {
     #[command(flatten)]
@@ -75,6 +76,9 @@ pub(crate) struct Seek {
     /// local time
     #[arg(long, value_parser = parse_position, value_name = "POSITION")]
     pub(crate) to: Position,
+    /// Move a Kafka group only in this partition. --to is then an offset of the partition, earliest or latest
+    #[arg(long, value_name = "N")]
+    pub(crate) partition: Option<u32>,
     /// Show what would happen, and change nothing
     #[arg(long)]
     pub(crate) dry_run: bool,

@@ -476,6 +476,7 @@ class SeekGroupRequest(google.protobuf.message.Message):
     NAME_FIELD_NUMBER: builtins.int
     TO_FIELD_NUMBER: builtins.int
     VALIDATE_ONLY_FIELD_NUMBER: builtins.int
+    TO_IN_PARTITION_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The stream's namespace."""
     stream: builtins.str
@@ -486,7 +487,13 @@ class SeekGroupRequest(google.protobuf.message.Message):
     """Return what the call would do now, without moving the group."""
     @property
     def to(self) -> ticketrail.v1.topology_service_pb2.StreamPosition:
-        """The new position. Required."""
+        """The new position. Required, unless `to_in_partition` is given."""
+
+    @property
+    def to_in_partition(self) -> ticketrail.v1.consumer_service_pb2.PartitionOffset:
+        """Instead of `to`, for a group of Kafka's consumers: its new position in one partition. The others stay, and the offsets of the
+        response are those of this partition. It counts as a commit. Since release 0.5.0: an older node refuses the call, since it lacks `to`.
+        """
 
     def __init__(
         self,
@@ -496,9 +503,10 @@ class SeekGroupRequest(google.protobuf.message.Message):
         name: builtins.str = ...,
         to: ticketrail.v1.topology_service_pb2.StreamPosition | None = ...,
         validate_only: builtins.bool = ...,
+        to_in_partition: ticketrail.v1.consumer_service_pb2.PartitionOffset | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["to", b"to"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["name", b"name", "namespace", b"namespace", "stream", b"stream", "to", b"to", "validate_only", b"validate_only"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["to", b"to", "to_in_partition", b"to_in_partition"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name", "namespace", b"namespace", "stream", b"stream", "to", b"to", "to_in_partition", b"to_in_partition", "validate_only", b"validate_only"]) -> None: ...
 
 global___SeekGroupRequest = SeekGroupRequest
 

@@ -10,6 +10,7 @@ use ticketrail_broker::{
 };
 use ticketrail_core::QueueSettings;
 use ticketrail_gateway::Gateway;
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::stream_service_server::StreamService;
 use ticketrail_proto::{public, v1};
 use tonic::{Request, Response};
@@ -93,10 +94,22 @@ impl StreamService for Streams {
     ) -> Answer<v1::SeekGroupResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         let group = GroupRef::new(&request.namespace, &request.stream, &request.name)?;
-        let to = StartPosition::new(request.to, "to")?;
-        let committed = broker
-            .seek_group(group, to, request.validate_only, deadline)
-            .await?;
+        let is_preview = request.validate_only;
+        let committed = match (request.to, request.to_in_partition) {
+            (to, None) => {
+                let to = StartPosition::new(to, "to")?;
+                broker.seek_group(group, to, is_preview, deadline).await?
+            }
+            (None, Some(to)) => {
+                broker
+                    .seek_in_partition(group, to, is_preview, deadline)
+                    .await?
+            }
+            (Some(_), Some(_)) => {
+                let must = "left out if `to` is given";
+                return Err(Problem::invalid_field("to_in_partition", must).into());
+            }
+        };
         let seek = committed.value;
         Ok(Response::new(v1::SeekGroupResponse {
             offset: seek.offset.0,

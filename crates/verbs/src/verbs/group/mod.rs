@@ -1,6 +1,7 @@
 //! `ticketrail group ...`
 
 mod seek;
+mod seek_partition;
 
 use serde_json::{Value, json};
 use ticketrail_client::Reason;
@@ -34,7 +35,10 @@ pub(super) async fn run(context: &Context, verb: Group) -> Result {
             changes,
             consent,
         } => update(context, &group.into(), changes, *consent).await,
-        Group::Seek(args) => seek::run(context, args).await,
+        Group::Seek(args) => match args.partition {
+            Some(partition) => seek_partition::run(context, args, partition).await,
+            None => seek::run(context, args).await,
+        },
         Group::Pause(group) => set_paused(context, &group.into(), true).await,
         Group::Resume(group) => set_paused(context, &group.into(), false).await,
         Group::Delete { group, consent } => delete(context, &group.into(), *consent).await,

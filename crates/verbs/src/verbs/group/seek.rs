@@ -1,7 +1,7 @@
 //! `ticketrail group seek`: moves a group's position, and reports, before and after, what is redelivered and what is skipped.
 
-use ticketrail_client::Reason;
 use ticketrail_client::proto::{Group, SeekGroupResponse};
+use ticketrail_client::{Error, Reason};
 use ticketrail_views::text::position::Position;
 use ticketrail_views::text::times;
 use ticketrail_views::text::units::{count_of, show_count};
@@ -41,15 +41,8 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
             return Err(Failure::Refused("the group was not moved".to_owned()));
         }
     }
-    let moved = calls
-        .seek(to)
-        .await
-        .map_err(|error| match error.is_outcome_unknown() {
-            true => {
-                Failure::from(error).hint(format!("see where it is: {}", source.command("show")))
-            }
-            false => error.into(),
-        })?;
+    let moved = calls.seek(to).await;
+    let moved = moved.map_err(|error| failure(&source, error))?;
     let sentence = in_words(&source.group, &moved, time(&moved), true);
     context.done(&sentence, &show::group::seek_json(&moved))?;
     if !is_previewed {
@@ -66,8 +59,21 @@ pub(super) async fn run(context: &Context, args: &Seek) -> Result {
     Ok(())
 }
 
+/// The failure of a seek, with a hint if the group may have moved.
+pub(super) fn failure(source: &Source, error: Error) -> Failure {
+    match error.is_outcome_unknown() {
+        true => Failure::from(error).hint(format!("see where it is: {}", source.command("show"))),
+        false => error.into(),
+    }
+}
+
 /// Warns about a seek's surprising side effects: skipped unfinished messages, gaps in a key's order, and freed held keys.
 fn warn(group: &Group, seek: &SeekGroupResponse) {
+    if group.positions.len() > 1 {
+        show::remark(
+            "this seek moves the group in every partition; --partition moves it in only one",
+        );
+    }
     if seek.skipped > 0 && seek.previous_offset < group.next_offset {
         let oldest = seek.previous_offset;
         show::remark(&format!(
@@ -92,11 +98,16 @@ fn warn(group: &Group, seek: &SeekGroupResponse) {
 }
 
 /// The time of the message at the group's new position; `None` at the end of the stream.
-fn time(seek: &SeekGroupResponse) -> Option<String> {
+pub(super) fn time(seek: &SeekGroupResponse) -> Option<String> {
     times::show_with_zone(seek.time.as_ref()?)
 }
 
-fn in_words(group: &str, seek: &SeekGroupResponse, time: Option<String>, is_done: bool) -> String {
+pub(super) fn in_words(
+    group: &str,
+    seek: &SeekGroupResponse,
+    time: Option<String>,
+    is_done: bool,
+) -> String {
     let counted = |count: u64, [one, many, would]: [&str; 3]| {
         let verb = match (is_done, count) {
             (false, _) => would,
