@@ -217,7 +217,7 @@ impl Console {
             served = served => served,
             () = stop => Ok(()),
             never = logins.keep_sweeping() => match never {},
-            never = live::keep_recording(&self.recorders, &console.record) => match never {},
+            never = live::keep_recording(&self.recorders, &console.record, &console.looks) => match never {},
         };
         // Stopping the server ends the event streams, but the playgrounds' resources in the cluster must be deleted explicitly.
         let cleanup = tokio::time::timeout(CLEANUP_MAX, playgrounds.end());

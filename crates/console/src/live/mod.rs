@@ -58,6 +58,16 @@ impl Live {
     pub(crate) fn start(
         history: History,
         client: &Client,
+        login_status: watch::Receiver<LoginStatus>,
+    ) -> Result<Self> {
+        Self::start_from(None, history, client, login_status)
+    }
+
+    /// Like [`Self::start`], for a view that begins later than the recorder.
+    fn start_from(
+        recorder: Option<Arc<Mutex<Tracker>>>,
+        history: History,
+        client: &Client,
         mut login_status: watch::Receiver<LoginStatus>,
     ) -> Result<Self> {
         let (looks, seen) = watch::channel(Arc::default());
@@ -68,6 +78,7 @@ impl Live {
         let mut poller = Poller {
             watcher: Watcher::new(client, QUEUES_MAX)?.in_all_namespaces(),
             tracker: Tracker::default(),
+            recorder,
             listed,
             looks,
             requires_tls: policy,
@@ -154,6 +165,8 @@ fn epoch_ms(time: &Timestamp) -> u64 {
 struct Poller {
     watcher: Watcher,
     tracker: Tracker,
+    /// The recorder's tracker, until the first poll that succeeds.
+    recorder: Option<Arc<Mutex<Tracker>>>,
     listed: mpsc::Receiver<namespaces::Round>,
     looks: watch::Sender<Arc<Snapshot>>,
     requires_tls: watch::Sender<Option<bool>>,
@@ -189,6 +202,9 @@ impl Poller {
                 self.tracker.note_losing(round.losing);
                 self.tracker.with_quota = round.with_quota;
                 self.tracker.of_schedules = round.of_schedules;
+            }
+            if let Some(recorder) = self.recorder.take_if(|_| seen.queues_error.is_none()) {
+                self.tracker.continue_from(&lock(&recorder), &seen);
             }
             let look = self.tracker.note(seen);
             lock(&self.history).note(&look);

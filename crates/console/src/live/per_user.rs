@@ -9,6 +9,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::history::History;
+use super::snapshot::Tracker;
 use super::{Live, LoginStatus, epoch_ms};
 use crate::http::answer::{Refused, session_over};
 use crate::mutex::lock;
@@ -24,6 +25,8 @@ type Owner = (String, Option<u64>);
 pub(crate) struct LiveViews {
     /// Each view, with the time at which a page last asked for it.
     all: Mutex<HashMap<Owner, (Arc<Live>, Instant)>>,
+    /// What the recorder has seen, from which a new view continues.
+    pub(super) recorder: Arc<Mutex<Tracker>>,
 }
 
 impl LiveViews {
@@ -52,7 +55,8 @@ impl LiveViews {
             let oldest = oldest.map(|(owner, _)| owner.clone());
             all.remove(&oldest.ok_or_else(too_many)?);
         }
-        let live = Arc::new(Live::start(
+        let live = Arc::new(Live::start_from(
+            Some(Arc::clone(&self.recorder)),
             History::sparse(),
             client,
             login_status.clone(),

@@ -16,6 +16,9 @@ const PASSED_MS_MAX: u64 = 15_000;
 pub(super) struct Rows {
     queues: HashMap<u64, (Queue, (QueueMemory, StreamMemory))>,
     groups: HashMap<u64, (Queue, GroupMemory)>,
+    /// What the recorder remembers. The next poll takes that of its own rows, and drops the rest.
+    recorded_queues: HashMap<u64, (QueueMemory, StreamMemory)>,
+    recorded_groups: HashMap<u64, GroupMemory>,
 }
 
 /// What differs from the previous poll.
@@ -28,6 +31,16 @@ pub(super) struct Changed {
 }
 
 impl Rows {
+    /// Lets the next poll continue from what `recorder` has seen.
+    pub(super) fn continue_from(&mut self, recorder: &Self) {
+        for (id, (_, memory)) in &recorder.queues {
+            self.recorded_queues.insert(*id, memory.clone());
+        }
+        for (id, (_, memory)) in &recorder.groups {
+            self.recorded_groups.insert(*id, memory.clone());
+        }
+    }
+
     /// Records a poll made `passed_ms` after the previous one. Returns (all queues, all groups, the changes since that poll).
     pub(super) fn note(
         &mut self,
@@ -50,6 +63,7 @@ impl Rows {
                 continue;
             };
             let (known, memory) = before.groups.remove(&row.row.incarnation).unzip();
+            let memory = memory.or_else(|| before.recorded_groups.remove(&row.row.incarnation));
             let mut memory = memory.unwrap_or_default();
             let needs = match &known {
                 _ if is_played(&stream.namespace, &stream.labels) => Vec::new(),
@@ -71,6 +85,7 @@ impl Rows {
             .min();
         for row in seen.queues {
             let (known, memory) = before.queues.remove(&row.incarnation).unzip();
+            let memory = memory.or_else(|| before.recorded_queues.remove(&row.incarnation));
             let (mut of_queue, mut of_stream) = memory.unwrap_or_default();
             let needs = match &known {
                 _ if is_played(&row.namespace, &row.labels) => Vec::new(),

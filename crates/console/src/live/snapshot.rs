@@ -14,6 +14,9 @@ use super::row::{Queue, millis};
 use super::rows::Rows;
 use super::tls::Tls;
 
+/// The recorder's last poll must be this recent for a view to continue from it. With the most queues, it polls every 35 s.
+const RECORDED_MS_MAX: u64 = 60_000;
+
 /// A snapshot of the cluster, with its differences from the previous one.
 #[derive(Debug, Default)]
 pub(crate) struct Snapshot {
@@ -121,6 +124,15 @@ impl Tracker {
     /// Records the exchanges that have lost messages. The next poll reports them.
     pub(super) fn note_losing(&mut self, exchanges: Vec<Exchange>) {
         self.listed = Some(exchanges);
+    }
+
+    /// Takes over what `recorder` has seen of the queues, if it watches the cluster of `seen`, which must be noted next.
+    pub(super) fn continue_from(&mut self, recorder: &Self, seen: &Overview) {
+        let is_current = recorder.cluster.error.is_none()
+            && now_ms(seen).abs_diff(recorder.at) < RECORDED_MS_MAX;
+        if is_current && recorder.cluster.id == hex(&seen.cluster_id) {
+            self.rows.continue_from(&recorder.rows);
+        }
     }
 
     pub(super) fn note(&mut self, seen: Overview) -> Snapshot {

@@ -8,7 +8,7 @@ const DROPPED_MIN: u64 = 10;
 const DONE_PER_DROPPED_MAX: u64 = 10;
 
 /// Detects whether a queue drops a good part of its messages.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Drops {
     /// The counts at the start of the current period.
     period: Option<Counts>,

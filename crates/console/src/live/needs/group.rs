@@ -16,7 +16,7 @@ const NEAR_CUT_MS: u64 = 5_000;
 const LOSING_MS: u64 = 60_000;
 
 /// What must be remembered of a group between polls.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(in crate::live) struct GroupMemory {
     queue: QueueMemory,
     kafka: KafkaGroupMemory,

@@ -36,13 +36,13 @@ pub(super) struct Speed {
 }
 
 /// Detects a queue's growth by comparing its lowest backlog in consecutive periods, both short and long.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct Growth {
     short: Floors,
     long: Floors,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 struct Floors {
     /// The reading with the lowest backlog from each completed period of the current upward trend.
     past: VecDeque<Reading>,

@@ -14,7 +14,7 @@ use super::{Kind, Need, Weight};
 const STUCK_MS: u64 = 120_000;
 
 /// What is remembered of such a group between polls.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(super) struct KafkaGroupMemory {
     watched_ms: u64,
     oldest: Option<Oldest>,

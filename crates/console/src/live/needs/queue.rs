@@ -28,7 +28,7 @@ const FULL_MS: u64 = 10_000;
 const NEAR_LIMIT: f64 = 0.85;
 
 /// What is remembered of a queue between polls. Its durations count only the time in which the cluster answered.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(in crate::live) struct QueueMemory {
     watched_ms: u64,
     /// The queue's totals at the last poll, as (delivered, acknowledged).

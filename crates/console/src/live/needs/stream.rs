@@ -17,7 +17,7 @@ const NOTES_MIN: usize = 3;
 const HORIZON_S: f64 = 3.0 * 86_400.0;
 
 /// Samples of a stream's size as (time in ms, bytes). They are cleared whenever the stream stops growing.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(in crate::live) struct StreamMemory(VecDeque<(u64, u64)>);
 
 impl StreamMemory {

@@ -358,6 +358,41 @@ fn each_look_has_the_lines_and_old_counts_make_no_queue_stuck() {
 }
 
 #[test]
+fn the_first_page_after_a_login_has_what_the_recorder_saw_of_the_users_queues() {
+    let poll = |second: u64, queues: u64| {
+        let mut seen = cluster(Some(1), [NodeState::Up, NodeState::Up, NodeState::Up]);
+        seen.clock = Some(Clock::showing(UNIX_EPOCH + Duration::from_secs(second)));
+        for id in 1..=queues {
+            let mut row = Story::of(&format!("q{id}"), 1).row;
+            (row.incarnation, row.ready) = (id, 5);
+            seen.queues.push(row);
+        }
+        seen
+    };
+    let mut recorder = Tracker::default();
+    for second in (100..=145).step_by(5) {
+        recorder.note(poll(second, 2));
+    }
+    let first_page = |seen: Overview| -> Vec<String> {
+        let mut view = Tracker::default();
+        view.continue_from(&recorder, &seen);
+        let look = view.note(seen);
+        let rows = look.queues.iter();
+        rows.flat_map(|row| sentences(&row.needs)).collect()
+    };
+    let told = "`q1` is stuck: 5 messages are waiting, and its worker has finished none for 100..";
+    assert_eq!(first_page(poll(147, 1)), [told]);
+
+    let mut finished = poll(147, 1);
+    finished.queues[0].stats.acknowledged = 1;
+    assert_eq!(first_page(finished), NONE);
+    let mut restored = poll(147, 1);
+    restored.cluster_id = vec![7].into();
+    assert_eq!(first_page(restored), NONE);
+    assert_eq!(first_page(poll(900, 1)), NONE, "the recorder has stopped");
+}
+
+#[test]
 fn a_held_key_is_one_line_and_its_idle_workers_are_not_stuck() {
     let mut story = Story::of("jobs", 2);
     (story.row.ready, story.row.stats.waiting_for_key) = (5, 5);
