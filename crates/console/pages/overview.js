@@ -11,7 +11,7 @@ import { table } from "./table.js";
 
 /** @typedef {import("./live.js").Queue} Queue */
 
-/** A queue counts as stuck only after about this many polls, and a user's polls begin at the login. */
+/** Unless the console has recorded a queue, its growth and its drops show only after about this many polls. */
 const LOOKS_TO_JUDGE = 25;
 
 /** All queues but those of playgrounds. */
@@ -31,7 +31,7 @@ export function overviewPage(params) {
     const [queues, readers] = [realQueues(), [...live.groups.values()].filter((group) => !isPlayed(group))];
     const { lines, more, more_aside } = live.needs;
     const isKnown = live.connected && live.cluster.nodes.length > 0 && !outage();
-    const well = live.version < LOOKS_TO_JUDGE ? "Nothing so far. A queue that grows or is stuck appears after about half a minute."
+    const well = live.version < LOOKS_TO_JUDGE ? "Nothing so far. A queue that grows or drops messages may take half a minute to appear."
       : lines.length > 0 ? "Nothing needs attention now." : "Everything is healthy: no queue is growing, stuck, failing or losing messages.";
     needs.show(lines, { more: more + more_aside, well: isKnown ? well : undefined });
     refill(totals, totalsOf([...queues, ...readers]));

@@ -4,7 +4,7 @@ use prost::Message as _;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, ANSWER_SPARE_BYTES, FIELD_BYTES};
 use ticketrail_broker::{AuthorizedBroker, QueueRef, QueueWorkers, Worker, WorkerScope};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::{public, v1};
+use ticketrail_proto::{public, settings, v1};
 use tokio::time::Instant;
 use tonic::Response;
 
@@ -70,6 +70,7 @@ fn queue_to_proto(queue: QueueWorkers) -> v1::QueueConsumers {
         receiver_count: count(queue.receivers),
         consumers: queue.workers.iter().map(worker_to_proto).collect(),
         last: queue.last.as_ref().map(left),
+        oldest_lease_age: queue.oldest_lease_age_ms.map(settings::duration),
     }
 }
 

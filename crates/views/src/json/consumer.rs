@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
 
-use super::{hex, text, time};
+use super::{hex, seconds, text, time};
 
 /// A consumer as JSON. It is either a streaming consumer, or a program that calls `Receive`.
 pub fn json(consumer: &QueueConsumer) -> Value {
@@ -33,6 +33,7 @@ pub fn of_queue_json(queue: &QueueConsumers) -> Value {
         "receiver_count": queue.receiver_count,
         "consumers": queue.consumers.iter().map(json).collect::<Vec<_>>(),
         "last": queue.last.as_ref().map(json),
+        "oldest_lease_age_seconds": seconds(queue.oldest_lease_age.as_ref()),
     })
 }
 

@@ -1648,6 +1648,7 @@ class QueueConsumers(google.protobuf.message.Message):
     CONSUMERS_FIELD_NUMBER: builtins.int
     LAST_FIELD_NUMBER: builtins.int
     GROUP_FIELD_NUMBER: builtins.int
+    OLDEST_LEASE_AGE_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The queue's namespace."""
     queue: builtins.str
@@ -1670,6 +1671,10 @@ class QueueConsumers(google.protobuf.message.Message):
     def last(self) -> global___QueueConsumer:
         """The consumer that left last. Absent if no node remembers one."""
 
+    @property
+    def oldest_lease_age(self) -> google.protobuf.duration_pb2.Duration:
+        """The time since the oldest lease at the queue's front began, in replicated time. Absent if nothing is leased. Since release 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -1681,9 +1686,10 @@ class QueueConsumers(google.protobuf.message.Message):
         consumers: collections.abc.Iterable[global___QueueConsumer] | None = ...,
         last: global___QueueConsumer | None = ...,
         group: builtins.str = ...,
+        oldest_lease_age: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["last", b"last"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["consumers", b"consumers", "group", b"group", "incarnation", b"incarnation", "last", b"last", "namespace", b"namespace", "queue", b"queue", "receiver_count", b"receiver_count", "stream_count", b"stream_count"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["last", b"last", "oldest_lease_age", b"oldest_lease_age"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["consumers", b"consumers", "group", b"group", "incarnation", b"incarnation", "last", b"last", "namespace", b"namespace", "oldest_lease_age", b"oldest_lease_age", "queue", b"queue", "receiver_count", b"receiver_count", "stream_count", b"stream_count"]) -> None: ...
 
 global___QueueConsumers = QueueConsumers
 

@@ -93,6 +93,7 @@ pub(super) fn part(
             let mut workers = merged.listed(state, &view, most);
             workers.extend(named.into_iter().take(most - workers.len()));
             rows += workers.len();
+            let leased_at = state.oldest_lease(view.id);
             found.push(QueueWorkers {
                 queue: view.id,
                 namespace: view.namespace.to_owned(),
@@ -101,6 +102,7 @@ pub(super) fn part(
                 receivers,
                 workers,
                 last: merged.last.take(),
+                oldest_lease_age_ms: leased_at.map(|at| state.lease_now().0.saturating_sub(at.0)),
             });
         }
     }

@@ -124,6 +124,8 @@ pub struct QueueWorkers {
     pub workers: Vec<Worker>,
     /// The worker that left last.
     pub last: Option<Worker>,
+    /// The age of the oldest lease at the queue's front.
+    pub oldest_lease_age_ms: Option<u64>,
 }
 
 /// Counts of one queue's workers on this node.

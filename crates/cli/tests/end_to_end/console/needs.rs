@@ -72,6 +72,7 @@ async fn only_the_leases_of_the_chosen_holder_end(shop: &Shop) {
     names.sort_by_key(Value::to_string);
     assert_eq!(names, ["first", "second"]);
     has(&told, json!({ "holder_count": 2 }));
+    assert!(told["workers"]["oldest_lease_age_seconds"].is_number());
 
     let refused = shop.answered(400, "leases/end", json!({ "queue": "nightly" }));
     assert_eq!(refused["field"], "holder");

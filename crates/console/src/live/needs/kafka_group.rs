@@ -9,6 +9,7 @@ use super::growth::{Growth, Reading};
 use super::queue::QueueState;
 use super::sentence::waits;
 use super::{Kind, Need, Weight};
+use crate::live::row::millis;
 
 /// How long the oldest message may stay the same. Kafka Streams commits every 30 s, and Kafka Connect every minute.
 const STUCK_MS: u64 = 120_000;
@@ -30,6 +31,8 @@ struct Oldest {
     offset: u64,
     at: u64,
     watched_ms: u64,
+    /// Its age then, if that was the first poll and the group had members. It may have been the oldest for so long.
+    unseen_ms: u64,
 }
 
 impl KafkaGroupMemory {
@@ -38,6 +41,10 @@ impl KafkaGroupMemory {
         self.watched_ms += passed_ms;
         let (watched_ms, offset) = (self.watched_ms, group.oldest_pending_offset);
         let (has_members, done) = (group.row.consumers > 0, group.row.stats.acknowledged);
+        let unseen_ms = match self.committed {
+            None if has_members => millis(group.lag_time),
+            _ => 0,
+        };
         let has_committed = self.committed.replace(done).is_some_and(|old| old != done);
         self.was_active |= has_members || has_committed;
         let speed = self.growth.note_long(Reading {
@@ -50,11 +57,13 @@ impl KafkaGroupMemory {
             offset,
             at,
             watched_ms,
+            unseen_ms,
         }));
 
         let (oldest, queue, waits) = (self.oldest?, QueueState::new(&group.row), waits(group.lag));
+        let seen_ms = watched_ms - oldest.watched_ms;
         let is_stuck = match self.was_active {
-            true => watched_ms - oldest.watched_ms >= STUCK_MS,
+            true => seen_ms + oldest.unseen_ms >= STUCK_MS,
             // A console that has just started reports an abandoned group at once.
             false => group.lag_time.as_millis() >= STUCK_MS.into(),
         };
@@ -62,8 +71,14 @@ impl KafkaGroupMemory {
             return speed.map(|speed| queue.grows(speed));
         }
         if has_members {
-            let words = format!(" is stuck: {waits}, and no commit has passed the oldest for ");
-            let sentence = queue.sentence(words).age(oldest.at);
+            let state = match seen_ms >= STUCK_MS {
+                true => "stuck",
+                // A group that works off a backlog has old messages too. Its next commit ends the alert.
+                false => "stuck or far behind",
+            };
+            let words = format!(" is {state}: {waits}, and no commit has passed the oldest for ");
+            let since = oldest.at.saturating_sub(oldest.unseen_ms);
+            let sentence = queue.sentence(words).age(since);
             return Some(queue.need(Kind::Stuck, Weight::Grave, group.lag, sentence));
         }
         let weight = match self.was_active {
@@ -104,7 +119,19 @@ mod tests {
 
     #[test]
     fn one_stuck_partition_is_reported_while_the_others_advance() {
-        assert_eq!(first_alert(3, |s| (9 * s, 0)), Some((121, Kind::Stuck)));
+        assert_eq!(first_alert(3, |s| (9 * s, 0)), Some((120, Kind::Stuck)));
+    }
+
+    #[test]
+    fn the_first_poll_dates_the_oldest_message_by_the_lag_time() {
+        let (mut memory, mut group) = (KafkaGroupMemory::default(), GroupRow::default());
+        (group.row.name, group.row.consumers) = ("events".to_owned(), 1);
+        (group.lag, group.lag_time) = (5, Duration::from_secs(163));
+        let need = memory.note(&group, 200_000, 0).unwrap();
+        let told = "`events` is stuck or far behind: 5 messages are waiting, and no commit has passed the oldest for 37..";
+        assert_eq!(need.sentence.text(), told);
+        group.oldest_pending_offset = 1;
+        assert_eq!(memory.note(&group, 201_000, 1_000), None);
     }
 
     #[test]

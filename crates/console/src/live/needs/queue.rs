@@ -2,6 +2,7 @@
 
 use ticketrail_client::OverflowPolicy;
 use ticketrail_client::proto::{FailingMessage, FailureKind};
+use ticketrail_views::json::duration;
 use ticketrail_views::overview::QueueRow;
 use ticketrail_views::text::units::{count_of, show_count};
 
@@ -9,6 +10,7 @@ use super::drops::{Dropped, Drops};
 use super::growth::{Growth, Reading, Speed};
 use super::sentence::{Sentence, waits};
 use super::{Kind, MessageAt, Need, Snooze, Subject, Weight};
+use crate::live::row::millis;
 use crate::live::workers::Worker;
 
 /// How long a queue with waiting messages may have no worker before that is reported. This allows for a worker's restart.
@@ -35,8 +37,7 @@ pub(in crate::live) struct QueueMemory {
     counts: Option<(u64, u64)>,
     /// The value of `watched_ms` when the queue last had a worker.
     worked_ms: Option<u64>,
-    /// While the workers have work but finish none: (when the stall began, its observed duration in ms).
-    stalled: Option<(u64, u64)>,
+    stalled: Option<Stall>,
     /// How long the workers had finished nothing before the last acknowledgement.
     pace_ms: u64,
     failing_ms: Option<u64>,
@@ -44,6 +45,31 @@ pub(in crate::live) struct QueueMemory {
     full: Option<(u64, u64)>,
     growth: Growth,
     drops: Drops,
+}
+
+/// A time in which the workers have work but finish none.
+#[derive(Debug, Clone, Copy)]
+struct Stall {
+    since: u64,
+    /// How long messages have waited in it.
+    ms: u64,
+    /// Whether it began before the first poll. Then it is dated by the oldest lease, and other workers may have finished some since.
+    is_inferred: bool,
+}
+
+impl Stall {
+    /// The stall that the first poll finds, unless a worker has just got messages.
+    fn inferred(row: &QueueRow, at: u64) -> Option<Self> {
+        let workers = row.workers.as_ref()?;
+        let held = duration(workers.oldest_lease_age.as_ref())?;
+        let waited = held.min(row.oldest_ready_age?);
+        let is_busy = (workers.consumers.iter()).any(|one| one.delivered_per_second > 0.0);
+        (!is_busy).then(|| Self {
+            since: at.saturating_sub(millis(held)),
+            ms: millis(waited),
+            is_inferred: true,
+        })
+    }
 }
 
 impl QueueMemory {
@@ -77,6 +103,7 @@ impl QueueMemory {
     fn remember(&mut self, queue: &QueueState, at: u64, passed_ms: u64) {
         let (row, stats) = (queue.row, &queue.row.stats);
         self.watched_ms += passed_ms;
+        let is_first = self.counts.is_none();
         let counts = (stats.granted, stats.acknowledged);
         let before = self.counts.replace(counts).unwrap_or(counts);
         if row.consumers > 0 || before != counts {
@@ -84,12 +111,25 @@ impl QueueMemory {
         }
         let has_finished = before.1 != counts.1;
         if has_finished {
-            self.pace_ms = self.stalled.take().map_or(0, |(_, ms)| ms);
+            self.pace_ms = self.stalled.take().map_or(0, |stall| stall.ms);
         }
         // A caller of `Receive` that holds nothing is not stuck: it is between two calls, or gone.
         let is_tried = stats.consumers > 0 || (row.consumers > 0 && row.in_flight > 0);
-        self.stalled = (is_tried && queue.waiting > 0 && !row.paused)
-            .then(|| (self.stalled).map_or((at, 0), |(since, ms)| (since, ms + passed_ms)));
+        let stall = match self.stalled {
+            Some(stall) => Some(Stall {
+                ms: stall.ms + passed_ms,
+                ..stall
+            }),
+            None if is_first => Stall::inferred(row, at),
+            None => None,
+        };
+        let new = Stall {
+            since: at,
+            ms: 0,
+            is_inferred: false,
+        };
+        self.stalled =
+            (is_tried && queue.waiting > 0 && !row.paused).then_some(stall.unwrap_or(new));
         self.failing_ms =
             (stats.failing > 0).then(|| self.failing_ms.map_or(0, |ms| ms + passed_ms));
         self.full = match row.full {
@@ -113,7 +153,7 @@ impl QueueMemory {
         }
         let patience_ms = (STUCK_PACES * self.pace_ms).clamp(STUCK_MS, STUCK_MS_MAX);
         match self.stalled {
-            Some((since, ms)) if ms >= patience_ms => Some(queue.stuck(since)),
+            Some(stall) if stall.ms >= patience_ms => Some(queue.stuck(stall)),
             _ => speed.map(|speed| queue.grows(speed)),
         }
     }
@@ -191,10 +231,14 @@ impl<'a> QueueState<'a> {
         self.need(Kind::NoWorker, Weight::Grave, self.waiting, sentence)
     }
 
-    fn stuck(&self, since: u64) -> Need {
+    fn stuck(&self, stall: Stall) -> Need {
         let (waits, workers) = (waits(self.waiting), self.its_workers("has", "have"));
-        let words = format!(" is stuck: {waits}, and {workers} finished none for ");
-        let sentence = self.sentence(words).age(since);
+        let what = match stall.is_inferred {
+            true => "left a message unfinished",
+            false => "finished none",
+        };
+        let words = format!(" is stuck: {waits}, and {workers} {what} for ");
+        let sentence = self.sentence(words).age(stall.since);
         self.need(Kind::Stuck, Weight::Grave, self.waiting, sentence)
     }
 

@@ -148,6 +148,28 @@ fn workers_that_finish_nothing_are_stuck_unless_they_are_always_slow() {
 }
 
 #[test]
+fn the_first_poll_dates_a_stall_by_the_oldest_lease() {
+    let found = |waited_s, delivered_per_second| {
+        let mut video = Story::of("video", 1);
+        (video.second, video.row.ready) = (199, 5);
+        video.row.oldest_ready_age = Some(Duration::from_secs(waited_s));
+        let workers = video.row.workers.as_mut().unwrap();
+        workers.oldest_lease_age = Duration::from_secs(163).try_into().ok();
+        workers.consumers.push(QueueConsumer {
+            delivered_per_second,
+            ..QueueConsumer::default()
+        });
+        video
+    };
+    let mut hung = found(45, 0.0);
+    let told = "`video` is stuck: 5 messages are waiting, and its worker has left a message unfinished for 37..";
+    assert_eq!(hung.after(1, 0, 0), [told]);
+    assert_eq!(hung.after(1, 0, 1), NONE);
+    assert_eq!(found(2, 0.0).after(1, 0, 0), NONE, "none has waited long");
+    assert_eq!(found(45, 9.0).after(1, 0, 0), NONE, "it works on others");
+}
+
+#[test]
 fn a_pause_explains_why_messages_wait() {
     let mut mail = Story::of("mail", 1);
     mail.row.paused = true;
