@@ -8,7 +8,7 @@ import { get, poll, post } from "./server.js";
 /**
  * @typedef {object} Consumer
  * @property {string | null} name @property {"stream" | "receive"} kind @property {string | null} program @property {string | null} user_agent
- * @property {string | null} protocol @property {string | null} client @property {number} node_id @property {string | null} session_id
+ * @property {string | null} user @property {string | null} protocol @property {string | null} client @property {number} node_id @property {string | null} session_id
  * @property {string | null} since @property {string | null} until
  * @property {number} delivered @property {number} delivered_per_second @property {number} in_flight @property {number | null} prefetch
  */
@@ -122,7 +122,8 @@ function holderItem(of, id, end) {
 function workersOf({ consumers, stream_count, receiver_count, last, unanswered_node_ids: silent, known_since }) {
   const more = stream_count + receiver_count - consumers.length;
   const lastOne = last && ["The last consumer to disconnect was ", h("b", {}, named(last.name ?? last.program ?? "without a name")),
-    last.name && last.program ? [" (", named(last.program), ")"] : null, last.client ? ` at ${last.client}` : null,
+    last.name && last.program ? [" (", named(last.program), ")"] : null, last.user && last.user !== "anonymous" ? [" of user ", named(last.user)] : null,
+    last.client ? ` at ${last.client}` : null,
     `, until ${clock(last.until)}. It received ${many(last.delivered, "message")}.`];
   const nobody = ["None. ", lastOne ?? (known_since && `The nodes have seen no worker on this queue since ${clock(known_since)}.`)];
   return [
@@ -141,6 +142,7 @@ function workersTable(consumers) {
     ["Name", null, (one) => (one.name ? h("b", {}, named(one.name)) : "–")],
     ["Rate", "number", (one) => rate(one.delivered_per_second)],
     ["In flight", "number", (one) => (one.prefetch ? `${count(one.in_flight)} of ${count(one.prefetch)}` : count(one.in_flight))],
+    ["User", "whole", (one) => (one.user ? named(one.user) : "–")],
     ["Client", null, (one) => h("span", { title: one.user_agent }, one.program ?? "–")],
     ["Protocol", "whole", (one) => one.protocol ?? "–"],
     ["Address", "whole", (one) => one.client ?? "–"],

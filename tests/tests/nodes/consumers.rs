@@ -108,6 +108,7 @@ async fn a_call_that_waits_on_an_empty_queue_is_work(cluster: &Cluster) {
     let mailer = &found.consumers[0];
     assert!(mailer.program.starts_with("mailer/1.0"), "{mailer:?}");
     assert!(mailer.client.starts_with("127.0.0.1:"), "{mailer:?}");
+    assert_eq!(mailer.user, "anonymous");
     assert!(mailer.since.is_some() && mailer.until.is_none());
     assert!(mailer.session_id.is_empty());
 }

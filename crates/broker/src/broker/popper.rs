@@ -30,7 +30,7 @@ impl AuthorizedBroker {
                 deliverer,
                 queue,
                 0,
-                deliverer.new_worker("", client),
+                deliverer.new_worker("", self.caller(), client),
             ))
         })
     }

@@ -88,7 +88,7 @@ impl Deliverer {
         loop {
             let look = self.look(request);
             if let Some(look) = look.as_ref().filter(|look| !look.is_exclusive) {
-                self.enter(&mut entered, look.id, request);
+                self.enter(&mut entered, look.id, request, caller);
             }
             let promises = look.as_ref().is_some_and(|look| look.has(1));
             // Skip the wait entirely if no batch is asked for: even a zero timer takes at least a millisecond.
@@ -105,7 +105,7 @@ impl Deliverer {
                 let (position, deliveries) = self.receive_once(request, caller, deadline).await?;
                 // Register the call now if that was not done before: this node may have learned of the queue only while awaiting the grant.
                 if let Some(first) = deliveries.first()
-                    && let Some(call) = self.enter(&mut entered, first.queue, request)
+                    && let Some(call) = self.enter(&mut entered, first.queue, request, caller)
                 {
                     call.got(&deliveries);
                 }
@@ -166,11 +166,12 @@ impl Deliverer {
         entered: &'b mut Option<CallGuard<'a>>,
         queue: QueueId,
         request: &ReceiveRequest,
+        caller: &Caller,
     ) -> Option<&'b CallGuard<'a>> {
         let is_entered = entered.as_ref().is_some_and(|call| call.queue() == queue);
         if !is_entered && request.lease_ms != Some(0) {
-            let caller = self.new_worker(&request.consumer_name, &request.client);
-            *entered = Some(CallGuard::new(self, queue, caller));
+            let worker = self.new_worker(&request.consumer_name, caller, &request.client);
+            *entered = Some(CallGuard::new(self, queue, worker));
         }
         entered.as_ref()
     }

@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use ticketrail_client::proto::QueueConsumer;
-use ticketrail_views::json::consumer::program;
+use ticketrail_views::json::consumer::{logged_in_user, program};
 use ticketrail_views::overview::QueueRow;
 
 use super::epoch_ms;
@@ -30,9 +30,13 @@ pub(super) fn names(row: &QueueRow) -> Option<Vec<String>> {
     Some(row.workers.as_ref()?.consumers.iter().map(name).collect())
 }
 
-/// The name that the consumer gave itself, else its program, else its address.
+/// The name that the consumer gave itself, else its program or its address, with its user.
 fn name(consumer: &QueueConsumer) -> String {
     let names = [consumer.name.as_str(), program(consumer), &consumer.client];
     let name = names.into_iter().find(|name| !name.is_empty());
-    name.unwrap_or("without a name").to_owned()
+    let name = name.unwrap_or("without a name");
+    match (consumer.name.as_str(), logged_in_user(consumer)) {
+        ("", user) if !user.is_empty() => format!("{name} ({user})"),
+        _ => name.to_owned(),
+    }
 }

@@ -78,6 +78,7 @@ fn worker_to_proto(worker: &Worker) -> v1::QueueConsumer {
     let session = worker.session.map(|id| public::id(id.0));
     v1::QueueConsumer {
         name: worker.name.to_string(),
+        user: worker.user.to_string(),
         program: worker.program.to_string(),
         protocol: worker.protocol.to_string(),
         client: worker.client.map(|at| at.to_string()).unwrap_or_default(),

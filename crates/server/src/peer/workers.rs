@@ -101,6 +101,7 @@ fn to_peer(worker: &Worker) -> peer::Worker {
     let session = |id: SessionId| Bytes::copy_from_slice(&id.0.to_be_bytes());
     peer::Worker {
         name: worker.name.to_string(),
+        user: worker.user.to_string(),
         program: worker.program.to_string(),
         protocol: worker.protocol.to_string(),
         client: worker.client.map(|at| at.to_string()).unwrap_or_default(),
@@ -118,6 +119,7 @@ fn from_peer(worker: peer::Worker, node: NodeId) -> Worker {
     let session = <[u8; 16]>::try_from(&worker.session_id[..]).ok();
     Worker {
         name: worker.name.into(),
+        user: worker.user.into(),
         program: worker.program.into(),
         protocol: worker.protocol.into(),
         client: worker.client.parse().ok(),

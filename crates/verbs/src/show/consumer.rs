@@ -2,15 +2,16 @@
 
 use ticketrail_client::Clock;
 use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
-use ticketrail_views::json::consumer::{kind, program};
+use ticketrail_views::json::consumer::{kind, logged_in_user, program};
 use ticketrail_views::text::units::{show_about, show_count};
 
 use super::{name, only_if, or_dash, time};
 
 pub(crate) use ticketrail_views::json::consumer::of_queue_json as json;
 
-const TITLES: [&str; 8] = [
+const TITLES: [&str; 9] = [
     "CONSUMER",
+    "USER",
     "PROGRAM",
     "PROTOCOL",
     "CLIENT",
@@ -27,8 +28,10 @@ pub(crate) fn text(workers: &QueueConsumers, clock: Clock) -> Option<String> {
     }
     let listed = || workers.consumers.iter();
     let with_protocol = listed().any(|one| is_other_protocol(&one.protocol));
-    let rows: Vec<_> = listed().map(|one| row(one, with_protocol, clock)).collect();
-    let mut text = super::table_of(&TITLES, &rows, &["PROTOCOL"]);
+    let with_user = listed().any(|one| !logged_in_user(one).is_empty());
+    let rows = listed().map(|one| row(one, with_user, with_protocol, clock));
+    let rows: Vec<_> = rows.collect();
+    let mut text = super::table_of(&TITLES, &rows, &["USER", "PROTOCOL"]);
     let all = u64::from(workers.stream_count) + u64::from(workers.receiver_count);
     if let more @ 1.. = all.saturating_sub(workers.consumers.len() as u64) {
         text += &format!(
@@ -44,10 +47,16 @@ pub(crate) fn is_other_protocol(protocol: &str) -> bool {
     !["", "grpc"].contains(&protocol)
 }
 
-fn row(consumer: &QueueConsumer, with_protocol: bool, clock: Clock) -> [String; 8] {
+fn row(
+    consumer: &QueueConsumer,
+    with_user: bool,
+    with_protocol: bool,
+    clock: Clock,
+) -> [String; 9] {
     let since = consumer.since.as_ref();
     [
         or_dash(name(&consumer.name)),
+        only_if(with_user, || or_dash(name(&consumer.user))),
         or_dash(name(program(consumer))),
         only_if(with_protocol, || or_dash(name(&consumer.protocol))),
         or_dash(name(&consumer.client)),
@@ -61,6 +70,7 @@ fn row(consumer: &QueueConsumer, with_protocol: bool, clock: Clock) -> [String; 
 fn last(consumer: &QueueConsumer, clock: Clock) -> String {
     let parts = [
         ("", consumer.name.as_str()),
+        ("user ", logged_in_user(consumer)),
         ("program ", program(consumer)),
         ("at ", consumer.client.as_str()),
     ];
@@ -114,6 +124,28 @@ mod tests {
             "and 2 more: --output json lists up to 1,000",
         ];
         assert_eq!(told(&workers), Some(expected.join("\n")));
+    }
+
+    #[test]
+    fn a_user_is_named_once_a_consumer_has_logged_in() {
+        let of = |user: &str| QueueConsumer {
+            user: user.to_owned(),
+            ..billing()
+        };
+        let mut workers = QueueConsumers {
+            consumers: vec![of("anonymous")],
+            last: Some(of("ada")),
+            ..Default::default()
+        };
+        assert!(!told(&workers).unwrap().contains("USER"));
+        workers.consumers.push(of("ada"));
+        let table = told(&workers).unwrap();
+        let users = table
+            .lines()
+            .filter_map(|line| line.split_whitespace().nth(1));
+        assert!(users.eq(["USER", "anonymous", "ada"]), "{table}");
+        workers.consumers.clear();
+        assert!(told(&workers).unwrap().contains("billing-1, user ada, "));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The consumers of a queue.
 
 use serde_json::{Value, json};
+use ticketrail_client::ANONYMOUS;
 use ticketrail_client::proto::{QueueConsumer, QueueConsumers};
 
 use super::{hex, seconds, text, time};
@@ -10,6 +11,7 @@ pub fn json(consumer: &QueueConsumer) -> Value {
     let has_stream = !consumer.session_id.is_empty();
     json!({
         "name": text(&consumer.name),
+        "user": text(&consumer.user),
         "kind": kind(consumer),
         "program": text(program(consumer)),
         "user_agent": text(&consumer.program),
@@ -42,6 +44,14 @@ pub fn kind(consumer: &QueueConsumer) -> &'static str {
     match consumer.session_id.is_empty() {
         true => "receive",
         false => "stream",
+    }
+}
+
+/// The consumer's user; empty if that is `anonymous` or unknown.
+pub fn logged_in_user(consumer: &QueueConsumer) -> &str {
+    match consumer.user.as_str() {
+        ANONYMOUS => "",
+        user => user,
     }
 }
 

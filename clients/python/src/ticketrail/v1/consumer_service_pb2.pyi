@@ -1696,7 +1696,7 @@ global___QueueConsumers = QueueConsumers
 @typing.final
 class QueueConsumer(google.protobuf.message.Message):
     """A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
-    `consumer_name`, program and host count as one program.
+    `consumer_name`, user, program and host count as one program.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -1713,6 +1713,7 @@ class QueueConsumer(google.protobuf.message.Message):
     IN_FLIGHT_FIELD_NUMBER: builtins.int
     PREFETCH_FIELD_NUMBER: builtins.int
     PROTOCOL_FIELD_NUMBER: builtins.int
+    USER_FIELD_NUMBER: builtins.int
     name: builtins.str
     """Its `consumer_name`. May be empty."""
     program: builtins.str
@@ -1733,6 +1734,8 @@ class QueueConsumer(google.protobuf.message.Message):
     """The credit of a subscription; 0 for a program that calls Receive."""
     protocol: builtins.str
     """The protocol that it speaks: `grpc`, `amqp`, `redis` or `sqs`. Empty if its node did not report it. Since release 0.4.0."""
+    user: builtins.str
+    """The user as whom it has logged in, or `anonymous`. Empty if its node did not report it. Since release 0.5.0."""
     @property
     def since(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """The time at which it opened its subscription, or made its first call (replicated UTC)."""
@@ -1756,8 +1759,9 @@ class QueueConsumer(google.protobuf.message.Message):
         in_flight: builtins.int = ...,
         prefetch: builtins.int = ...,
         protocol: builtins.str = ...,
+        user: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["since", b"since", "until", b"until"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["client", b"client", "delivered", b"delivered", "delivered_per_second", b"delivered_per_second", "in_flight", b"in_flight", "name", b"name", "node_id", b"node_id", "prefetch", b"prefetch", "program", b"program", "protocol", b"protocol", "session_id", b"session_id", "since", b"since", "until", b"until"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["client", b"client", "delivered", b"delivered", "delivered_per_second", b"delivered_per_second", "in_flight", b"in_flight", "name", b"name", "node_id", b"node_id", "prefetch", b"prefetch", "program", b"program", "protocol", b"protocol", "session_id", b"session_id", "since", b"since", "until", b"until", "user", b"user"]) -> None: ...
 
 global___QueueConsumer = QueueConsumer

@@ -39,7 +39,7 @@ impl Deliverer {
             // A passive session is listed like a program that calls `Receive`.
             session: (!request.options.mode.passive).then_some(session),
             prefetch: request.credit.messages,
-            ..deliverer.new_worker(&request.consumer_name, &request.client)
+            ..deliverer.new_worker(&request.consumer_name, &right.caller, &request.client)
         };
         let options = request.options;
         // A session that only owns its queue does no work.

@@ -6,6 +6,7 @@ use ticketrail_core::QueueId;
 
 use super::roster::StreamKey;
 use super::{Identity, Worker};
+use crate::access::Caller;
 use crate::consuming::Deliverer;
 use crate::consuming::deliver::Delivery;
 use crate::consuming::requests::ClientInfo;
@@ -34,10 +35,11 @@ pub(crate) struct CallGuard<'a> {
 
 impl Deliverer {
     /// Creates the record for a worker that has just connected to this node.
-    pub(crate) fn new_worker(&self, name: &str, client: &ClientInfo) -> Worker {
+    pub(crate) fn new_worker(&self, name: &str, caller: &Caller, client: &ClientInfo) -> Worker {
         let now = self.log.wall_now();
         Worker {
             name: name.into(),
+            user: caller.name().into(),
             program: client.program.as_str().into(),
             protocol: client.protocol.into(),
             client: client.address,

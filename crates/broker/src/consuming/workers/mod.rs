@@ -28,6 +28,8 @@ use crate::input::names::QueueName;
 pub struct Worker {
     /// The name that the worker gave itself; may be empty.
     pub name: Arc<str>,
+    /// The name of the worker's user; empty if its node did not report it.
+    pub user: Arc<str>,
     /// The client program's name, as reported by the protocol; may be empty.
     pub program: Arc<str>,
     /// The protocol that the worker speaks; empty if its node did not report it.
@@ -52,13 +54,23 @@ pub struct Worker {
     pub prefetch: u32,
 }
 
-/// Identifies a program across `Receive` calls: (consumer name, program, host). The port is left out, since it changes per connection.
-type Identity = (Arc<str>, Arc<str>, Option<IpAddr>);
+/// Identifies a program across `Receive` calls. The port is left out, since it changes per connection.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Identity {
+    name: Arc<str>,
+    user: Arc<str>,
+    program: Arc<str>,
+    host: Option<IpAddr>,
+}
 
 impl Worker {
     fn identity(&self) -> Identity {
-        let host = self.client.map(|client| client.ip());
-        (Arc::clone(&self.name), Arc::clone(&self.program), host)
+        Identity {
+            name: Arc::clone(&self.name),
+            user: Arc::clone(&self.user),
+            program: Arc::clone(&self.program),
+            host: self.client.map(|client| client.ip()),
+        }
     }
 }
 

@@ -16,7 +16,7 @@ use crate::input::limits::ANSWER_BYTES_MAX;
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 /// The pause between two locks of the state. The lock is not fair, so retaking it at once could starve the task that applies entries.
 pub(super) const BETWEEN_PARTS: Duration = Duration::from_millis(1);
-/// The approximate size of a worker in a report, excluding its name, program and protocol.
+/// The approximate size of a worker in a report, excluding its texts.
 const WORKER_BYTES: usize = 64;
 
 /// Removes workers that have left from the roster, for as long as the node runs.
@@ -110,7 +110,8 @@ impl WorkerScope {
 impl ServedQueue {
     fn bytes(&self) -> usize {
         let bytes = |worker: &Worker| {
-            WORKER_BYTES + worker.name.len() + worker.program.len() + worker.protocol.len()
+            let names = worker.name.len() + worker.user.len();
+            WORKER_BYTES + names + worker.program.len() + worker.protocol.len()
         };
         self.workers.iter().chain(&self.last).map(bytes).sum()
     }

@@ -165,6 +165,19 @@ fn a_broken_stream_has_left_when_its_session_ends_and_not_when_it_moves() {
 }
 
 #[test]
+fn two_users_of_one_program_and_host_are_two_workers() {
+    let mut node = Node::with_queues(1);
+    for user in ["ada", "bob", "ada"] {
+        let worker = Worker {
+            user: user.into(),
+            ..receiver("", 1, 5)
+        };
+        node.roster.call_began(ORDERS, worker);
+    }
+    assert_eq!(node.roster.counts(ORDERS).receivers, 2);
+}
+
+#[test]
 fn a_flood_of_names_hides_no_worker_of_another_queue_and_goes_with_its_own() {
     let mut node = Node::with_queues(2);
     let mut call = |queue, name: &str| node.roster.call_began(queue, receiver(name, 1, 5));

@@ -502,7 +502,7 @@ fn reporting_workers() {
         delivered_per_second: 17.5,
         in_flight: 4,
         prefetch: 100,
-        protocol: String::new(),
+        ..Worker::default()
     };
     let of_amqp = Worker {
         protocol: "amqp".to_owned(),
