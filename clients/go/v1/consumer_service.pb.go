@@ -3323,7 +3323,8 @@ func (x *QueueConsumers) GetOldestLeaseAge() *durationpb.Duration {
 }
 
 // A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
-// `consumer_name`, user, program and host count as one program.
+// `consumer_name`, user, program and host count as one program. The consumers of a Redis group count as such
+// programs, one for each name.
 type QueueConsumer struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -3337,7 +3338,7 @@ type QueueConsumer struct {
 	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
 	// The node that it called last.
 	NodeId uint64 `protobuf:"varint,4,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
-	// 16 bytes: its session. Empty for a program that calls Receive.
+	// 16 bytes: its session. Empty for a program that calls Receive. A consumer of a Redis group has one from its first message on.
 	SessionId []byte `protobuf:"bytes,5,opt,name=session_id,json=sessionId,proto3" json:"session_id,omitempty"`
 	// The time at which it opened its subscription, or made its first call (replicated UTC).
 	Since *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=since,proto3" json:"since,omitempty"`

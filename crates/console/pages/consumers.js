@@ -146,7 +146,7 @@ function workersTable(consumers) {
     ["Client", null, (one) => h("span", { title: one.user_agent }, one.program ?? "–")],
     ["Protocol", "whole", (one) => one.protocol ?? "–"],
     ["Address", "whole", (one) => one.client ?? "–"],
-    ["Mode", "whole", (one) => `${one.kind === "stream" ? "subscription" : "Receive"}, node ${one.node_id}`],
+    ["Mode", "whole", (one) => `${one.kind === "stream" ? "subscription" : "Receive"}${one.node_id ? `, node ${one.node_id}` : ""}`],
     ["Since", "whole", (one) => clock(one.since)],
     ["Delivered", "number", (one) => count(one.delivered)],
   ];
@@ -165,5 +165,6 @@ function holderName({ holder, who, client }, consumers) {
   const isIt = (/** @type {Consumer} */ one) => (who === "consumer" ? one.session_id === holder : one.kind === "receive" && one.client === client);
   const found = consumers.filter(isIt);
   const name = found.length === 1 ? (found[0].name ?? found[0].program) : null;
-  return `${name ?? (who === "consumer" ? "a consumer" : "a polling consumer")}${client ? ` at ${client}` : ""}`;
+  const address = client ?? (found.length === 1 ? found[0].client : null);
+  return `${name ?? (who === "consumer" ? "a consumer" : "a polling consumer")}${address ? ` at ${address}` : ""}`;
 }

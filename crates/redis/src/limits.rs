@@ -24,6 +24,8 @@ pub(crate) const DATABASES: u8 = 16;
 
 /// The elements or entries that one command takes, claims or removes at a time.
 pub(crate) const ELEMENTS_MAX: u32 = 10_000;
+/// Of how many lists a connection counts as a worker because it has moved elements there.
+pub(crate) const MOVE_TARGETS_MAX: usize = 16;
 /// The commands of a transaction, and their memory beside that of the largest request.
 pub(crate) const TRANSACTION_COMMANDS_MAX: usize = 10_000;
 pub(crate) const TRANSACTION_OVERHEAD_BYTES: usize = 8 << 20;

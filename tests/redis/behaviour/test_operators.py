@@ -16,6 +16,24 @@ def test_a_client_that_waits_is_a_worker(r, block, cli):
     assert {worker["protocol"] for worker in queue["workers"]["consumers"]} == {"redis"}
 
 
+def test_a_consumer_of_a_group_is_one_worker_with_its_connection(r, block, cli):
+    r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1", "XADD orders * n 2")
+    r("XREADGROUP GROUP billing ada STREAMS orders >")
+    block("XREADGROUP GROUP billing bob BLOCK 0 STREAMS orders >")
+    (group,) = objects(cli, "group", "show", "orders", "billing")
+    workers = group["workers"]["consumers"]
+    assert [(one["name"], one["delivered"], one["in_flight"]) for one in workers] == [("ada", 2, 2), ("bob", 0, 0)]
+    for one in workers:
+        assert (one["user"], one["protocol"], one["kind"]) == ("anonymous", "redis", "receive")
+        assert one["client"] and one["node_id"]
+
+
+def test_a_client_works_on_a_list_that_only_its_moves_fill(r, cli):
+    r.pipeline("LPUSH jobs a b", "LPUSH others c", "RPOPLPUSH jobs begun", "RPOPLPUSH jobs others")
+    shown = {name: objects(cli, "queue", "show", name)[0]["workers"]["consumers"] for name in ["begun", "others"]}
+    assert ([one["delivered"] for one in shown["begun"]], shown["others"]) == ([1], [])
+
+
 def test_other_commands_are_unknown_and_the_log_names_the_page_once(new_cluster, protocol):
     (node,) = new_cluster().nodes
     for _ in range(2):

@@ -34,7 +34,7 @@ impl Connection {
         let broker = self.link.admit().await?;
         // Its next request must be read while it waits, however large: the end of its connection may lie behind that.
         self.socket.input.permit(Ok(()));
-        let _shown = self.link.show_wait(&broker, &wanted);
+        let _shown = self.link.show_wait(&broker, &attempt.operations);
         let mut waiter = broker.wait_for(&self.link.namespace, wanted);
         let first = match (&probe, waiter.has_turn()) {
             (Some(_), true) => self.take_turn(waiter.turn().await?, &attempt).await,

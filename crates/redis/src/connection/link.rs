@@ -20,6 +20,7 @@ use tokio::time::{Instant, timeout};
 
 use super::merge::Merged;
 use super::presence::{Presence, Risk};
+use super::work::MoveTargets;
 use crate::commands::Outcome;
 use crate::error::Error;
 use crate::limits::CALL_WAIT_MAX;
@@ -36,6 +37,7 @@ pub(super) struct Link {
     pub(super) method: &'static str,
     /// The turn of a blocked command, while it tries to get its message.
     pub(super) turn: Option<Turn>,
+    pub(super) move_targets: MoveTargets,
     presence: Arc<Presence>,
     /// Whether the last call has waited in vain. The next does not wait then, or a long pipeline would take hours to fail.
     is_out_of_patience: AtomicBool,
@@ -57,6 +59,7 @@ impl Link {
             creates_namespace: false,
             method: "redis",
             turn: None,
+            move_targets: MoveTargets::default(),
             presence,
             is_out_of_patience: AtomicBool::new(false),
         }
@@ -204,7 +207,7 @@ impl Link {
             Some(performed) => performed,
             None => self.submit(kind, terms, &|| commands.concat()).await?,
         };
-        self.show_work(&broker, &outcomes);
+        self.show_work(&broker, &all, &outcomes);
         Ok(outcomes)
     }
 

@@ -102,6 +102,7 @@ fn to_peer(worker: &Worker) -> peer::Worker {
     peer::Worker {
         name: worker.name.to_string(),
         user: worker.user.to_string(),
+        is_named: worker.is_named,
         program: worker.program.to_string(),
         protocol: worker.protocol.to_string(),
         client: worker.client.map(|at| at.to_string()).unwrap_or_default(),
@@ -120,6 +121,7 @@ fn from_peer(worker: peer::Worker, node: NodeId) -> Worker {
     Worker {
         name: worker.name.into(),
         user: worker.user.into(),
+        is_named: worker.is_named,
         program: worker.program.into(),
         protocol: worker.protocol.into(),
         client: worker.client.parse().ok(),

@@ -39,9 +39,9 @@ pub fn of_queue_json(queue: &QueueConsumers) -> Value {
     })
 }
 
-/// How a consumer gets its messages: `receive` or `stream`.
+/// How a consumer gets its messages: `receive` or `stream`. One of a Redis group has a session, and yet asks for each batch.
 pub fn kind(consumer: &QueueConsumer) -> &'static str {
-    match consumer.session_id.is_empty() {
+    match consumer.session_id.is_empty() || consumer.protocol == "redis" {
         true => "receive",
         false => "stream",
     }

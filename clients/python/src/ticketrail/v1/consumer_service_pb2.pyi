@@ -1696,7 +1696,8 @@ global___QueueConsumers = QueueConsumers
 @typing.final
 class QueueConsumer(google.protobuf.message.Message):
     """A consumer with a subscription, or a program that calls Receive. Calls of Receive with the same
-    `consumer_name`, user, program and host count as one program.
+    `consumer_name`, user, program and host count as one program. The consumers of a Redis group count as such
+    programs, one for each name.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -1723,7 +1724,7 @@ class QueueConsumer(google.protobuf.message.Message):
     node_id: builtins.int
     """The node that it called last."""
     session_id: builtins.bytes
-    """16 bytes: its session. Empty for a program that calls Receive."""
+    """16 bytes: its session. Empty for a program that calls Receive. A consumer of a Redis group has one from its first message on."""
     delivered: builtins.int
     """The number of messages that it got since then."""
     delivered_per_second: builtins.float

@@ -2,6 +2,8 @@
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+use std::sync::Arc;
 
 use ticketrail_core::limits::ROWS_PER_HOLD;
 use ticketrail_core::{NamedView, QueueId, QueueView, SessionView, State, WallTime};
@@ -15,12 +17,16 @@ use super::{
 use crate::consuming::Deliverer;
 use crate::input::names::QueueName;
 
+/// The only protocol that has named consumers.
+const NAMED_PROTOCOL: &str = "redis";
+
 /// One queue's workers from all nodes' reports. A program that calls several nodes appears once.
 #[derive(Debug, Default)]
 pub(super) struct Merged {
-    /// The queue's workers, oldest first.
+    /// The queue's workers, oldest first, without the named consumers.
     workers: Vec<Worker>,
     receivers: u64,
+    named: BTreeMap<Arc<str>, Worker>,
     last: Option<Worker>,
 }
 
@@ -85,7 +91,7 @@ pub(super) fn part(
         }
         let mut unreported = Merged::default();
         let merged = merged.get_mut(&view.id).unwrap_or(&mut unreported);
-        let named = named_workers(state, &view);
+        let named = named_workers(state, &view, mem::take(&mut merged.named));
         rows += named.len();
         let receivers = merged.receivers + named.len() as u64;
         if is_named || view.consumers > 0 || receivers > 0 || merged.last.is_some() {
@@ -121,12 +127,16 @@ impl Merged {
         // Do not count a program as departed if some node still reports it as active.
         gone_receivers.retain(|identity, _| !receivers.contains_key(identity));
         let gone = gone_streams.into_iter().chain(gone_receivers.into_values());
-        let count = receivers.len() as u64;
-        workers.extend(receivers.into_values());
+        let (named, programs): (Vec<_>, Vec<_>) =
+            receivers.into_values().partition(|one| one.is_named);
+        let by_name = |worker: Worker| (Arc::clone(&worker.name), worker);
+        let count = programs.len() as u64;
+        workers.extend(programs);
         workers.sort_by_key(|worker| worker.since);
         Self {
             workers,
             receivers: count,
+            named: named.into_iter().map(by_name).collect(),
             last: gone.max_by_key(|worker| worker.seen_at),
         }
     }
@@ -156,20 +166,33 @@ impl Merged {
     }
 }
 
-/// The named consumers of a group that hold messages or have lately asked for some. No node serves them, so only the state knows them.
-fn named_workers(state: &State, group: &QueueView<'_>) -> Vec<Worker> {
+/// The named consumers of a group that hold messages or have lately asked for some. The state has their leases, and `reported` their clients.
+fn named_workers(
+    state: &State,
+    group: &QueueView<'_>,
+    mut reported: BTreeMap<Arc<str>, Worker>,
+) -> Vec<Worker> {
     let worker = |view: NamedView<'_>| {
         let idle_ms = state.lease_now().0.saturating_sub(view.named.seen_at.0);
         let is_there = view.held > 0 || u128::from(idle_ms) < RECEIVER_IDLE_MAX.as_millis();
-        is_there.then(|| Worker {
+        let unreported = || Worker {
             name: view.named.name.clone(),
-            session: Some(view.session),
+            is_named: true,
+            protocol: NAMED_PROTOCOL.into(),
             seen_at: WallTime(state.wall_now().0.saturating_sub(idle_ms)),
-            in_flight: view.held,
             ..Worker::default()
+        };
+        let known = reported.remove(&view.named.name);
+        Some(Worker {
+            session: Some(view.session),
+            in_flight: view.held,
+            ..known.or_else(|| is_there.then(unreported))?
         })
     };
-    state.named_consumers(group.id).filter_map(worker).collect()
+    let mut workers: Vec<_> = state.named_consumers(group.id).filter_map(worker).collect();
+    // The state has a name only from its first message on.
+    workers.extend(reported.into_values());
+    workers
 }
 
 /// Splits workers into (streaming consumers, programs that call `Receive`). Each program's counts are summed across nodes.
@@ -193,7 +216,7 @@ fn apart(workers: Vec<Worker>) -> (Vec<Worker>, BTreeMap<Identity, Worker>) {
 /// Adds the same program's activity on another node to `sum`.
 fn add(sum: &mut Worker, other: &Worker) {
     if other.seen_at > sum.seen_at {
-        (sum.client, sum.node, sum.seen_at) = (other.client, other.node, other.seen_at);
+        sum.follow(other);
     }
     sum.since = sum.since.into_iter().chain(other.since).min();
     sum.delivered = sum.delivered.saturating_add(other.delivered);

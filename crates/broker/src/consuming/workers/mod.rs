@@ -28,6 +28,8 @@ use crate::input::names::QueueName;
 pub struct Worker {
     /// The name that the worker gave itself; may be empty.
     pub name: Arc<str>,
+    /// Whether it is a named consumer. Its session and its leases belong to its name, whichever client uses that.
+    pub is_named: bool,
     /// The name of the worker's user; empty if its node did not report it.
     pub user: Arc<str>,
     /// The client program's name, as reported by the protocol; may be empty.
@@ -54,22 +56,37 @@ pub struct Worker {
     pub prefetch: u32,
 }
 
-/// Identifies a program across `Receive` calls. The port is left out, since it changes per connection.
+/// Identifies a worker across its calls.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Identity {
-    name: Arc<str>,
-    user: Arc<str>,
-    program: Arc<str>,
-    host: Option<IpAddr>,
+enum Identity {
+    /// The port is left out, since it changes per connection.
+    Program {
+        name: Arc<str>,
+        user: Arc<str>,
+        program: Arc<str>,
+        host: Option<IpAddr>,
+    },
+    Named(Arc<str>),
 }
 
 impl Worker {
     fn identity(&self) -> Identity {
-        Identity {
+        if self.is_named {
+            return Identity::Named(Arc::clone(&self.name));
+        }
+        Identity::Program {
             name: Arc::clone(&self.name),
             user: Arc::clone(&self.user),
             program: Arc::clone(&self.program),
             host: self.client.map(|client| client.ip()),
+        }
+    }
+
+    /// Takes over who has made a later call of this worker, and where.
+    fn follow(&mut self, later: &Self) {
+        (self.client, self.node, self.seen_at) = (later.client, later.node, later.seen_at);
+        if self.is_named {
+            (self.user, self.program) = (Arc::clone(&later.user), Arc::clone(&later.program));
         }
     }
 }

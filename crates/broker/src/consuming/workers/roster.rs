@@ -110,11 +110,14 @@ impl Roster {
 
     /// Records the start of a `Receive`. Returns its program's identity; `None` if the roster is full.
     pub(super) fn call_began(&mut self, queue: QueueId, caller: Worker) -> Option<Identity> {
-        let (client, at) = (caller.client, caller.seen_at);
         let receivers = &mut self.queues.entry(queue).or_default().receivers;
         let is_full = self.receivers >= RECEIVERS_MAX || receivers.len() >= RECEIVERS_PER_QUEUE_MAX;
         let receiver = match receivers.entry(caller.identity()) {
-            Entry::Occupied(known) => known.into_mut(),
+            Entry::Occupied(known) => {
+                let known = known.into_mut();
+                known.worker.follow(&caller);
+                known
+            }
             Entry::Vacant(_) if is_full => return None,
             Entry::Vacant(place) => {
                 self.receivers += 1;
@@ -122,7 +125,6 @@ impl Roster {
             }
         };
         receiver.calls += 1;
-        (receiver.worker.client, receiver.worker.seen_at) = (client, at);
         // Return the stored identity rather than the caller's, so that all leases of a program share the same strings.
         Some(receiver.worker.identity())
     }
@@ -229,7 +231,12 @@ impl Roster {
             from = QueueId(queue.0.saturating_add(1));
             rows += ROWS_PER_QUEUE + of_queue.receivers.len();
             let receivers = of_queue.receivers.iter();
-            let idle = receivers.filter(|(_, receiver)| receiver.is_idle(now));
+            // A named consumer that hangs is kept, since operators want to know whose it is.
+            let holds = |worker: &Worker| {
+                let named = || state.named_consumer(queue, &worker.name);
+                worker.is_named && named().is_some_and(|named| named.held > 0)
+            };
+            let idle = receivers.filter(|(_, one)| one.is_idle(now) && !holds(&one.worker));
             let idle: Vec<_> = idle.map(|(identity, _)| identity.clone()).collect();
             self.receivers -= idle.len();
             let left = idle

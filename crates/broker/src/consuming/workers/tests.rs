@@ -243,6 +243,33 @@ fn a_program_that_calls_another_node_now_has_not_left() {
 }
 
 #[test]
+fn a_named_consumer_is_one_worker_with_its_latest_client() {
+    let node = Node::with_queues(1);
+    let report = |user: &str, on, at| {
+        let workers = vec![Worker {
+            is_named: true,
+            user: user.into(),
+            ..receiver("ada", on, at)
+        }];
+        let last = None;
+        WorkerReport {
+            queues: [(ORDERS, ServedQueue { workers, last })].into(),
+            ..WorkerReport::default()
+        }
+    };
+    let query = WorkerQuery {
+        scope: WorkerScope::All,
+        per_queue: 9,
+    };
+    let mut merged = by_queue(vec![report("old", 1, 10), report("new", 2, 20)]);
+    let (found, _) = part(&node.state, &query, QueueId(0), &mut merged);
+    let workers = found[0].workers.iter();
+    let workers = workers.map(|worker| (&*worker.user, worker.node.0, worker.delivered));
+    assert_eq!(workers.collect::<Vec<_>>(), [("new", 2, 2)]);
+    assert_eq!(found[0].receivers, 1);
+}
+
+#[test]
 fn all_sessions_that_a_cluster_may_have_are_listed_in_small_parts() {
     const QUEUES: u64 = 20_000;
     let mut node = Node::with_queues(QUEUES);
