@@ -93,6 +93,22 @@ def test_a_close_in_another_queue_counts_only_the_oldest(node, vhost, channel, f
     assert [message.delivery_count for message in client.peek("jobs")] == [1, 0, 0]
 
 
+@pytest.mark.differs
+@pytest.mark.parametrize("closes", [False, True], ids=["nack", "close"])
+def test_a_poison_message_is_failing_without_a_limit(connection, channel, fill, client, closes):
+    fill({}, b"poison", b"good")
+    # More returns than a default limit allows, and than it takes to be delivered alone.
+    for count in range(12):
+        worker = connection.channel()
+        delivery = get(worker, "jobs", auto_ack=False)
+        assert (delivery[2], delivery[0].redelivered, earlier(delivery)) == (b"poison", count > 0, 0)
+        if not closes:
+            worker.basic_nack(delivery[0].delivery_tag)
+        worker.close()
+    stats = client.stats("jobs")
+    assert (stats.failing, stats.redelivered, stats.ready) == (1, 11, 2)
+
+
 def test_a_new_limit_ends_the_loop_of_a_running_consumer(connection, channel, fill, cli):
     fill({}, b"poison")
     tags = []

@@ -246,8 +246,8 @@ impl<'a> Consuming<'a> {
                 };
                 break;
             };
-            let is_counted = matches!(event, Event::Leased(_) | Event::Fetched(_))
-                && subscription.counts_requeues();
+            let is_counted =
+                matches!(event, Event::Leased(_) | Event::Fetched(_)) && subscription.shows_count();
             let leased = |mut delivery: v1::Delivery| {
                 let lease = Lease {
                     delivery_id: delivery.delivery_id,

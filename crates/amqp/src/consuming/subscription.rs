@@ -108,14 +108,14 @@ impl Subscription {
         verdict: Verdict,
     ) -> (i32, Option<prost_types::Duration>) {
         use v1::SettleKind::{Ack, Nack, Reject};
-        let (kind, delay) = match verdict {
+        let delay = match verdict {
             Verdict::Ack => return (Ack.into(), None),
             Verdict::Discard => return (Reject.into(), None),
-            Verdict::Requeue | Verdict::Recover => self.requeue(delivery, Duration::ZERO),
-            Verdict::RequeueLater => self.requeue(delivery, REQUEUE_DELAY),
-            Verdict::Abandon => (Nack, Duration::ZERO),
+            Verdict::Requeue | Verdict::Recover => self.requeue_delay(delivery, Duration::ZERO),
+            Verdict::RequeueLater => self.requeue_delay(delivery, REQUEUE_DELAY),
+            Verdict::Abandon => Duration::ZERO,
         };
-        (kind.into(), Some(public::duration_to_proto(delay)))
+        (Nack.into(), Some(public::duration_to_proto(delay)))
     }
 
     pub(super) fn settle(&mut self, delivery: &Unsettled<'_>, verdict: Verdict) {
