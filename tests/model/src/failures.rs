@@ -21,10 +21,12 @@ impl Model {
         let deliveries = message.deliveries;
         let count = deliveries.max(message.failed().saturating_add(1));
         self.record_failure(id, offset, count, kind, said);
-        if self.version >= 3 && deliveries >= 2 {
+        // A claim can lower the delivery count, and the message is then no longer failing.
+        let is_failing = self.version >= 3 && deliveries >= 2;
+        if is_failing {
             self.reached("failed again");
-            self.queue_mut(id).message_mut(offset).is_failing = true;
         }
+        self.queue_mut(id).message_mut(offset).is_failing = is_failing;
     }
 
     /// A reject came after its lease had ended.

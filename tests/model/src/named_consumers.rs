@@ -6,9 +6,10 @@ use ticketrail_core::command::{
 use ticketrail_core::event::SessionEnd;
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::row::Named;
+use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{
-    Fence, Happened, LeaseTime, Located, Offset, Owner, Position, QueueId, Recipient, SessionId,
-    SessionMode, TimedOffset, UserId, join_group, limits,
+    FailureKind, Fence, Happened, LeaseTime, Located, Offset, Owner, Position, QueueId, Recipient,
+    SessionId, SessionMode, TimedOffset, UserId, join_group, limits,
 };
 
 use super::Answer;
@@ -247,6 +248,15 @@ impl Model {
         session: SessionId,
         (idle_ms, deliveries): (u64, Deliveries),
     ) {
+        let before = self.queue_mut(id).message_mut(offset).deliveries;
+        let delivery_count = match deliveries {
+            Deliveries::OneMore => before.saturating_add(1),
+            Deliveries::Same => before,
+            Deliveries::Exactly(count) => count.max(1),
+        };
+        if self.version >= RELEASE_0_5_0 && delivery_count > before {
+            self.count_failure(id, offset, FailureKind::LeaseExpired, &None);
+        }
         let now = self.lease_now;
         let queue = self.queue_mut(id);
         queue.tally.granted += 1;
@@ -254,11 +264,6 @@ impl Model {
         queue.last_fence += 1;
         let fence = Fence(queue.last_fence);
         let message = queue.message_mut(offset);
-        let delivery_count = match deliveries {
-            Deliveries::OneMore => message.deliveries.saturating_add(1),
-            Deliveries::Same => message.deliveries,
-            Deliveries::Exactly(count) => count.max(1),
-        };
         let (deadline, holder) = (now.plus_ms(limits::LEASE_MS_MAX), Some(session));
         (message.deliveries, message.fence) = (delivery_count, Some(fence));
         (message.has_uncounted_delivery, message.nacks) = (true, 0);

@@ -34,6 +34,14 @@ def test_a_client_works_on_a_list_that_only_its_moves_fill(r, cli):
     assert ([one["delivered"] for one in shown["begun"]], shown["others"]) == ([1], [])
 
 
+def test_an_entry_that_is_claimed_again_and_again_is_failing(r, client):
+    _, entry = r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1")
+    r.pipeline("XREADGROUP GROUP billing ada STREAMS orders >", *["XAUTOCLAIM orders billing bob 0 0"] * 2)
+    assert client.stats("orders", group="billing").failing == 1
+    r(f"XACK orders billing {entry}")
+    assert client.stats("orders", group="billing").failing == 0
+
+
 def test_other_commands_are_unknown_and_the_log_names_the_page_once(new_cluster, protocol):
     (node,) = new_cluster().nodes
     for _ in range(2):

@@ -71,6 +71,8 @@ pub enum ConsumerAction {
 
 /// A claim gives a pending message a new lease with the next fence. It counts as `granted` and `redelivered`, spends nothing of the group's rate,
 /// and is traced as a grant to the session. The former holder gets no event and no lapse. All deliveries so far then count as unanswered.
+/// From version 5 on, a claim that raises the delivery count first records and traces the former delivery as failed, with
+/// [`crate::FailureKind::LeaseExpired`]. It never gives the message up.
 ///
 /// A deleted or cut message is not claimed, however short its idle time. It leaves the group, counts as `cut` if it is cut and else as `expired`,
 /// has no trace, and is in the answer without a body.

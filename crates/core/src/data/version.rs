@@ -249,6 +249,9 @@ pub const SHARES: u32 = RELEASE_0_5_0;
 /// Named consumers have a cap of their own, at which idle ones are forgotten. A read or claim that gets nothing creates none.
 pub const CONSUMER_NAMES: u32 = RELEASE_0_5_0;
 
+/// A claim that raises a message's delivery count records the delivery before it as failed.
+pub const FAILED_CLAIMS: u32 = RELEASE_0_5_0;
+
 /// Positions count with the memory that their metadata takes, and the streams share their cap.
 pub const SHARED_POSITIONS: u32 = RELEASE_0_5_0;
 

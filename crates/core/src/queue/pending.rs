@@ -4,16 +4,19 @@ use alloc::vec::Vec;
 
 use crate::command::{Among, Claim, Deliveries};
 use crate::context::ApplyContext;
+use crate::data::failure::FailureKind;
 use crate::data::grant::Grant;
 use crate::data::id::{BodyRef, LeaseTime, MessageId, Offset, SessionId, saturating_u32};
 use crate::data::limits::{DELETED_PER_COMMAND_MAX, LEASE_MS_MAX};
 use crate::data::places::{Located, TimedOffset};
 use crate::data::row::LeaseRow;
 use crate::data::trace::{Happened, Recipient};
+use crate::data::version::FAILED_CLAIMS;
 use crate::group::failed::Record;
 use crate::messages::runs::RunReader;
 use crate::queue::Queue;
 use crate::queue::credit::Credit;
+use crate::queue::failures::{Cause, Delivery};
 
 /// How many leased messages a claim looks at for each that it may return, as in Redis.
 const LOOKS_PER_CLAIM: usize = 10;
@@ -201,8 +204,13 @@ impl Queue {
         context: &mut ApplyContext,
     ) {
         let start = self.start_of_lease(at);
-        if (self.group.end_leases(start, at, 1, &|_| 0, context)).is_none() {
+        let Some(former) = self.group.end_leases(start, at, 1, &|_| 0, context) else {
             return;
+        };
+        if context.has(FAILED_CLAIMS) && delivery_count > former.delivery_count {
+            let delivery = Delivery::Retried(former.delivery_count);
+            let cause = Cause::silent(FailureKind::LeaseExpired);
+            self.note_failure(at, 1, delivery, cause, context);
         }
         let lease = LeaseRow {
             count: 1,

@@ -107,6 +107,21 @@ fn a_claim_takes_only_idle_messages() {
 }
 
 #[test]
+fn a_message_that_is_claimed_again_and_again_is_failing() {
+    let mut script = with_messages(1);
+    script.held("ann", read(1));
+    script.held("bob", claim(1, 0));
+    assert_eq!(script.own_group().failing, 0);
+    let (from, count) = (TimedOffset::default(), 1);
+    script.held("bob", ConsumerAction::Reread { from, count });
+    let first = script.own_group().first_failing.unwrap();
+    assert_eq!((first.count, first.kind), (2, FailureKind::LeaseExpired));
+    assert_eq!(script.pending(), [(0, "bob", 3)]);
+    assert_eq!(script.count(acting("bob", ConsumerAction::Leave)), 1);
+    assert_eq!(script.own_group().failing, 0);
+}
+
+#[test]
 fn a_reread_shows_deleted_and_cut_messages_and_a_claim_drops_them() {
     let mut script = with_messages(4);
     script.held("ann", read(3));
