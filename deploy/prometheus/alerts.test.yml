@@ -561,6 +561,15 @@ tests:
                 events trimmed 7 messages in 15 minutes that its group assigns had not finished. They are gone: add workers, extend the stream's
                 retention, or delete the group if nobody needs it
 
+  - name: a short job that comes back is not abandoned
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_group_kafka_members{job="ticketrail",instance="a",namespace="default",queue="events",group="nightly"}', values: "1x2 0x20 1x2 0x20"}
+      - {series: 'ticketrail_group_acknowledged_total{job="ticketrail",instance="a",namespace="default",queue="events",group="nightly"}', values: "0x50"}
+    promql_expr_test:
+      - {eval_time: 20m, expr: count(ticketrail:kafka_group_abandoned), exp_samples: [{labels: "{}", value: 1}]}
+      - {eval_time: 45m, expr: count(ticketrail:kafka_group_abandoned), exp_samples: []}
+
   - name: a stream that will fill the disk is named, one that reaches a limit before is not
     interval: 1m
     input_series:

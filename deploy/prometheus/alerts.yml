@@ -397,7 +397,7 @@ groups:
   - name: ticketrail-streams
     rules:
       # Kafka's users never delete a group: one look at a topic leaves one behind. So a Kafka group is watched only if it has had a member
-      # or a commit in 15 minutes of the last 3 days. A service that stops on a Friday is still reported on Monday.
+      # or a commit in 15 minutes of the last 3 days, or has come back in them. A service that stops on a Friday is still reported on Monday.
       - record: ticketrail:kafka_group_in_use
         expr: >-
           max by (job, namespace, queue, group) (
@@ -405,7 +405,10 @@ groups:
           ) > bool 0
 
       - record: ticketrail:kafka_group_abandoned
-        expr: sum_over_time(ticketrail:kafka_group_in_use[3d:1m]) < 15 and ticketrail:kafka_group_in_use
+        expr: >-
+          sum_over_time(ticketrail:kafka_group_in_use[3d:1m]) < 15
+          and changes(ticketrail:kafka_group_in_use[3d:1m]) <= 2
+          and ticketrail:kafka_group_in_use
 
       - alert: TicketrailGroupBehind
         # A group that catches up, as in a replay, is not a problem.
