@@ -16,6 +16,12 @@ def test_a_client_that_waits_is_a_worker(r, block, cli):
     assert {worker["protocol"] for worker in queue["workers"]["consumers"]} == {"redis"}
 
 
+def test_a_client_that_waits_for_many_lists_is_found_by_the_first(block, cli):
+    block(f"BLPOP {' '.join(f'jobs-{number}' for number in range(12))} 0")
+    (client,) = objects(cli, "cluster", "clients", "--queue", "jobs-0")
+    assert len(client["consumers"]) == 12
+
+
 def test_a_consumer_of_a_group_is_one_worker_with_its_connection(r, block, cli):
     r.pipeline("XGROUP CREATE orders billing 0 MKSTREAM", "XADD orders * n 1", "XADD orders * n 2")
     r("XREADGROUP GROUP billing ada STREAMS orders >")

@@ -17,8 +17,10 @@ use self::totals::MessageCounts;
 use crate::input::namespace::namespace_or_default;
 use crate::runtime::lock;
 
-/// How many destinations, and how many polled queues, are remembered of a connection.
+/// How many destinations are remembered of a connection.
 const NAMES_KEPT_MAX: usize = 10;
+/// How many polled queues are remembered. A worker of Redis or Kafka may name dozens in each call.
+const POLLED_KEPT_MAX: usize = 100;
 
 /// What one connection publishes to and polls.
 #[derive(Debug, Default)]
@@ -64,7 +66,7 @@ impl Usage {
         let mut polled = lock(&self.polled);
         let is_known = polled.iter().any(|it| it.0 == namespace && it.1 == queue);
         if !is_known && queue.len() <= NAME_BYTES_MAX {
-            if polled.len() == NAMES_KEPT_MAX {
+            if polled.len() == POLLED_KEPT_MAX {
                 polled.remove(0);
             }
             polled.push((namespace.to_owned(), queue.to_owned()));

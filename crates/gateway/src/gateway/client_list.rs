@@ -54,10 +54,19 @@ impl Gateway {
 }
 
 fn describe(gateway: &Gateway, clients: &[Arc<Client>]) -> Vec<v1::Client> {
+    let mut further = 0..limits::FURTHER_CONSUMERS_TOLD_MAX;
+    let mut has_room = |told: usize| told < limits::CONSUMERS_TOLD_MIN || further.next().is_some();
     let mut consumers = gateway
         .broker
         .replica()
-        .with_state(|state| consumers_of(gateway, state));
+        .with_state(|state| consumers_of(gateway, state, &mut has_room));
+    let mut pollers = |polled: Vec<(String, String)>| {
+        let told = polled
+            .iter()
+            .enumerate()
+            .filter(|(told, _)| has_room(*told));
+        told.map(|(_, queue)| poller(queue)).collect()
+    };
     let clients = clients.iter().take(limits::CLIENTS_TOLD_MAX);
     let mut places_left = limits::DESTINATIONS_TOLD_MAX;
     let mut destinations = |mut all: Vec<Destination>| {
@@ -73,7 +82,7 @@ fn describe(gateway: &Gateway, clients: &[Arc<Client>]) -> Vec<v1::Client> {
         publishes: client.publishes() || !client.usage.destinations().is_empty(),
         consumers: consumers
             .remove(&client.address)
-            .unwrap_or_else(|| client.usage.polled().iter().map(poller).collect()),
+            .unwrap_or_else(|| pollers(client.usage.polled())),
         destinations: destinations(client.usage.destinations()),
         encrypted: client.is_encrypted(),
         user: client.user(),
@@ -100,10 +109,13 @@ fn poller((namespace, queue): &(String, String)) -> v1::ClientConsumer {
     }
 }
 
-/// The consumers that this node serves, grouped by client address.
-fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1::ClientConsumer>> {
+/// The consumers that this node serves, grouped by client address. `has_room` says whether one fits after so many of its client.
+fn consumers_of(
+    gateway: &Gateway,
+    state: &State,
+    mut has_room: impl FnMut(usize) -> bool,
+) -> HashMap<SocketAddr, Vec<v1::ClientConsumer>> {
     let mut found: HashMap<_, Vec<_>> = HashMap::new();
-    let mut further = 0..limits::FURTHER_CONSUMERS_TOLD_MAX;
     let here = state
         .sessions()
         .filter(|session| session.connected && session.owner.node == gateway.node_id);
@@ -113,7 +125,7 @@ fn consumers_of(gateway: &Gateway, state: &State) -> HashMap<SocketAddr, Vec<v1:
             continue;
         };
         let consumers = found.entry(client).or_default();
-        if consumers.len() < limits::CONSUMERS_TOLD_MIN || further.next().is_some() {
+        if has_room(consumers.len()) {
             let (name, group) = QueueName::of(&queue).into_fields();
             consumers.push(v1::ClientConsumer {
                 namespace: queue.namespace.to_owned(),
