@@ -59,7 +59,8 @@ pub(crate) enum Group {
 
 /// Move a group back for a replay, or forward to skip messages
 ///
-/// The group then gets every message from the new position on, and no earlier one. Its consumers may keep running. Their leases end.
+/// The group then gets every message from the new position on, and no earlier one. Its consumers may keep running, and their leases end.
+/// Those of a Kafka group must be stopped first, also for --dry-run.
 /// Corrections of `dead edit` that wait in the group are discarded.
 ///
 /// At a terminal the command shows what it would do, and asks for confirmation. Without a terminal it does not ask.
