@@ -27,8 +27,10 @@ use tokio::time::{Instant, timeout_at};
 use crate::context::{Context, Phase};
 use crate::grpc::{Client, Source};
 
-/// How long a healthy cluster may take to empty all queues.
+/// How long a healthy cluster may take to empty all queues. A run's length divided by `DRAIN_PART` is added, since backlogs and the
+/// records to read back grow with it.
 const DRAIN_TIMEOUT: Duration = secs(90);
+const DRAIN_PART: u64 = 4;
 
 /// A kind of traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -127,7 +129,8 @@ impl Load {
     pub(crate) async fn drain(&mut self) -> Result<(), JoinError> {
         let context = Arc::clone(&self.admin.context);
         context.state().phase = Phase::Drain;
-        let deadline = Instant::now() + DRAIN_TIMEOUT;
+        let deadline =
+            Instant::now() + DRAIN_TIMEOUT + Duration::from_micros(context.now() / DRAIN_PART);
         while let Ok(Some(ended)) = timeout_at(deadline, self.producers.join_next()).await {
             ended?;
         }
@@ -136,7 +139,7 @@ impl Load {
                 let start = context.now();
                 let result = match self.producers.len() {
                     0 => trimmed_if_empty(&mut self.admin, source).await,
-                    stuck => Err(format!("the calls of {stuck} producers still fail")),
+                    stuck => Err(format!("{stuck} producers have not finished")),
                 };
                 if result.is_ok() || Instant::now() > deadline {
                     let trimmed = result.clone().unwrap_or(0);
