@@ -130,6 +130,10 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
         ),
         Evidence::Retry => (messages.any(was_retried), "no retry after a lost answer"),
         Evidence::Interruption => {
+            // A group's messages are published to its stream.
+            let stream = queue.rules.stream.as_deref();
+            let target = stream.and_then(|name| index.queues.get(name));
+            let messages = target.unwrap_or(queue).messages.values();
             let mut publishes = messages.flat_map(|message| &message.publishes);
             let found = publishes.any(|(publish, _)| publish.outcome == Outcome::Info);
             (

@@ -57,6 +57,9 @@ fn a_queue_must_show_what_its_workload_is_for() {
     assert_lacks("interruption", "no publish that a fault", &story);
     let story = format!("{crashes}; fault {{|fail}}; recover; drained").replacen("; fault", "", 1);
     assert_lacks("interruption", "no publish that a fault", &story);
+    let group = r#"plan; declare retains=9; declare queue=g stream=q expects=["interruption"]"#;
+    let story = format!("{group}{crashes}; publish 1 {{fail|info}}; drained queue=g");
+    assert_void("no publish that a fault", &story);
     let story = "max_deliveries=2; publish 1; receive 1; redrive;
         receive 1 {count|offset}=2 lease=2; ack 1 lease=2; drained";
     assert_lacks("redrive", "no redriven", story);
