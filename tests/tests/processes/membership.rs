@@ -289,8 +289,10 @@ async fn a_change_that_would_do_harm_is_refused() {
     missed(&cluster, 3).await;
     let refused = cluster.refused(&["cluster", "promote", "3"]).await;
     says(&refused, &["NODE_UNREACHABLE", "node 3"]);
-    cluster.restart(3).await;
-    cluster.ok(&["cluster", "promote", "3", "--wait"]).await;
+    // With `--wait`, the command also waits for a node that is still starting.
+    let promote = ["cluster", "promote", "3", "--wait", "--timeout", "1m"];
+    let (said, ()) = tokio::join!(cluster.ok(&promote), cluster.restart(3));
+    says(&said, &["node 3 votes"]);
     cluster.voters_are(&[1, 2, 3]).await;
     let leader = cluster.leader().await;
     let down = cluster.follower().await;

@@ -46,10 +46,23 @@ pub(super) async fn add(
 }
 
 pub(super) async fn promote(context: &Context, node: u64, wait: bool) -> Result {
+    let until = Instant::now() + context.global.timeout;
     if wait {
         caught_up(context, node).await?;
     }
-    let promoted = context.client.promote_node(node).await;
+    let mut is_told = false;
+    let promoted = loop {
+        match context.client.promote_node(node).await {
+            Err(error) if wait && is_too_early(&error) && Instant::now() < until => {
+                if !is_told {
+                    show::remark(&format!("waiting: {}", error.message()));
+                    is_told = true;
+                }
+                sleep(LOOK_EVERY).await;
+            }
+            other => break other,
+        }
+    };
     let promoted = promoted.map_err(|error| with_hint(error, node))?;
     let sentence = match promoted.unchanged {
         true => format!("node {node} votes already"),
@@ -148,6 +161,13 @@ async fn caught_up(context: &Context, node: u64) -> Result {
         told = lag;
         sleep(LOOK_EVERY).await;
     }
+}
+
+/// A small lag is not enough for a vote: the node may still be starting, fetching a snapshot, or asking for the vote itself.
+fn is_too_early(error: &Error) -> bool {
+    error.is(Reason::NodeLags)
+        || error.is(Reason::NodeUnreachable)
+        || error.is(Reason::ChangeInProgress)
 }
 
 /// What to do about a refusal.
