@@ -68,6 +68,19 @@ class Process:
         holder.bind((HOST, 0))
         return int(holder.getsockname()[1])
 
+    def reserve_ports(self, offsets: Sequence[int]) -> int:
+        """Returns a port, and reserves those that are these positive `offsets` above it, too."""
+        for _ in range(100):
+            first = self.reserve_port()
+            with contextlib.suppress(OSError, OverflowError):
+                for offset in offsets:
+                    holder = self._owned.enter_context(socket.socket())
+                    # The option comes second, or the bind would succeed on a port that another test has reserved.
+                    holder.bind((HOST, first + offset))
+                    holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                return first
+        raise AssertionError(f"no free ports at the offsets {offsets}")
+
     def _status_bytes(self, field: str) -> int:
         (kibibytes,) = re.findall(rf"{field}:\s+(\d+)", Path(f"/proc/{self.process.pid}/status").read_text())
         return int(kibibytes) << 10
