@@ -16,6 +16,7 @@ from botocore.awsrequest import AWSRequest
 from botocore.credentials import Credentials
 from queues import Queue, bodies
 from support import PATIENCE_S, Cluster, Site, objects, wait_for
+from support.programs import output
 
 # Requests are signed for this address as a client behind a proxy signs them. Nothing connects to it.
 PUBLIC_URL = "https://queues.invalid/sqs"
@@ -321,3 +322,17 @@ def test_a_long_poll_ends_when_its_key_is_revoked(new_cluster, tmp_path):
         cluster.cli("user", "end-secret", "polls", key["aws_access_key_id"])
         with refused("InvalidClientTokenId", status=403):
             poll.result()
+
+
+def test_curl_publishes_with_a_token(site, endpoint, log_in):
+    token = site.user("hook")
+    queue = Queue.create(log_in(aws_session_token=token, aws_access_key_id="any", aws_secret_access_key="any"), "hook")
+
+    def status(*login):
+        form = ["-d", "Action=SendMessage", "--data-urlencode", "MessageBody=größe=7&8"]
+        shown = ["-sS", "-o", "/dev/null", "-w", "%{http_code}"]
+        return output("curl", "-q", *shown, "--cacert", site.ca, *login, *form, f"{endpoint}/{aws.ACCOUNT}/hook")
+
+    assert status() == "403"
+    assert status("-H", f"Authorization: Bearer {token}") == "200"
+    assert bodies(queue.receive()) == ["größe=7&8"]
