@@ -13,21 +13,24 @@ PACKAGE = "rabbitmq-server=4.2.5"
 ROOT = Path(__file__).resolve().parents[3]
 # One scheduler of each kind, none of which spins while it waits.
 SCHEDULERS = "+S 1 +SDcpu 1 +sbwt none +sbwtdcpu none +sbwtdio none"
+ERLANG_FLAGS = SCHEDULERS + " -kernel inet_dist_use_interface {127,0,0,1}"
 
 
 class RabbitMQ(Server):
     """A fresh node that shares no port, file or port mapper with a RabbitMQ that the machine may run."""
 
-    def start(self) -> None:
+    def start(self, *more_hosts: str) -> None:
+        """It listens for AMQP on loopback, and on these addresses."""
+        listeners = (f"listeners.tcp.{n} = {host}:{self.port}\n" for n, host in enumerate([HOST, *more_hosts], 1))
         (self.folder / "plugins").write_text("[rabbitmq_management].")
         (self.folder / "rabbitmq.conf").write_text(
-            f"listeners.tcp.1 = {HOST}:{self.port}\n"
+            f"{''.join(listeners)}"
             f"management.tcp.ip = {HOST}\n"
             f"management.tcp.port = {self.management_port}\n"
             "collect_statistics_interval = 500\n"
         )
         mapper_port = self.reserve_port()
-        env = {
+        self.env = env = {
             "PATH": output(ROOT / ".ci/with-conda", PACKAGE, "printenv", "PATH", cwd=ROOT).strip(),
             "HOME": str(self.folder),
             "ERL_EPMD_ADDRESS": HOST,
@@ -43,13 +46,22 @@ class RabbitMQ(Server):
             "RABBITMQ_LOG_BASE": str(self.folder),
             "RABBITMQ_LOGS": "-",
             # These also reach the Erlang processes that RabbitMQ starts.
-            "ERL_FLAGS": SCHEDULERS + " -kernel inet_dist_use_interface {127,0,0,1}",
+            "ERL_FLAGS": ERLANG_FLAGS,
         }
         # RabbitMQ would start a port mapper that outlives it, unless one listens.
         self.process = self._spawn(["epmd"], env)
         wait_for(lambda: self._listens(mapper_port))
-        self.process = self._spawn(["rabbitmq-server"], env)
+        self.launch()
+
+    def launch(self) -> None:
+        """Starts the node, also after a kill, and returns when it listens."""
+        self.process = self._spawn(["rabbitmq-server"], self.env)
         wait_for(lambda: self._listens(self.port) and self._listens(self.management_port), within=5 * PATIENCE_S)
+
+    def tools_env(self) -> dict[str, str]:
+        """The variables with which `rabbitmqctl` and `rabbitmq-plugins` reach this node, one command at a time."""
+        ports = dict.fromkeys(["RABBITMQ_CTL_DIST_PORT_MIN", "RABBITMQ_CTL_DIST_PORT_MAX"], str(self.reserve_port()))
+        return self.env | ports | {"RABBITMQ_CTL_ERL_ARGS": ERLANG_FLAGS, "LANG": "C.UTF-8"}
 
     def create_vhost(self, name: str) -> None:
         # Whoever creates a virtual host gets all rights in it.

@@ -1,6 +1,7 @@
 """A cluster for the tests of users and TLS."""
 
 import ssl
+from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -14,13 +15,16 @@ PASSWORD = "correct horse battery"
 class Site:
     """One node with a certificate. By default it treats plain connections on loopback like those from another host."""
 
-    def __init__(self, folder: Path, config: str = "", plain_loopback: bool = False, **ports: Any) -> None:
+    def __init__(
+        self, folder: Path, config: str = "", plain_loopback: bool = False, names: Sequence[str] = (), **ports: Any
+    ) -> None:
+        """`names` are further hosts in its certificate."""
         self.folder, self.ca = folder, folder / "ticketrail-ca.pem"
         tls = f"[tls]\ncertificate = '{folder}/ticketrail-1.pem'\nca = '{self.ca}'\n"
         tls += f"plain_loopback = {str(plain_loopback).lower()}\n"
         self.cluster = Cluster(folder, 1, f"{config}\n{tls}", **ports)
         (self.node,) = self.cluster.nodes
-        self.cluster.cli("certificate", "create", "--nodes", self.node.host)
+        self.cluster.cli("certificate", "create", "--nodes", self.node.host, *(f"--names={name}" for name in names))
         self.env = {"TICKETRAIL_CA": str(self.ca)}
 
     def __enter__(self) -> "Site":
