@@ -8,6 +8,8 @@ pub(crate) const FRAME_BYTES_MIN: u32 = 4_096;
 pub(crate) const FRAME_BYTES_MAX: u32 = 128 << 10;
 /// How deeply tables and arrays may be nested. It bounds the stack that checking them takes.
 pub(crate) const NESTING_MAX: usize = 64;
+/// The longest key of a Kafka record that becomes a header. Clients refuse properties that exceed a frame.
+pub(crate) const RECORD_KEY_BYTES_MAX: usize = 1 << 10;
 
 /// The channels of a connection, and the heartbeat in seconds, that a node offers, as RabbitMQ does.
 pub(crate) const CHANNELS_MAX: u16 = 2_047;

@@ -15,12 +15,16 @@ use ticketrail_proto::v1::header_value::Value as Stored;
 pub(crate) use self::headers::header_value;
 use self::headers::{Headers, short_string};
 use crate::exception::{Code, Exception};
+use crate::limits::RECORD_KEY_BYTES_MAX;
 use crate::wire::{Properties, ShortString, Value};
 
 const GROUP_KEY: &str = "x-group-key";
 const DEDUPLICATION_ID: &str = "x-deduplication-id";
 /// Repeats the deduplication id in a delivery. A worker that retries a job copies both headers, and its retry must not count as a duplicate.
 const DELIVERED_ID: &str = "x-deduplication-delivered";
+/// The key of a Kafka record, if it cannot be a [`GROUP_KEY`].
+const RECORD_KEY: &str = "x-record-key";
+const TOMBSTONE: &str = "x-record-tombstone";
 
 /// A message for `basic.deliver` or `basic.get-ok`.
 pub(crate) struct Outgoing {
@@ -98,6 +102,14 @@ fn outgoing(delivery: v1::Delivery, added_header: Option<(&str, i64)>) -> Outgoi
     }
     if !stored.deduplication_id.is_empty() {
         headers.set(DELIVERED_ID, headers::text(&stored.deduplication_id));
+    }
+    if let Some(extra) = &stored.extra {
+        if (1..=RECORD_KEY_BYTES_MAX).contains(&extra.key.len()) {
+            headers.set(RECORD_KEY, Value::Bytes(extra.key.clone()));
+        }
+        if extra.tombstone {
+            headers.set(TOMBSTONE, Value::Bool(true));
+        }
     }
     let mut properties = properties::restore(stored);
     let published = v1::Route {

@@ -112,5 +112,15 @@ fn as_headers(properties: &v1::Properties) -> Vec<v1::Header> {
         data_type: "Number".to_owned(),
         ..Attribute::text("timestamp", time.to_string())
     });
-    texts.chain(timestamp).map(headers::store).collect()
+    let key = (!extra.key.is_empty()).then(|| Attribute {
+        name: "ticketrail.key".to_owned(),
+        data_type: "Binary".to_owned(),
+        value: Value::Binary(extra.key.clone()),
+    });
+    let tombstone = extra.tombstone.then(|| Attribute {
+        data_type: "String.boolean".to_owned(),
+        ..Attribute::text("ticketrail.tombstone", "true")
+    });
+    let all = texts.chain(timestamp).chain(key).chain(tombstone);
+    all.map(headers::store).collect()
 }
