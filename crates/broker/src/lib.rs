@@ -149,6 +149,7 @@ pub use streams::read::{ReadStream, StreamPage};
 pub use ticketrail_proto::error::Problem;
 pub use ticketrail_raft::HistogramCounts;
 pub use topology::explain_route::ExplainedRoute;
+pub use topology::group_queues::{group_is_only_consumed, group_queue_name, may_name_group};
 pub use topology::outlines::QueueOutline;
 pub use topology::protocols::*;
 pub use topology::stream_outlines::{StreamOutline, StreamOutlines, StreamShape};

@@ -92,12 +92,12 @@ export function groupPage(namespace, stream, name, params) {
 /** @param {GroupName} of @param {Element} seek @param {Element} activity @param {URLSearchParams} params @returns {Parts} */
 function leaseParts(of, seek, activity, params) {
   const [workers, keys, pause, settings] = [workersSection(of), keysSection(of), pauseButton(of), settingsForm(of, "group")];
-  const [counts, fate] = [h("dl", { class: "counts" }), h("p")];
+  const [counts, fate, asQueue] = [h("dl", { class: "counts" }), h("p"), h("div")];
   let isLedToKeys = location.hash === "#keys";
   return {
     actions: pause.element,
     sections: [laneLegend(), seek,
-      h("h2", {}, "Consumers"), workers.element, keys.element,
+      h("h2", {}, "Consumers"), workers.element, asQueue, keys.element,
       h("h2", {}, "Activity"), activity, counts,
       h("h2", {}, "Dead letters"), fate,
       h("h2", {}, "Unfinished messages"), messageList(of, params),
@@ -106,6 +106,7 @@ function leaseParts(of, seek, activity, params) {
       pause.show(group);
       settings.show(group.settings);
       refill(counts, countList(COUNTS, group.stats));
+      refill(asQueue, group.queue_name && queueNameNote(group));
       refill(fate, givenUp(of.namespace, group.settings, "group"), " ", deadLetters(of, group));
       await keys.show(group.stats);
       if (isLedToKeys) keys.element.scrollIntoView();
@@ -138,6 +139,13 @@ function kafkaParts(of, seek, activity, params) {
       isLedToRecord = false;
     },
   };
+}
+
+/** @param {any} group */
+function queueNameNote({ namespace, queue_name: name, queue_name_is_taken: isTaken }) {
+  return h("p", { class: "note" }, isTaken
+    ? ["AMQP and SQS clients cannot consume this group until the queue ", queueLink(namespace, name), " is deleted."]
+    : ["AMQP and SQS clients consume this group as the queue ", h("code", {}, name), "."]);
 }
 
 /** @param {Record<string, string>} names @param {Record<string, number>} stats */

@@ -346,7 +346,7 @@ impl<'a> Consuming<'a> {
             return Ok(());
         };
         match (problem.reason(), ended.name) {
-            (Reason::QueueNotFound, Name::Consumer(consumer_tag))
+            (Reason::QueueNotFound | Reason::GroupNotFound, Name::Consumer(consumer_tag))
                 if ended.phase == Phase::Active && self.shared.capabilities.understands_cancel =>
             {
                 self.send(Method::BasicCancel(BasicCancel {
@@ -355,7 +355,7 @@ impl<'a> Consuming<'a> {
                 }));
             }
             // The connection reports a stop, once all of its channels are done.
-            (Reason::QueueNotFound | Reason::ShuttingDown, _) => {}
+            (Reason::QueueNotFound | Reason::GroupNotFound | Reason::ShuttingDown, _) => {}
             _ => {
                 self.is_dismissed = true;
                 return Err(problem.into());

@@ -1,6 +1,6 @@
 //! `basic.consume` and `basic.get`: opening their sessions.
 
-use ticketrail_broker::{CallKind, ConsumerOptions};
+use ticketrail_broker::{CallKind, ConsumerOptions, group_queue_name};
 use ticketrail_core::SessionMode;
 use ticketrail_core::limits::{LEASE_MS_MAX, PREFETCH_MAX};
 use ticketrail_gateway::Admitted;
@@ -147,7 +147,8 @@ impl Consuming<'_> {
         let info = shared.topology.queue(&admitted.broker, queue).await?;
         if info.is_stream {
             let text = format!(
-                "`{queue}` is a stream, which basic.get cannot read; use basic.consume with `x-stream-offset`"
+                "`{queue}` is a stream, which basic.get cannot read; use basic.consume with `x-stream-offset`, or a consumer group as the queue `{}`",
+                group_queue_name(queue, "GROUP")
             );
             return Err(Exception::new(Code::NotImplemented, text));
         }
@@ -248,7 +249,7 @@ async fn attach(
     open: v1::ConsumeOpen,
     mode: SessionMode,
 ) -> Result<Source, Problem> {
-    let open = v1::ConsumeOpen {
+    let mut open = v1::ConsumeOpen {
         namespace: shared.topology.namespace().to_owned(),
         // The leases of a bound session are renewed, and the longest ones least often.
         lease_duration: Some(public::duration_to_proto(std::time::Duration::from_millis(
@@ -256,6 +257,9 @@ async fn attach(
         ))),
         ..open
     };
+    if let Some(group) = queue.group.clone() {
+        (open.queue, open.group) = group.into_fields();
+    }
     let options = ConsumerOptions {
         mode,
         queue_owner: queue.owner,

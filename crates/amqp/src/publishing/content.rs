@@ -1,7 +1,7 @@
 //! A message as a client publishes it, and its checks.
 
 use bytes::Bytes;
-use ticketrail_broker::{AuthorizedBroker, MessageShare, ROUTING_HEADERS};
+use ticketrail_broker::{AuthorizedBroker, MessageShare, ROUTING_HEADERS, may_name_group};
 use ticketrail_core::command::ExtraRouting;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -83,6 +83,9 @@ impl Checker {
         if !exchange.is_empty() && self.last_exchange.as_ref() != Some(&method.exchange) {
             Box::pin(shared.topology.check_exchange(&self.broker, exchange)).await?;
             self.last_exchange = Some(method.exchange.clone());
+        }
+        if exchange.is_empty() && may_name_group(routing_key) {
+            Box::pin(shared.topology.check_no_group(&self.broker, routing_key)).await?;
         }
         let message = message::published(properties, body.clone())?;
         let mut keys = message.headers.iter().map(|header| header.key.as_str());

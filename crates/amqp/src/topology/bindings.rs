@@ -9,6 +9,7 @@ use ticketrail_rabbitmq::{arguments_as_headers, headers_rule};
 
 use super::arguments::{arguments, note_ignored};
 use super::exchanges::exchange_name;
+use super::queues::refuse_group;
 use super::{Topology, idempotently, queue_name, unless_missing};
 use crate::exception::{Code, Exception};
 use crate::message::header_value;
@@ -101,7 +102,9 @@ impl Topology {
         let source = self.existing_exchange(broker, binding.source, needs);
         let source = source.await?;
         match &binding.destination {
-            Destination::Queue(name) => drop(self.existing_queue(broker, name, needs).await?),
+            Destination::Queue(name) => {
+                refuse_group(name, &self.existing_queue(broker, name, needs).await?)?;
+            }
             Destination::ToExchange(name) => {
                 drop(self.existing_exchange(broker, name, needs).await?)
             }

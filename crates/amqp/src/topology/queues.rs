@@ -1,6 +1,8 @@
-//! Declares, finds, purges and deletes queues.
+//! Declares, finds, purges and deletes queues. A name may stand for a stream's consumer group, which can only be declared and consumed.
 
-use ticketrail_broker::{AuthorizedBroker, FoundQueue, Name, ServerName, Valid};
+use ticketrail_broker::{
+    AuthorizedBroker, FoundQueue, Name, QueueName, ServerName, Valid, group_is_only_consumed,
+};
 use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{Right, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
@@ -23,6 +25,8 @@ const QUEUE: &str = "queue";
 #[derive(Default)]
 pub(crate) struct QueueInfo {
     pub(crate) is_stream: bool,
+    /// The consumer group, if the name stands for one.
+    pub(crate) group: Option<QueueName>,
     pub(crate) has_single_active_consumer: bool,
     pub(crate) rules: ConsumerRules,
     /// The session of this connection that owns the queue, if it is exclusive.
@@ -43,6 +47,14 @@ pub(crate) fn queue_name<'a>(
     }
 }
 
+/// Refuses a request that would change a consumer group, or route messages to it.
+pub(super) fn refuse_group(name: &str, found: &FoundQueue) -> Result<(), Problem> {
+    match found.group {
+        Some(_) => Err(group_is_only_consumed(name)),
+        None => Ok(()),
+    }
+}
+
 impl Topology {
     /// Finds the queue of a consumer or a get.
     pub(crate) async fn queue(
@@ -56,7 +68,24 @@ impl Topology {
             has_single_active_consumer: found.settings.single_active_consumer,
             rules: ConsumerRules::of(&found.labels),
             owner: found.owner,
+            group: found.group,
         })
+    }
+
+    /// Refuses a publish to a consumer group by its queue name. It would be dropped, although a declare finds that queue.
+    pub(crate) async fn check_no_group(
+        &self,
+        broker: &AuthorizedBroker,
+        name: &str,
+    ) -> Result<(), Problem> {
+        let Ok(queue) = self.valid_queue(name) else {
+            return Ok(());
+        };
+        let meant = patiently(|deadline| broker.resolve_queue(queue, false, deadline)).await?;
+        match meant.group() {
+            Some(_) => Err(group_is_only_consumed(name)),
+            None => Ok(()),
+        }
     }
 
     /// The refusal of a consumer that cannot share its queue. Spring looks for RabbitMQ's words.
@@ -104,6 +133,7 @@ impl Topology {
         name: &str,
     ) -> Result<QueuePurgeOk, Exception> {
         let found = self.existing_queue(broker, name, Right::Operate).await?;
+        refuse_group(name, &found)?;
         if found.settings.kind() == QueueKind::Stream {
             let text = format!(
                 "queue.purge not supported by stream {}; use `ticketrail queue purge`",
@@ -130,6 +160,7 @@ impl Topology {
             return Ok(QueueDeleteOk::default());
         };
         self.check_access(name, &found)?;
+        refuse_group(name, &found)?;
         if request.if_unused && found.settings.kind() == QueueKind::Stream {
             let text = format!(
                 "`if_unused` not supported by stream {}: its readers are not counted; delete it without that flag",
@@ -296,7 +327,7 @@ impl Topology {
         .await
     }
 
-    /// Counts a use of a queue that would otherwise expire. Returns whether the queue still exists.
+    /// Counts a use of a queue that would otherwise expire. Returns whether the queue still exists. Only consumers renew a group.
     async fn renew(
         &self,
         broker: &AuthorizedBroker,
@@ -306,6 +337,7 @@ impl Topology {
         let queue = self.valid_queue(name)?;
         let is_owner = found.owner.is_some() && !self.is_foreign(found);
         Ok(!found.is_expiring
+            || found.group.is_some()
             || idempotently(|deadline| broker.renew_queue(queue, is_owner, deadline)).await?)
     }
 

@@ -15146,6 +15146,13 @@ pub struct Group {
     /// Its members are dividing the partitions among themselves. Only in responses of GetGroup.
     #[prost(bool, tag = "19")]
     pub rebalancing: bool,
+    /// The queue name by which the clients of AMQP and SQS consume it: `STREAM--group--NAME`. Empty for a group of Kafka's consumers, if it
+    /// would exceed 255 bytes, or if `--group--` would occur in it before the end of the stream's name. Since release 0.5.0.
+    #[prost(string, tag = "20")]
+    pub queue_name: ::prost::alloc::string::String,
+    /// A queue or stream has that name, so these clients do not reach the group. Since release 0.5.0.
+    #[prost(bool, tag = "21")]
+    pub queue_name_is_taken: bool,
 }
 /// The position of a group of Kafka's consumers in one partition. The offsets are those of the partition, not of the stream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

@@ -8,6 +8,7 @@ use crate::consuming::requests::ClientInfo;
 use crate::consuming::workers::Worker;
 use crate::consuming::workers::guards::StreamGuard;
 use crate::input::limits::CONSUMER_NAME_BYTES_MAX;
+use crate::input::names::QueueRef;
 use crate::input::namespace::namespace_or_default;
 
 /// Counts as one call of `Receive` until it is dropped.
@@ -18,6 +19,14 @@ impl AuthorizedBroker {
     #[must_use]
     pub fn popper(&self, namespace: &str, list: &str, client: &ClientInfo) -> Option<Popper> {
         self.list_worker(Right::Consume, (namespace, list), "", client, is_list)
+    }
+
+    /// Like [`Self::popper`], for a client that waits for the messages of a work queue or a group.
+    #[must_use]
+    pub fn poller(&self, queue: QueueRef<'_>, client: &ClientInfo) -> Option<Popper> {
+        let names = (queue.namespace(), &*queue.joined());
+        let delivers = |view: &QueueView<'_>| view.stream.is_none();
+        self.list_worker(Right::Consume, names, "", client, delivers)
     }
 
     /// Lists the client as a worker of the list to which it has moved an element. `None` if anybody has ever pushed to that list:

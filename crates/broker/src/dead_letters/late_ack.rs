@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
 use crate::contents::reader::{CALL_LOOKS, LOOK_MESSAGES};
-use crate::input::names::Name;
+use crate::input::names::QueueRef;
 
 /// A message as it is once a certain delivery has failed for good. The numbers tell that delivery from all others of the message.
 #[derive(Clone, Copy)]
@@ -60,12 +60,12 @@ impl AuthorizedBroker {
     /// The caller may not consume the queue; the tracer is not that of the receipt; no leader in time.
     pub async fn ack_dead_letter(
         &self,
-        queue: Name<'_>,
+        queue: QueueRef<'_>,
         receipt: &[u8],
         tracer: &[u8],
         deadline: Instant,
     ) -> Result<(), Problem> {
-        let (namespace, queue) = queue.parts();
+        let (namespace, queue) = (queue.namespace(), &*queue.joined());
         self.require(Right::Consume, namespace, queue).await?;
         let source = self.read_receipt_of(&self.receipts(namespace, queue), receipt)?;
         let tracer = self.read_tracer(receipt, tracer);

@@ -10,6 +10,7 @@ use ticketrail_core::{Position, QueueView, Right, State, WallTime};
 use ticketrail_proto::settings::duration;
 use ticketrail_proto::{public, v1};
 
+use super::group_queues::queue_name_of;
 use super::pages::Found;
 use crate::input::names::QueueName;
 use crate::log::visibility::Visibility;
@@ -89,6 +90,7 @@ pub(super) fn group(
     let group = view.group.expect("only groups have joined names");
     let (stream, name) = QueueName::of(&view).into_fields();
     let age_ms = |came: WallTime| now.0.saturating_sub(came.0);
+    let queue_name = queue_name_of(&view).unwrap_or_default();
     v1::Group {
         namespace: view.namespace.to_owned(),
         stream,
@@ -106,6 +108,8 @@ pub(super) fn group(
         active_consumer: active_consumer(state, view),
         first_failing: first_failing(visibility, view),
         has_positions: group.has_positions,
+        queue_name_is_taken: state.queue(view.namespace, &queue_name).is_some(),
+        queue_name,
         ..v1::Group::default()
     }
 }

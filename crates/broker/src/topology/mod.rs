@@ -7,6 +7,7 @@
 //! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves,
 //! and `outlines` those for a protocol that keeps its attributes in a queue's settings and labels.
 //! `stream_outlines` reads streams for a protocol that shows them as topics. `placeholders` lets bindings outlive their queue.
+//! `group_queues` has the names by which consumer groups are consumed as queues.
 //!
 //! Start at `queues`, or at `apply`.
 
@@ -20,6 +21,7 @@ mod describe_positions;
 mod dry_run;
 mod exchanges;
 pub(crate) mod explain_route;
+pub(crate) mod group_queues;
 mod groups;
 mod known;
 mod labelling;

@@ -13,7 +13,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::required_rights::RequiredRights;
 use crate::broker::state::done;
 use crate::input::labels::check_removed_labels;
-use crate::input::names::{Name, Namespace};
+use crate::input::names::{Name, Namespace, QueueRef};
 use crate::input::queue_settings::Update;
 use crate::input::valid::Valid;
 
@@ -43,18 +43,18 @@ impl AuthorizedBroker {
         self.caller().is_private()
     }
 
-    /// Reads a queue from this node's local state. The read is linearizable only if the queue seems to be missing, or if the answer
+    /// Reads a queue or a group from this node's local state. The read is linearizable only if it seems to be missing, or if the answer
     /// `must_be_fresh`.
     ///
     /// # Errors
     /// The caller may not watch it; no leader in time.
     pub async fn queue_outline(
         &self,
-        queue: Name<'_>,
+        queue: QueueRef<'_>,
         must_be_fresh: bool,
         deadline: Instant,
     ) -> Result<Option<QueueOutline>, Problem> {
-        let (namespace, name) = queue.parts();
+        let (namespace, name) = (queue.namespace(), &*queue.joined());
         self.require(Right::Watch, namespace, name).await?;
         let look = |state: &State| {
             let view = state.queue(namespace, name)?;
@@ -70,7 +70,8 @@ impl AuthorizedBroker {
         self.broker().read(deadline, look).await
     }
 
-    /// The first `count` names after `after` that begin with `prefix`, of the shared work queues whose settings `fit`.
+    /// The first `count` names after `after` that begin with `prefix`, of the shared work queues whose settings `fit`. A prefix that
+    /// reaches the group's part of [a queue name](crate::group_queue_name) also finds groups.
     ///
     /// # Errors
     /// The caller has no right there; no such namespace; no leader in time.
@@ -86,6 +87,7 @@ impl AuthorizedBroker {
         self.read_namespace(namespace, deadline, |_, _| ()).await?;
         let (visibility, mut names) = (self.visibility(), Vec::new());
         let mut after = after.max(just_before(prefix));
+        let groups = self.group_queue_names(namespace, prefix, after.as_deref(), count, &fit);
         loop {
             // Few queues may fit, so the state is unlocked between parts of the search.
             let go_on_after = self.replica().with_state(|state| {
@@ -106,6 +108,9 @@ impl AuthorizedBroker {
                 None
             });
             if go_on_after.is_none() {
+                names.extend(groups);
+                names.sort();
+                names.truncate(count);
                 return Ok(names);
             }
             after = go_on_after;
@@ -131,7 +136,7 @@ impl AuthorizedBroker {
             .await?;
         if let Some(update) = update {
             // Refuse labels that do not fit before anything changes.
-            if let Some(there) = self.queue_outline(queue, true, deadline).await?
+            if let Some(there) = self.queue_outline(queue.into(), true, deadline).await?
                 && let Some(must) = there.labels.changed(&set, &remove).wrong()
             {
                 return Err(Problem::field_must("labels", must));

@@ -15,10 +15,11 @@ use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
 use super::describe;
+use super::group_queues::may_name_group;
 use crate::access::Resource;
 use crate::broker::authorized::AuthorizedBroker;
 pub use crate::input::names::ServerName;
-use crate::input::names::{Name, Namespace, is_server_named};
+use crate::input::names::{Name, Namespace, QueueName, is_server_named};
 use crate::input::valid::Valid;
 
 /// Marks a binding whose rule its exchange accepts only from AMQP, so that an exported topology can create it again.
@@ -34,9 +35,11 @@ const RIGHTS_TO_RENEW: [Right; 6] = [
     Right::Pause,
 ];
 
-/// A queue or a stream, with all that a protocol needs to answer a declaration.
+/// A queue, a stream or a group, with all that a protocol needs to answer a declaration.
 #[derive(Clone, Debug)]
 pub struct FoundQueue {
+    /// The consumer group, if the name stands for one.
+    pub group: Option<QueueName>,
     /// Its settings.
     pub settings: v1::QueueSettings,
     /// The settings with which it was declared before an operator changed them.
@@ -75,29 +78,32 @@ impl AuthorizedBroker {
     }
 
     /// Comes before a lookup, whose own refusal would ask for `watch` and leave the caller one step short. A caller without any right on
-    /// the queue or exchange is told the right that its request `needs`.
+    /// the queue or exchange is told the right that its request `needs`. A name that may be a group's is left to the lookup.
     ///
     /// # Errors
     /// The caller has no right on it.
     pub async fn require_any_right(&self, name: Name<'_>, needs: Right) -> Result<(), Problem> {
         let (namespace, name) = name.parts();
         let resource = Resource::name(namespace, name);
-        match is_server_named(name) || self.caller().may(Right::Watch, resource) {
+        let is_left_to_lookup = is_server_named(name) || may_name_group(name);
+        match is_left_to_lookup || self.caller().may(Right::Watch, resource) {
             true => Ok(()),
             false => self.require(needs, namespace, name).await,
         }
     }
 
-    /// Reads a queue linearizably. Any right in the namespace will do for an exclusive queue that a node has named.
+    /// Reads a queue linearizably, or the group that its name stands for. Any right in the namespace will do for an exclusive queue that a
+    /// node has named.
     ///
     /// # Errors
-    /// The caller may not watch it; no leader in time.
+    /// The caller may not watch it; those of [`Self::resolve_queue`].
     pub async fn find_queue(
         &self,
         queue: Name<'_>,
         deadline: Instant,
     ) -> Result<Option<FoundQueue>, Problem> {
-        let (namespace, name) = queue.parts();
+        let queue = self.resolve_queue(queue, true, deadline).await?;
+        let (namespace, name) = (queue.namespace(), &*queue.joined());
         self.require_to_find(namespace, name).await?;
         let now = self.log().wall_now();
         let look = |state: &State| {
@@ -105,6 +111,7 @@ impl AuthorizedBroker {
             let session = view.owner.and_then(|owner| state.session(owner));
             let connected = session.filter(|session| session.connected);
             Some(FoundQueue {
+                group: view.group.is_some().then(|| QueueName::of(&view)),
                 settings: public::queue_settings(view.settings),
                 earlier_settings: view
                     .declarations
@@ -120,6 +127,9 @@ impl AuthorizedBroker {
             })
         };
         let found = self.broker().read(deadline, look).await?;
+        if found.is_none() && queue.group().is_some() {
+            return Err(queue.not_found());
+        }
         if is_server_named(name) && found.as_ref().is_some_and(|found| found.owner.is_none()) {
             self.require(Right::Watch, namespace, name).await?;
         }
@@ -194,8 +204,16 @@ impl AuthorizedBroker {
         deadline: Instant,
     ) -> Result<bool, Problem> {
         let command = declare(queue_creation(queue, settings), labels);
-        let declared = self.perform(queue.parts().0, &command, deadline, created);
+        let (namespace, name) = queue.parts();
+        let declared = self.perform(namespace, &command, deadline, created);
         let is_new = declared.await?.value;
+        if is_new && may_name_group(name) {
+            tracing::warn!(
+                namespace,
+                queue = name,
+                "a client created a work queue that is named like a consumer group, since there is no such stream; to consume a group by this name, delete the queue"
+            );
+        }
         self.restore_bindings(queue, deadline).await?;
         Ok(is_new)
     }

@@ -35,11 +35,15 @@ fn kind_of(reason: Reason) -> Kind {
         InvalidField | QueueTooSmall | TooManyCopies | RoutingCycle | BatchRefused => {
             Kind::INVALID_PARAMETER_VALUE
         }
-        QueueNotFound | NamespaceNotFound | Unroutable => Kind::QUEUE_DOES_NOT_EXIST,
+        QueueNotFound | GroupNotFound | NamespaceNotFound | Unroutable => {
+            Kind::QUEUE_DOES_NOT_EXIST
+        }
         ExchangeNotFound | BindingNotFound | JobNotFound | JobEnded => Kind::RESOURCE_NOT_FOUND,
         AlreadyExists => Kind::QUEUE_NAME_EXISTS,
         LeaseLost | AlreadySettled => Kind::NOT_IN_FLIGHT,
-        NotYet | GroupRequired | QueueIsExclusive | QueueInUse | ExchangeInUse => Kind::UNSUPPORTED,
+        NotYet | GroupRequired | WrongGroupType | QueueIsExclusive | QueueInUse | ExchangeInUse => {
+            Kind::UNSUPPORTED
+        }
         TooManyQueues | TooManyExchanges | TooManyBindings | TooManyLabels | TooManyJobs
         | QuotaExceeded => Kind::OVER_LIMIT,
         NotLoggedIn | NotAllowed => Kind::ACCESS_DENIED,
@@ -59,18 +63,16 @@ fn kind_of(reason: Reason) -> Kind {
         | EtagMismatch => Kind::UNAVAILABLE,
         Corrupt | Internal => Kind::INTERNAL,
         // Only calls that this protocol never makes have these reasons.
-        UnknownDelivery | GroupNotFound | ProducerNotFound | SessionNotFound
-        | DeadLetterNotFound | MessageNotFound | ScheduleNotFound | ProducerExists
-        | NamespaceNotEmpty | QueueNotEmpty | NotAStream | WrongGroupType | PositionOutOfRange
-        | TopologyTooLarge | ProducerFenced | UnknownProducer | SequenceReused
-        | RequestIdReused | OutOfSequence | TransactionRefused | SessionMoved
-        | TooManyNamespaces | TooManyProducers | TooManySessions | TooManySchedules
-        | WrongCluster | AlreadyBootstrapped | VersionTooLow | NodeIdUsed | NodeNotFound
-        | NodeUnreachable | NodeLags | NotAVoter | NoMajority | ChangeInProgress
-        | TransferFailed | TooManyNodes | TlsNotReady | UserNotFound | UserExists
-        | SecretNotFound | LastAdmin | WouldLockOut | TooManyUsers | BackupTooSlow => {
-            Kind::UNSUPPORTED
-        }
+        UnknownDelivery | ProducerNotFound | SessionNotFound | DeadLetterNotFound
+        | MessageNotFound | ScheduleNotFound | ProducerExists | NamespaceNotEmpty
+        | QueueNotEmpty | NotAStream | PositionOutOfRange | TopologyTooLarge | ProducerFenced
+        | UnknownProducer | SequenceReused | RequestIdReused | OutOfSequence
+        | TransactionRefused | SessionMoved | TooManyNamespaces | TooManyProducers
+        | TooManySessions | TooManySchedules | WrongCluster | AlreadyBootstrapped
+        | VersionTooLow | NodeIdUsed | NodeNotFound | NodeUnreachable | NodeLags | NotAVoter
+        | NoMajority | ChangeInProgress | TransferFailed | TooManyNodes | TlsNotReady
+        | UserNotFound | UserExists | SecretNotFound | LastAdmin | WouldLockOut | TooManyUsers
+        | BackupTooSlow => Kind::UNSUPPORTED,
     }
 }
 

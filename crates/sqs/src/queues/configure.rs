@@ -2,7 +2,7 @@
 
 use std::time::SystemTime;
 
-use ticketrail_broker::{Name, Valid, queue_settings};
+use ticketrail_broker::{Name, Valid, may_name_group, queue_settings};
 use ticketrail_core::{Binding, Right};
 use ticketrail_proto::v1;
 
@@ -26,12 +26,15 @@ pub(crate) async fn create(
         .text("QueueName")?
         .ok_or_else(|| Error::missing("QueueName"))?;
     let given = params.text_map("Attributes", "Attribute", ("Name", "Value"))?;
-    check_name(name, &given)?;
+    // A group's queue name may be longer, or have dots. It is checked if a queue is to be created.
+    if !may_name_group(name) {
+        check_name(name, &given)?;
+    }
     let changes = Changes::new(context, name, &given)?;
     let tags = tags::labels(name, &params.text_map("tags", "Tag", ("Key", "Value"))?)?;
     // A queue that exists needs no right but to watch it. Another client may create it after the lookup, so look again then.
     loop {
-        if let Some(queue) = Queue::find(context, name, Right::Configure).await? {
+        if let Some(queue) = Queue::find_any(context, name, Right::Configure).await? {
             let differing = changes
                 .given
                 .iter()
@@ -53,6 +56,7 @@ pub(crate) async fn create(
             let message = format!("A queue already exists with the same name and {difference}");
             return Err(Error::new(Kind::QUEUE_NAME_EXISTS, message));
         }
+        check_name(name, &given)?;
         changes.check_throughput(None)?;
         if let Some(policy) = &changes.redrive {
             policy.check_target(context, name).await?;
@@ -117,7 +121,7 @@ pub(crate) async fn get_url(
     params: Params<'_>,
     answer: &mut Writer,
 ) -> Result<()> {
-    let queue = Queue::find(context, params.required("QueueName")?, Right::Watch).await?;
+    let queue = Queue::find_any(context, params.required("QueueName")?, Right::Watch).await?;
     let queue = queue.ok_or_else(Error::no_queue)?.admitted(context).await?;
     answer.text("QueueUrl", &context.queue_url(&queue.name));
     Ok(())
@@ -132,7 +136,7 @@ pub(crate) async fn get_attributes(
     let queue = Queue::of(context, params, Right::Watch).await?;
     let stats = context
         .broker
-        .queue_stats(queue.valid_name(context)?.into(), context.deadline)
+        .queue_stats(queue.consumed(context)?, context.deadline)
         .await?;
     let created = (queue.outline.created_at.unwrap_or_default().0 / 1_000).to_string();
     let mut all = vec![

@@ -3,8 +3,12 @@
 use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
-use ticketrail_broker::{Bound, ReceiveRequest, Received, Wanted, receive_count};
+use ticketrail_broker::{
+    Bound, QueueRef, ReceiveRequest, Received, Wanted, group_queue_name, receive_count,
+};
 use ticketrail_core::Right;
+use ticketrail_core::settings::QueueKind;
+use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::time::{Instant, sleep_until};
 
@@ -35,6 +39,10 @@ pub(crate) async fn receive(
     let attempt = id_of(params, "ReceiveRequestAttemptId")?;
     let asked = Asked::read(params)?;
     let queue = Queue::of(context, params, Right::Consume).await?;
+    if queue.outline.settings.kind == QueueKind::Stream {
+        return Err(needs_group(&queue.name).into());
+    }
+    let consumed = queue.consumed(context)?;
 
     let wait = wait
         .or_else(|| queue.number("ReceiveMessageWaitTimeSeconds"))
@@ -44,7 +52,8 @@ pub(crate) async fn receive(
     let time = visibility.unwrap_or_else(|| visibility_ms(&queue).div_ceil(1_000) as u32);
     let request = v1::ReceiveRequest {
         namespace: context.namespace.to_owned(),
-        queue: queue.name.clone(),
+        queue: consumed.queue().to_owned(),
+        group: consumed.group().unwrap_or_default().to_owned(),
         max_messages: count,
         key_prefetch: count.filter(|_| queue.is_fifo()),
         lease_duration: (time == 0)
@@ -61,7 +70,7 @@ pub(crate) async fn receive(
         mut deliveries,
         share,
         ..
-    } = poll(context, &request, until, deadline).await?;
+    } = poll(context, consumed, &request, until, deadline).await?;
 
     // No lease lasts 0 s, so such a one is ended now. A repeated attempt finds its leases partly used, and begins them anew.
     let is_used = |delivery: &v1::Delivery| {
@@ -119,23 +128,33 @@ pub(crate) async fn receive(
     Ok(())
 }
 
+fn needs_group(stream: &str) -> Problem {
+    let message = format!(
+        "`{stream}` is a stream, so receive from one of its consumer groups, whose queue name is `{}`; create one with \
+         `ticketrail group create`",
+        group_queue_name(stream, "GROUP")
+    );
+    Problem::new(Reason::GroupRequired, message)
+}
+
 /// The queue that a message was routed to, before it became a dead letter.
 fn first_queue<'a>(delivery: &'a v1::Delivery, queue: &'a Queue) -> &'a str {
     let deaths = delivery.deaths.iter();
     let first = deaths.min_by_key(|death| milliseconds(death.first_time));
-    first.map_or(&queue.name, |death| &death.queue)
+    first.map_or(queue.store(), |death| death.queue.as_str())
 }
 
 /// Whether a message has been a dead letter, or an operator has moved it here from the queue that it was sent to.
 fn has_moved(delivery: &v1::Delivery, queue: &Queue) -> bool {
     let is_direct = delivery.exchange.is_empty() && !delivery.routing_key.is_empty();
-    !delivery.deaths.is_empty() || is_direct && delivery.routing_key != queue.name
+    !delivery.deaths.is_empty() || is_direct && delivery.routing_key != queue.store()
 }
 
 /// Leases messages, and waits for them until a time. It waits in this node's line, so that one message does not send every long poll
 /// to the log.
 async fn poll(
     context: &Context<'_>,
+    queue: QueueRef<'_>,
     request: &v1::ReceiveRequest,
     until: Instant,
     deadline: Instant,
@@ -153,11 +172,15 @@ async fn poll(
     }
     let holder = broker.holder(context.namespace);
     let _slot = context.gateway.slot(Bound::LongPolls, holder)?;
-    let _listed = broker.popper(context.namespace, &request.queue, &client);
-    let mut waiter = broker.wait_for(
-        context.namespace,
-        vec![Wanted::Lease(request.queue.clone())],
-    );
+    let _listed = broker.poller(queue, &client);
+    let wanted = match queue.group() {
+        Some(group) => Wanted::Delivery {
+            stream: request.queue.clone(),
+            group: group.to_owned(),
+        },
+        None => Wanted::Lease(request.queue.clone()),
+    };
+    let mut waiter = broker.wait_for(context.namespace, vec![wanted]);
     let mut turns = 0;
     while received.deliveries.is_empty()
         && (request.receive_attempt_id.is_empty() || turns < VAIN_TURNS_MAX)
@@ -225,7 +248,7 @@ fn system_attributes(
     let source = delivery
         .deaths
         .iter()
-        .find(|death| death.is_last && death.queue != queue.name);
+        .find(|death| death.is_last && death.queue != queue.store());
     let deduplication_id = message
         .properties
         .as_ref()

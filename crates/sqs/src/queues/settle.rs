@@ -149,7 +149,7 @@ async fn perform(
 fn request(context: &Context<'_>, queue: &Queue, items: Vec<v1::SettleItem>) -> v1::SettleRequest {
     v1::SettleRequest {
         namespace: context.namespace.to_owned(),
-        queue: queue.name.clone(),
+        queue: queue.store().to_owned(),
         items,
     }
 }
@@ -171,7 +171,7 @@ fn item(
     let [receipt, _] = parts_of(handle);
     if !context
         .broker
-        .accepts_receipt(context.namespace, &queue.name, &receipt)
+        .accepts_receipt(context.namespace, queue.store(), &receipt)
     {
         let message = format!(
             "The input receipt handle \"{}\" is not a valid receipt handle.",
@@ -197,14 +197,16 @@ async fn finish(
     settling: Settling,
     outcome: SettleOutcome,
 ) -> Result<()> {
-    let has_left = matches!(
-        outcome,
-        SettleOutcome::NotFound | SettleOutcome::AlreadySettled
-    );
+    let has_left = match outcome {
+        SettleOutcome::NotFound | SettleOutcome::AlreadySettled => true,
+        // A stream keeps the message, so a group may answer this. A FIFO queue then refuses the delete, which must change nothing.
+        SettleOutcome::LeaseLost => queue.group.is_some() && !queue.is_fifo(),
+        _ => false,
+    };
     if settling == Settling::Delete && has_left {
         let [receipt, tracer] = parts_of(params.required("ReceiptHandle")?);
         if !tracer.is_empty() {
-            let (broker, name) = (&context.broker, queue.valid_name(context)?);
+            let (broker, name) = (&context.broker, queue.consumed(context)?);
             broker
                 .ack_dead_letter(name, &receipt, &tracer, context.deadline)
                 .await?;

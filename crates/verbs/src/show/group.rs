@@ -68,6 +68,7 @@ pub(crate) fn pairs(
     let gap = || ("", String::new());
     let count = |(what, count): (&'static str, u64)| (what, show_count(count));
     let mut pairs = first_pairs(group);
+    pairs.extend((!group.queue_name.is_empty()).then(|| ("AMQP, SQS queue", queue_name(group))));
     pairs.push(gap());
     pairs.extend(queue::settings_pairs(&settings, until));
     pairs.extend(Owner::Group.shown(&settings));
@@ -150,6 +151,14 @@ pub(super) fn lag_time(group: &Group) -> String {
             .then(|| group.lag_time.unwrap_or_default())
             .as_ref(),
     )
+}
+
+fn queue_name(group: &Group) -> String {
+    let shown = name(&group.queue_name);
+    match group.queue_name_is_taken {
+        true => format!("none until the queue `{shown}` is deleted"),
+        false => shown,
+    }
 }
 
 fn state(group: &Group) -> &'static str {

@@ -17,6 +17,8 @@ pub fn json(group: &Group) -> Value {
         "created_at": time(group.created_at.as_ref()),
         "paused": group.paused,
         "has_positions": group.has_positions,
+        "queue_name": text(&group.queue_name),
+        "queue_name_is_taken": group.queue_name_is_taken,
         "next_offset": group.next_offset,
         "oldest_pending_offset": group.oldest_pending_offset,
         "lag": group.lag,

@@ -58,6 +58,8 @@ class Group(google.protobuf.message.Message):
     POSITIONS_FIELD_NUMBER: builtins.int
     MEMBERS_FIELD_NUMBER: builtins.int
     REBALANCING_FIELD_NUMBER: builtins.int
+    QUEUE_NAME_FIELD_NUMBER: builtins.int
+    QUEUE_NAME_IS_TAKEN_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The stream's namespace."""
     stream: builtins.str
@@ -82,6 +84,12 @@ class Group(google.protobuf.message.Message):
     """
     rebalancing: builtins.bool
     """Its members are dividing the partitions among themselves. Only in responses of GetGroup."""
+    queue_name: builtins.str
+    """The queue name by which the clients of AMQP and SQS consume it: `STREAM--group--NAME`. Empty for a group of Kafka's consumers, if it
+    would exceed 255 bytes, or if `--group--` would occur in it before the end of the stream's name. Since release 0.5.0.
+    """
+    queue_name_is_taken: builtins.bool
+    """A queue or stream has that name, so these clients do not reach the group. Since release 0.5.0."""
     @property
     def settings(self) -> ticketrail.v1.topology_service_pb2.QueueSettings:
         """Its settings, defaults filled in: see CreateGroupRequest."""
@@ -136,9 +144,11 @@ class Group(google.protobuf.message.Message):
         positions: collections.abc.Iterable[global___PartitionPosition] | None = ...,
         members: collections.abc.Iterable[global___GroupMember] | None = ...,
         rebalancing: builtins.bool = ...,
+        queue_name: builtins.str = ...,
+        queue_name_is_taken: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "first_failing", b"first_failing", "lag_time", b"lag_time", "settings", b"settings", "stats", b"stats"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "etag", b"etag", "first_failing", b"first_failing", "has_positions", b"has_positions", "incarnation", b"incarnation", "lag", b"lag", "lag_time", b"lag_time", "members", b"members", "name", b"name", "namespace", b"namespace", "next_offset", b"next_offset", "oldest_pending_offset", b"oldest_pending_offset", "paused", b"paused", "positions", b"positions", "rebalancing", b"rebalancing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "etag", b"etag", "first_failing", b"first_failing", "has_positions", b"has_positions", "incarnation", b"incarnation", "lag", b"lag", "lag_time", b"lag_time", "members", b"members", "name", b"name", "namespace", b"namespace", "next_offset", b"next_offset", "oldest_pending_offset", b"oldest_pending_offset", "paused", b"paused", "positions", b"positions", "queue_name", b"queue_name", "queue_name_is_taken", b"queue_name_is_taken", "rebalancing", b"rebalancing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
 
 global___Group = Group
 
