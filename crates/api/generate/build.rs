@@ -32,6 +32,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         // `src/user.rs` shows these without their secret.
         .skip_debug([
             ".ticketrail.v1.NewSecret",
+            ".ticketrail.v1.PasswordHash",
             ".ticketrail.v1.CreateUserResponse",
             ".ticketrail.v1.AddSecretResponse",
         ])

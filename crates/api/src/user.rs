@@ -3,7 +3,9 @@
 use std::fmt;
 
 use crate::v1::new_secret::Kind;
-use crate::v1::{AddSecretResponse, CreateUserResponse, NewSecret, Right};
+use crate::v1::{
+    AddSecretResponse, CreateUserResponse, NewSecret, PasswordHash, PasswordHashAlgorithm, Right,
+};
 
 /// The name of the user who makes the calls that have no login.
 pub const ANONYMOUS: &str = "anonymous";
@@ -69,11 +71,33 @@ impl Right {
     }
 }
 
+impl PasswordHashAlgorithm {
+    /// The name in JSON and in the audit log, such as `rabbitmq_sha256`; `None` for `Unspecified`.
+    #[must_use]
+    pub const fn word(self) -> Option<&'static str> {
+        match self {
+            Self::Unspecified => None,
+            Self::RabbitmqSha256 => Some("rabbitmq_sha256"),
+            Self::RabbitmqSha512 => Some("rabbitmq_sha512"),
+            Self::RabbitmqMd5 => Some("rabbitmq_md5"),
+        }
+    }
+}
+
+impl fmt::Debug for PasswordHash {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PasswordHash")
+            .field("algorithm", &self.algorithm())
+            .finish_non_exhaustive()
+    }
+}
+
 impl fmt::Debug for NewSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let kind = self.kind.as_ref().map(|kind| match kind {
             Kind::Token(_) => "token",
             Kind::Password(_) | Kind::ScramPassword(_) => "password",
+            Kind::PasswordHash(_) => "password hash",
             Kind::CertificateName(_) => "certificate",
             Kind::AccessKey(_) => "access key",
         });
@@ -123,7 +147,11 @@ mod tests {
             secret_access_key: "hunter22".to_owned(),
             ..Default::default()
         };
-        let shown = format!("{secret:?} {created:?} {added:?}");
+        let hash = PasswordHash {
+            hash: "hunter22".into(),
+            ..Default::default()
+        };
+        let shown = format!("{secret:?} {created:?} {added:?} {hash:?}");
         assert!(!shown.contains("hunter22"), "{shown}");
     }
 }

@@ -182,6 +182,9 @@ impl Client {
             Some(v1::new_secret::Kind::ScramPassword(_)) => {
                 self.check_field_of_0_4_0("secret.scram_password").await
             }
+            Some(v1::new_secret::Kind::PasswordHash(_)) => {
+                self.check_field_of_0_5_0("secret.password_hash").await
+            }
             _ => Ok(()),
         }
     }

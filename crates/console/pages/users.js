@@ -74,9 +74,9 @@ function userCells({ name, description, disabled, max_connections: connections, 
 }
 
 /** @param {any} secret */
-function secretWords({ id, kind, certificate_name: certificate, access_key_id: key, namespace, ends_at: end, last_used_at: used, last_host: host }) {
+function secretWords({ id, kind, imported_hash: imported, certificate_name: certificate, access_key_id: key, namespace, ends_at: end, last_used_at: used, last_host: host }) {
   const ends = end && `; ${Date.parse(end) <= live.at ? "expired" : "expires"} at ${clock(end)}`;
-  return [kind, " ", certificate && [named(certificate), " "], h("code", {}, key ?? id), namespace && [" in ", h("code", {}, named(namespace))],
+  return [kind, imported ? " (imported) " : " ", certificate && [named(certificate), " "], h("code", {}, key ?? id), namespace && [" in ", h("code", {}, named(namespace))],
     h("small", {}, used ? `last used at ${clock(used)} from ${host}` : "no recorded use", ends)];
 }
 

@@ -14,6 +14,7 @@
 //! | `failure` | the reasons of failed deliveries, and their patterns |
 //! | `receipt` | the signed name of a lease |
 //! | `access_key` | the id of an access key, and what the state keeps of it |
+//! | `password` | what the state keeps of a password |
 //! | `scram` | what the state keeps of a token or password for SCRAM |
 //! | `settings` | the table that joins the public, the stored and the core's form of each setting of a queue |
 //! | `batch` | Kafka's record batches, which are stored as they came, and their records as messages |
@@ -32,6 +33,7 @@ pub mod batch;
 pub mod checklist;
 pub mod error;
 pub mod failure;
+pub mod password;
 pub mod peer;
 pub mod public;
 pub mod receipt;

@@ -8,6 +8,7 @@ use ticketrail_core as core;
 use ticketrail_core::settings::Role;
 
 use crate::access_key;
+use crate::password::InnerHash;
 use crate::settings::{duration, scalars_to_public};
 use crate::stored::header_value_of;
 use crate::v1;
@@ -237,6 +238,8 @@ fn secret(secret: &core::Secret) -> v1::Secret {
         access_key_id: key.map_or_else(String::new, |_| access_key::id_text(secret.id)),
         namespace: key.map_or("", |key| key.namespace).to_owned(),
         scram: crate::scram::Keys::of(secret.kind, &secret.verifier).is_some(),
+        imported_hash: InnerHash::of(secret.kind, &secret.verifier)
+            .map_or(0, |inner| inner.algorithm.into()),
         certificate_name: match kind {
             v1::SecretKind::Certificate => String::from_utf8_lossy(&secret.verifier).into_owned(),
             _ => String::new(),

@@ -16706,6 +16706,9 @@ pub struct Secret {
     /// later has generated, and a password that was given as `scram_password`. Since release 0.4.0.
     #[prost(bool, tag = "9")]
     pub scram: bool,
+    /// For a password that was given as `password_hash`, the algorithm of that hash. Since release 0.5.0.
+    #[prost(enumeration = "PasswordHashAlgorithm", tag = "10")]
+    pub imported_hash: i32,
 }
 /// A credential to add.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -16715,7 +16718,7 @@ pub struct NewSecret {
     #[prost(message, optional, tag = "4")]
     pub valid_for: ::core::option::Option<::prost_types::Duration>,
     /// Its kind. Required.
-    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3, 5, 6")]
+    #[prost(oneof = "new_secret::Kind", tags = "1, 2, 3, 5, 6, 7")]
     pub kind: ::core::option::Option<new_secret::Kind>,
 }
 /// Nested message and enum types in `NewSecret`.
@@ -16740,7 +16743,23 @@ pub mod new_secret {
         /// a backup can guess at such a password much faster, so prefer a token. Since release 0.4.0.
         #[prost(string, tag = "6")]
         ScramPassword(::prost::alloc::string::String),
+        /// A password of which only another broker's hash is known. Only CreateUser accepts it. It does
+        /// not work with SCRAM. Since release 0.5.0: an older node refuses it with INVALID_FIELD.
+        #[prost(message, tag = "7")]
+        PasswordHash(super::PasswordHash),
     }
+}
+/// Another broker's hash of a password. Like a password, it needs TLS outside of loopback. The node
+/// hashes it again with Argon2id, and stores only that result. An empty password never authenticates.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct PasswordHash {
+    /// Its algorithm. Required.
+    #[prost(enumeration = "PasswordHashAlgorithm", tag = "1")]
+    pub algorithm: i32,
+    /// 4 bytes of salt, then the digest: RabbitMQ's `password_hash`, decoded from base64.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub hash: ::prost::bytes::Bytes,
 }
 /// An access key to add. The node derives its secret from the file `sqs.signing_key_file`, which
 /// must be the same on all nodes. A node without that file refuses with INVALID_FIELD.
@@ -17266,6 +17285,43 @@ impl SecretKind {
             "SECRET_KIND_PASSWORD" => Some(Self::Password),
             "SECRET_KIND_CERTIFICATE" => Some(Self::Certificate),
             "SECRET_KIND_ACCESS_KEY" => Some(Self::AccessKey),
+            _ => None,
+        }
+    }
+}
+/// How another broker has hashed a password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum PasswordHashAlgorithm {
+    /// None.
+    Unspecified = 0,
+    /// SHA-256 of the salt followed by the password: RabbitMQ's default.
+    RabbitmqSha256 = 1,
+    /// The same with SHA-512.
+    RabbitmqSha512 = 2,
+    /// The same with MD5, as before RabbitMQ 3.6.
+    RabbitmqMd5 = 3,
+}
+impl PasswordHashAlgorithm {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PASSWORD_HASH_ALGORITHM_UNSPECIFIED",
+            Self::RabbitmqSha256 => "PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA256",
+            Self::RabbitmqSha512 => "PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA512",
+            Self::RabbitmqMd5 => "PASSWORD_HASH_ALGORITHM_RABBITMQ_MD5",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PASSWORD_HASH_ALGORITHM_UNSPECIFIED" => Some(Self::Unspecified),
+            "PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA256" => Some(Self::RabbitmqSha256),
+            "PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA512" => Some(Self::RabbitmqSha512),
+            "PASSWORD_HASH_ALGORITHM_RABBITMQ_MD5" => Some(Self::RabbitmqMd5),
             _ => None,
         }
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use sha2::{Digest, Sha256};
 use ticketrail_core::{NodeId, Permission, Right, SecretId, SecretKind, UserRow};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::password::Scheme;
 use ticketrail_proto::scram::own_hash;
 use tokio::sync::OwnedMutexGuard;
 use tokio::time::{Instant, timeout_at};
@@ -14,7 +15,8 @@ use super::access_keys::Signature;
 use super::caller::{Caller, Proof};
 use super::directory::Account;
 use super::guesses::{Failures, host_of};
-use super::password::{Salt, busy, salt_of};
+use super::imported_hash::argon2_input;
+use super::password::{busy, scheme_of};
 use super::scram::ScramProof;
 use super::source::Source;
 use super::token::{TOKEN_CHARS, TokenHash, is_meant_as_token};
@@ -330,20 +332,24 @@ impl Access {
         let account = self.directory.named(user);
         let row = account.as_ref().map(|account| account.row());
         let secrets = row.as_ref().map_or(&[][..], |row| &row.secrets);
-        let mut salts: Vec<Salt> = secrets.iter().filter_map(salt_of).collect();
-        salts.dedup();
-        if salts.is_empty() {
-            salts.push(Salt::default());
+        // A replaced password stays in the row for a while, and must not cost a hash of its own.
+        let now = self.log.wall_now();
+        let valid = secrets.iter().filter(|secret| !secret.has_ended(now));
+        let mut schemes: Vec<Scheme> = valid.filter_map(scheme_of).collect();
+        schemes.dedup();
+        if schemes.is_empty() {
+            schemes.push(secrets.iter().find_map(scheme_of).unwrap_or_default());
         }
         let mut cause = match account {
             Some(_) => "the password is wrong",
             None => "the user is not known",
         };
-        for salt in salts {
-            let verifier = self.hashers.verifier(password, salt, host, deadline);
+        for scheme in schemes {
+            let input = argon2_input(password, scheme);
+            let verifier = self.hashers.verifier(input, scheme, host, deadline);
             let verifier = verifier.await?;
             let Some(account) = &account else { break };
-            for secret in secrets.iter().filter(|secret| salt_of(secret).is_some()) {
+            for secret in secrets.iter().filter(|secret| scheme_of(secret).is_some()) {
                 if !is_same_secret(own_hash(secret.kind, &secret.verifier), &verifier) {
                     continue;
                 }

@@ -12,6 +12,7 @@ pub(crate) mod caller;
 mod catch_up;
 pub(crate) mod directory;
 mod guesses;
+pub(crate) mod imported_hash;
 pub(crate) mod log_in;
 pub(crate) mod open_to;
 pub(crate) mod password;

@@ -1,7 +1,7 @@
 //! Password hashing with Argon2id, on dedicated low-priority threads.
 //!
-//! A verifier consists of a format number, the salt and the hash. All passwords of a user share one salt. So a login costs one hash
-//! however many passwords the user has, and takes as long as a login with an unknown user name.
+//! All passwords of a user share one salt. So a login costs one hash however many passwords the user has, and takes as long as a login
+//! with an unknown user name. Only an imported password has a scheme of its own, which costs a second hash while another one is valid, too.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -9,23 +9,20 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use argon2::{Algorithm, Argon2, Block, Params, Version};
-use ticketrail_core::{Secret, SecretKind};
+use ticketrail_core::Secret;
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::password::{HASH_BYTES, Scheme};
 use tokio::sync::{Semaphore, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::input::limits::{PASSWORD_HASHES_MAX, PASSWORDS_OF_HOST_MAX, PASSWORDS_WAITING_MAX};
 use crate::runtime::lock;
 
-/// The format number of verifiers made with the Argon2 parameters below. Changing a parameter requires a new number.
-const FORM: u8 = 1;
+/// Changing a parameter of Argon2 requires new forms of verifiers in [`Scheme`].
 const MEMORY_KIB: u32 = 19 * 1_024;
 const ROUNDS: u32 = 2;
-const HASH_BYTES: usize = 32;
 /// The retry delay for a password that got no slot in the hashing queue.
 const AGAIN_AFTER: Duration = Duration::from_millis(500);
-
-pub(crate) type Salt = [u8; 16];
 
 /// Limits how many passwords are hashed, or wait to be hashed, at once.
 pub(crate) struct Hashers {
@@ -47,25 +44,26 @@ impl Default for Hashers {
 }
 
 impl Hashers {
-    /// Computes the verifier of a password with this salt. `host` is the client's address, so that one host cannot take all hashing slots.
+    /// Computes the verifier of `input`: a password, or its digest if the scheme has an inner hash.
+    /// `host` is the client's address, so that one host cannot take all hashing slots.
     /// Pass `None` when an administrator sets a password: that uses separate slots, which a flood of logins cannot exhaust.
     pub(crate) async fn verifier(
         &self,
-        password: &str,
-        salt: Salt,
+        input: Vec<u8>,
+        scheme: Scheme,
         host: Option<IpAddr>,
         deadline: Instant,
     ) -> Result<Vec<u8>, Problem> {
         let _slot = self.slot(host).ok_or_else(busy)?;
         let hashed = async {
             let turn = Arc::clone(&self.turns).acquire_owned().await.ok()?;
-            let (password, (tell, told)) = (password.to_owned(), oneshot::channel());
+            let (tell, told) = oneshot::channel();
             // Hash on a new thread, not a runtime thread: the thread lowers its priority and cannot raise it again.
             let thread = std::thread::Builder::new().name("password".to_owned());
             let work = move || {
                 give_way();
                 // The caller may have stopped waiting.
-                let _ = tell.send(verifier(&password, salt));
+                let _ = tell.send(verifier(&input, scheme));
                 drop(turn);
             };
             thread.spawn(work).ok()?;
@@ -96,26 +94,24 @@ impl Drop for HashingSlot<'_> {
     }
 }
 
-/// The salt of a secret that is a password.
-pub(crate) fn salt_of(secret: &Secret) -> Option<Salt> {
-    let rest = secret.verifier.strip_prefix(&[FORM])?;
-    let salt = rest.first_chunk().copied();
-    salt.filter(|_| secret.kind == SecretKind::PASSWORD)
+/// The scheme of a secret that is a password.
+pub(crate) fn scheme_of(secret: &Secret) -> Option<Scheme> {
+    Scheme::of(secret.kind, &secret.verifier)
 }
 
 pub(super) fn busy() -> Problem {
     Problem::passwords_busy().retry_after(AGAIN_AFTER)
 }
 
-fn verifier(password: &str, salt: Salt) -> Vec<u8> {
+fn verifier(input: &[u8], scheme: Scheme) -> Vec<u8> {
     let params = Params::new(MEMORY_KIB, ROUNDS, 1, Some(HASH_BYTES));
     let params = params.expect("the constants are within Argon2's bounds");
     let memory = vec![Block::default(); params.block_count()];
     let mut hash = [0; HASH_BYTES];
     Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
-        .hash_password_into_with_memory(password.as_bytes(), &salt, &mut hash, memory)
+        .hash_password_into_with_memory(input, &scheme.salt, &mut hash, memory)
         .expect("a request is far smaller than the largest password of Argon2");
-    [&[FORM][..], &salt, &hash].concat()
+    scheme.verifier(&hash)
 }
 
 /// Lowers this thread's priority. Only Linux has per-thread priorities.

@@ -7,15 +7,17 @@ use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, CREDENTIAL_CHANGES, DEDUPLICATION,
     DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
-    GROUP_REPAIRS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS,
-    PRIORITIES, PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0,
-    RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
-    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS, WRAPPING_RANGES,
+    GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
+    LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES,
+    REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES,
+    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
+    WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
     ScheduleSettings, SecretKind, SessionMode, UserId, split_group,
 };
+use ticketrail_proto::password::InnerHash;
 use ticketrail_proto::stored::header_value_of;
 use ticketrail_proto::{scram, v1};
 
@@ -27,6 +29,7 @@ use crate::input::message::NewMessage;
 
 /// The state machine stores any verifier, but an older node would refuse every login with a secret that has these keys.
 pub(crate) const SCRAM_KEYS: Needs = since(RELEASE_0_4_0, "a credential for SCRAM");
+const A_PASSWORD_HASH: Needs = since(IMPORTED_PASSWORDS, "`secret.password_hash`");
 const EXTRA_RULES: Needs = since(RUN_OPTIONS, "a message with several routing keys");
 const PREFETCH_BYTES: Needs = since(PRIORITIES, "`prefetch_bytes`");
 const KEY_PREFETCH: Needs = since(KEYS, "`key_prefetch`");
@@ -224,6 +227,7 @@ fn of_secret(secret: &NewSecret) -> Needs {
         .and(A_USER)
         .and(since(CREDENTIAL_CHANGES, "a session").when(made_with.is_some()))
         .and(SCRAM_KEYS.when(scram::Keys::of(*kind, verifier).is_some()))
+        .and(A_PASSWORD_HASH.when(InnerHash::of(*kind, verifier).is_some()))
 }
 
 fn of_run(run: &PublishRun) -> Needs {

@@ -106,6 +106,7 @@ impl Valid<SecretRequest> {
             Some(Kind::Token(true)) => RequestedSecret::Token,
             Some(Kind::Password(password)) => RequestedSecret::Password(password),
             Some(Kind::ScramPassword(password)) => RequestedSecret::ScramPassword(password),
+            Some(Kind::PasswordHash(hash)) => RequestedSecret::PasswordHash(hash),
             Some(Kind::CertificateName(name)) => RequestedSecret::Certificate(name),
             Some(Kind::AccessKey(key)) => RequestedSecret::AccessKey(key.namespace),
             Some(Kind::Token(false)) | None => {

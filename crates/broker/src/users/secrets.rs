@@ -9,13 +9,16 @@ use ticketrail_core::version::CREDENTIAL_CHANGES;
 use ticketrail_core::{Command, NewSecret, Rejection, SecretId, SecretKind, UserRow};
 use ticketrail_proto::access_key::Verifier;
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::password::{InnerHash, Scheme};
 use ticketrail_proto::scram::Keys;
+use ticketrail_proto::v1::PasswordHash;
 use tokio::time::Instant;
 
 use super::changes::{ChangedUser, Issued};
 use super::check_user_name;
 use crate::access::caller::Proof;
-use crate::access::password::salt_of;
+use crate::access::imported_hash;
+use crate::access::password::scheme_of;
 use crate::access::scram::hash::encoded_keys;
 use crate::access::token::TokenHash;
 use crate::broker::AuthorizedBroker;
@@ -43,6 +46,8 @@ pub enum RequestedSecret {
     Password(String),
     /// A password that also works with SCRAM.
     ScramPassword(String),
+    /// Another broker's hash of a password.
+    PasswordHash(PasswordHash),
     /// A client certificate with this name.
     Certificate(String),
     /// The node makes an access key for this namespace, which may be empty.
@@ -74,7 +79,9 @@ impl AuthorizedBroker {
                 (request.valid_for_ms).is_some_and(|ms| ms <= OWN_TOKEN_MS_MAX)
             }
             RequestedSecret::Password(_) | RequestedSecret::ScramPassword(_) => true,
-            RequestedSecret::Certificate(_) | RequestedSecret::AccessKey(_) => false,
+            RequestedSecret::PasswordHash(_)
+            | RequestedSecret::Certificate(_)
+            | RequestedSecret::AccessKey(_) => false,
         };
         let is_own = is_modest && self.has_password_of(user);
         if !is_own {
@@ -198,16 +205,33 @@ impl AuthorizedBroker {
             }
             RequestedSecret::Password(password) | RequestedSecret::ScramPassword(password) => {
                 check_password(password)?;
-                let shared = of.and_then(|user| user.secrets.iter().find_map(salt_of));
-                let salt = shared.unwrap_or_else(|| self.broker().random().to_le_bytes());
+                let shared = of.and_then(|user| user.secrets.iter().find_map(scheme_of));
+                let salt =
+                    shared.map_or_else(|| self.broker().random().to_le_bytes(), |it| it.salt);
+                let (input, scheme) = (password.as_bytes().to_vec(), Scheme { salt, inner: None });
                 let hashers = &self.broker().access().hashers;
                 // In the hashing queue, all non-admins who set their own password share one placeholder host.
                 let host = (!self.caller().is_admin()).then_some(Ipv4Addr::UNSPECIFIED.into());
-                let mut verifier = hashers.verifier(password, salt, host, deadline).await?;
+                let mut verifier = hashers.verifier(input, scheme, host, deadline).await?;
                 if matches!(request.kind, RequestedSecret::ScramPassword(_)) {
                     verifier.extend(self.scram_keys(user, password).await);
                 }
                 (SecretKind::PASSWORD, verifier)
+            }
+            // Each imported hash of a user would cost every login one more run of Argon2.
+            RequestedSecret::PasswordHash(_) if of.is_some() => {
+                let must = "given only for a new user; give this one a `password`";
+                return Err(Problem::invalid_field("secret.password_hash", must));
+            }
+            RequestedSecret::PasswordHash(hash) => {
+                let (inner, digest) = imported_hash::split(hash)?;
+                let scheme = Scheme {
+                    salt: self.broker().random().to_le_bytes(),
+                    inner: Some(inner),
+                };
+                let hashers = &self.broker().access().hashers;
+                let verifier = hashers.verifier(digest.to_vec(), scheme, None, deadline);
+                (SecretKind::PASSWORD, verifier.await?)
             }
         };
         let secret = NewSecret {
@@ -278,7 +302,12 @@ impl PreparedSecret {
             kind @ SecretKind::PASSWORD if Keys::of(kind, verifier).is_some() => {
                 "password (also for SCRAM)".to_owned()
             }
-            SecretKind::PASSWORD => "password".to_owned(),
+            kind @ SecretKind::PASSWORD => {
+                match InnerHash::of(kind, verifier).and_then(|inner| inner.algorithm.word()) {
+                    Some(algorithm) => format!("password (imported as {algorithm})"),
+                    None => "password".to_owned(),
+                }
+            }
             SecretKind::ACCESS_KEY => {
                 match Verifier::decode(verifier).map_or("", |key| key.namespace) {
                     "" => "access key".to_owned(),
@@ -322,7 +351,9 @@ fn check_password(password: &str) -> Result<(), Problem> {
 
 fn needs_tls(wanted: &RequestedSecret) -> Problem {
     let what = match wanted {
-        RequestedSecret::Password(_) | RequestedSecret::ScramPassword(_) => {
+        RequestedSecret::Password(_)
+        | RequestedSecret::ScramPassword(_)
+        | RequestedSecret::PasswordHash(_) => {
             "the password is not set; others may have read it, so choose another"
         }
         RequestedSecret::AccessKey(_) => "no access key is sent over it",
@@ -340,6 +371,7 @@ impl fmt::Debug for RequestedSecret {
             Self::Token => "Token",
             Self::Password(_) => "Password",
             Self::ScramPassword(_) => "ScramPassword",
+            Self::PasswordHash(_) => "PasswordHash",
             Self::Certificate(_) => "Certificate",
             Self::AccessKey(_) => "AccessKey",
         })

@@ -4,6 +4,7 @@
 mod cluster;
 mod consumers;
 mod handle;
+mod imported_passwords;
 mod letters;
 mod many;
 mod names;

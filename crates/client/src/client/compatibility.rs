@@ -106,11 +106,8 @@ impl Client {
             self.check_field("settings.on_key_failure").await?;
         }
         if settings.priority_threshold.is_some() {
-            let field = "settings.priority_threshold";
-            self.check_field_of_0_4_0(field).await?;
-            if self.cluster().await?.state_machine_version == STATE_VERSION_OF_RELEASE_0_4_0 {
-                return Err(not_yet("`priority_threshold`").with_field(field));
-            }
+            self.check_field_of_0_5_0("settings.priority_threshold")
+                .await?;
         }
         let newer = [
             ("auto_delete", settings.auto_delete),
@@ -161,6 +158,16 @@ impl Client {
                 return Err(not_yet(&format!("`{name}`")).with_field(field));
             }
             is_known.store(true, Relaxed);
+        }
+        Ok(())
+    }
+
+    /// As `check_field`, for a field that is new in release 0.5.0.
+    pub(crate) async fn check_field_of_0_5_0(&self, field: &str) -> Result<()> {
+        self.check_field_of_0_4_0(field).await?;
+        if self.cluster().await?.state_machine_version == STATE_VERSION_OF_RELEASE_0_4_0 {
+            let name = field.rsplit('.').next().unwrap_or(field);
+            return Err(not_yet(&format!("`{name}`")).with_field(field));
         }
         Ok(())
     }

@@ -89,6 +89,7 @@ fn secret(secret: &Secret, used: Option<&SecretUse>) -> Value {
     json!({
         "id": secret.id,
         "kind": kind,
+        "imported_hash": secret.imported_hash().word(),
         "certificate_name": text(&secret.certificate_name),
         "access_key_id": text(&secret.access_key_id),
         "namespace": text(&secret.namespace),

@@ -213,6 +213,9 @@ pub const HIDDEN_TRIMS: u32 = RELEASE_0_5_0;
 /// A lease can be reserved, so that the earlier messages of its key wait for it.
 pub const RESERVED_LEASES: u32 = RELEASE_0_5_0;
 
+/// A password can be another broker's hash, wrapped in Argon2. The state machine does not know that, but all nodes must.
+pub const IMPORTED_PASSWORDS: u32 = RELEASE_0_5_0;
+
 /// The permission `impersonate` exists.
 pub const IMPERSONATION: u32 = RELEASE_0_5_0;
 

@@ -180,6 +180,7 @@ pub(crate) fn secrets(user: &User, uses: &BTreeMap<&str, &SecretUse>, clock: Clo
         let used = uses.get(secret.id.as_str());
         let kind = text(&secret.session_of).map_or(kind(secret.kind()), |_| "session");
         let which = match (&*secret.access_key_id, &*secret.namespace) {
+            _ if secret.imported_hash().word().is_some() => "(imported)".to_owned(),
             ("", _) => name(&secret.certificate_name),
             (id, "") => name(id),
             (id, namespace) => format!("{} in {}", name(id), name(namespace)),
@@ -232,6 +233,7 @@ pub(crate) fn json(user: &User) -> Value {
             "access_key_id": text(&secret.access_key_id),
             "namespace": text(&secret.namespace),
             "scram": secret.scram,
+            "imported_hash": secret.imported_hash().word(),
         })
     });
     json!({

@@ -128,6 +128,34 @@ Since release 0.4.0.
 """
 global___SecretKind = SecretKind
 
+class _PasswordHashAlgorithm:
+    ValueType = typing.NewType("ValueType", builtins.int)
+    V: typing_extensions.TypeAlias = ValueType
+
+class _PasswordHashAlgorithmEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumTypeWrapper[_PasswordHashAlgorithm.ValueType], builtins.type):
+    DESCRIPTOR: google.protobuf.descriptor.EnumDescriptor
+    PASSWORD_HASH_ALGORITHM_UNSPECIFIED: _PasswordHashAlgorithm.ValueType  # 0
+    """None."""
+    PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA256: _PasswordHashAlgorithm.ValueType  # 1
+    """SHA-256 of the salt followed by the password: RabbitMQ's default."""
+    PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA512: _PasswordHashAlgorithm.ValueType  # 2
+    """The same with SHA-512."""
+    PASSWORD_HASH_ALGORITHM_RABBITMQ_MD5: _PasswordHashAlgorithm.ValueType  # 3
+    """The same with MD5, as before RabbitMQ 3.6."""
+
+class PasswordHashAlgorithm(_PasswordHashAlgorithm, metaclass=_PasswordHashAlgorithmEnumTypeWrapper):
+    """How another broker has hashed a password."""
+
+PASSWORD_HASH_ALGORITHM_UNSPECIFIED: PasswordHashAlgorithm.ValueType  # 0
+"""None."""
+PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA256: PasswordHashAlgorithm.ValueType  # 1
+"""SHA-256 of the salt followed by the password: RabbitMQ's default."""
+PASSWORD_HASH_ALGORITHM_RABBITMQ_SHA512: PasswordHashAlgorithm.ValueType  # 2
+"""The same with SHA-512."""
+PASSWORD_HASH_ALGORITHM_RABBITMQ_MD5: PasswordHashAlgorithm.ValueType  # 3
+"""The same with MD5, as before RabbitMQ 3.6."""
+global___PasswordHashAlgorithm = PasswordHashAlgorithm
+
 @typing.final
 class Permission(google.protobuf.message.Message):
     """Grants one kind of access to the names that match its patterns. A pattern is a name, or a prefix
@@ -179,6 +207,7 @@ class Secret(google.protobuf.message.Message):
     ACCESS_KEY_ID_FIELD_NUMBER: builtins.int
     NAMESPACE_FIELD_NUMBER: builtins.int
     SCRAM_FIELD_NUMBER: builtins.int
+    IMPORTED_HASH_FIELD_NUMBER: builtins.int
     id: builtins.str
     """16 hexadecimal digits. A token contains its id."""
     kind: global___SecretKind.ValueType
@@ -199,6 +228,8 @@ class Secret(google.protobuf.message.Message):
     """It also works with SCRAM on the Kafka port. Every token does that a cluster of release 0.4.0 or
     later has generated, and a password that was given as `scram_password`. Since release 0.4.0.
     """
+    imported_hash: global___PasswordHashAlgorithm.ValueType
+    """For a password that was given as `password_hash`, the algorithm of that hash. Since release 0.5.0."""
     @property
     def created_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
         """When it was added."""
@@ -219,9 +250,10 @@ class Secret(google.protobuf.message.Message):
         access_key_id: builtins.str = ...,
         namespace: builtins.str = ...,
         scram: builtins.bool = ...,
+        imported_hash: global___PasswordHashAlgorithm.ValueType = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["created_at", b"created_at", "ends_at", b"ends_at"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["access_key_id", b"access_key_id", "certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "kind", b"kind", "namespace", b"namespace", "scram", b"scram", "session_of", b"session_of"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["access_key_id", b"access_key_id", "certificate_name", b"certificate_name", "created_at", b"created_at", "ends_at", b"ends_at", "id", b"id", "imported_hash", b"imported_hash", "kind", b"kind", "namespace", b"namespace", "scram", b"scram", "session_of", b"session_of"]) -> None: ...
 
 global___Secret = Secret
 
@@ -236,6 +268,7 @@ class NewSecret(google.protobuf.message.Message):
     CERTIFICATE_NAME_FIELD_NUMBER: builtins.int
     ACCESS_KEY_FIELD_NUMBER: builtins.int
     SCRAM_PASSWORD_FIELD_NUMBER: builtins.int
+    PASSWORD_HASH_FIELD_NUMBER: builtins.int
     VALID_FOR_FIELD_NUMBER: builtins.int
     token: builtins.bool
     """The cluster generates a token, and returns it once. Must be true."""
@@ -252,6 +285,12 @@ class NewSecret(google.protobuf.message.Message):
         """The cluster generates an access key, and returns its secret once. Since release 0.4.0."""
 
     @property
+    def password_hash(self) -> global___PasswordHash:
+        """A password of which only another broker's hash is known. Only CreateUser accepts it. It does
+        not work with SCRAM. Since release 0.5.0: an older node refuses it with INVALID_FIELD.
+        """
+
+    @property
     def valid_for(self) -> google.protobuf.duration_pb2.Duration:
         """How long it is valid. If absent, it never expires."""
 
@@ -263,13 +302,38 @@ class NewSecret(google.protobuf.message.Message):
         certificate_name: builtins.str = ...,
         access_key: global___NewAccessKey | None = ...,
         scram_password: builtins.str = ...,
+        password_hash: global___PasswordHash | None = ...,
         valid_for: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "scram_password", b"scram_password", "token", b"token", "valid_for", b"valid_for"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "scram_password", b"scram_password", "token", b"token", "valid_for", b"valid_for"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["kind", b"kind"]) -> typing.Literal["token", "password", "certificate_name", "access_key", "scram_password"] | None: ...
+    def HasField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "password_hash", b"password_hash", "scram_password", b"scram_password", "token", b"token", "valid_for", b"valid_for"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["access_key", b"access_key", "certificate_name", b"certificate_name", "kind", b"kind", "password", b"password", "password_hash", b"password_hash", "scram_password", b"scram_password", "token", b"token", "valid_for", b"valid_for"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["kind", b"kind"]) -> typing.Literal["token", "password", "certificate_name", "access_key", "scram_password", "password_hash"] | None: ...
 
 global___NewSecret = NewSecret
+
+@typing.final
+class PasswordHash(google.protobuf.message.Message):
+    """Another broker's hash of a password. Like a password, it needs TLS outside of loopback. The node
+    hashes it again with Argon2id, and stores only that result. An empty password never authenticates.
+    """
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ALGORITHM_FIELD_NUMBER: builtins.int
+    HASH_FIELD_NUMBER: builtins.int
+    algorithm: global___PasswordHashAlgorithm.ValueType
+    """Its algorithm. Required."""
+    hash: builtins.bytes
+    """4 bytes of salt, then the digest: RabbitMQ's `password_hash`, decoded from base64."""
+    def __init__(
+        self,
+        *,
+        algorithm: global___PasswordHashAlgorithm.ValueType = ...,
+        hash: builtins.bytes = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["algorithm", b"algorithm", "hash", b"hash"]) -> None: ...
+
+global___PasswordHash = PasswordHash
 
 @typing.final
 class NewAccessKey(google.protobuf.message.Message):
