@@ -19,7 +19,7 @@
 // | `exchange` | exchanges |
 // | `binding` | the arguments of a binding |
 // | `pattern` | regular expressions for names |
-// | `import` | exports of definitions, with their policies |
+// | `import` | exports of definitions, with their policies and users |
 
 mod binding;
 mod declaration;
@@ -36,7 +36,9 @@ pub use binding::{arguments_as_headers, headers_rule};
 pub use declaration::{Arguments, LABEL_PREFIX, Labels, Translation};
 pub use error::{Inequivalent, Refusal};
 pub use exchange::Exchange;
-pub use import::{DeliveryLimitPolicy, Import, ImportError, ImportedHost, LeftOut};
+pub use import::{
+    DeliveryLimitPolicy, Import, ImportError, ImportedHost, ImportedUser, LeftOut, Withheld,
+};
 pub use pattern::{BadPattern, Pattern};
 pub use queue::{ConsumerRules, Queue, QueueType, parse_age};
 pub use virtual_host::{namespace_of, virtual_host_of};

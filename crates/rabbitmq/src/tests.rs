@@ -15,7 +15,7 @@ fn queue(arguments: Value) -> Queue {
 }
 
 fn imported(file: Value) -> ImportedHost {
-    Import::read(&file.to_string(), "default")
+    Import::read(&file.to_string(), "default", false)
         .unwrap()
         .hosts
         .remove(0)

@@ -4,6 +4,7 @@ mod delivery_limit;
 mod file;
 mod host;
 mod policy;
+mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,6 +15,7 @@ use ticketrail_api::v1;
 pub use self::delivery_limit::DeliveryLimitPolicy;
 use self::file::{RawFile, RawParameter, RawPolicy};
 use self::host::Definitions;
+pub use self::users::{ImportedUser, Withheld};
 use crate::queue::QueueType;
 use crate::virtual_host::{namespace_of, virtual_host_of};
 
@@ -22,7 +24,9 @@ use crate::virtual_host::{namespace_of, virtual_host_of};
 pub struct Import {
     /// Its virtual hosts.
     pub hosts: Vec<ImportedHost>,
-    /// What is left out beside the virtual hosts, such as users.
+    /// Its users, if they were asked for.
+    pub users: Vec<ImportedUser>,
+    /// What is left out beside the virtual hosts, such as shovels.
     pub left_out: Vec<LeftOut>,
 }
 
@@ -55,6 +59,9 @@ pub enum ImportError {
     /// It is some other JSON.
     #[error("it has no definitions: write it with `rabbitmqctl export_definitions`")]
     Empty,
+    /// Users were asked for, and it has none.
+    #[error("it has no users: export all virtual hosts with `rabbitmqctl export_definitions`")]
+    NoUsers,
     /// It is unknown which queues a policy applies to.
     #[error("policy `{0}`: {1}; correct or remove it")]
     Policy(String, String),
@@ -70,8 +77,12 @@ impl Import {
     ///
     /// # Errors
     /// See [`ImportError`].
-    pub fn read(json: &str, namespace: &str) -> Result<Self, ImportError> {
+    pub fn read(json: &str, namespace: &str, with_users: bool) -> Result<Self, ImportError> {
         let mut file: RawFile = serde_json::from_str(json)?;
+        let users = match with_users {
+            true => users::take(&mut file)?,
+            false => Vec::new(),
+        };
         let mut left_out = Vec::from_iter(file.rest.iter().filter_map(other_section));
         for parameter in std::mem::take(&mut file.parameters) {
             let why = match parameter.component.as_str() {
@@ -93,7 +104,7 @@ impl Import {
         }
         let is_before_4 = is_before_4(&file);
         let hosts = by_virtual_host(file, namespace);
-        if hosts.is_empty() && left_out.is_empty() {
+        if hosts.is_empty() && users.is_empty() && left_out.is_empty() {
             return Err(ImportError::Empty);
         }
         if hosts.contains_key("/") && hosts.contains_key(namespace_of("/")) {
@@ -104,6 +115,7 @@ impl Import {
             .map(|(name, host)| host.translate(namespace_of(&name), is_before_4));
         Ok(Self {
             hosts: hosts.collect::<Result<_, _>>()?,
+            users,
             left_out,
         })
     }
@@ -199,12 +211,12 @@ fn other_section((section, items): (&String, &Value)) -> Option<LeftOut> {
     let (what, why) = match section.as_str() {
         "users" => (
             format!("users {} and their passwords", names("name")),
-            "create them with `ticketrail user create`; once the first user exists, \
+            "import them with --users; once the first user exists, \
              each program's login name must be a user or be in `users.anonymous_names`",
         ),
         "permissions" => (
             format!("permissions of {}", names("user")),
-            "grant them with `ticketrail user allow`",
+            "import them with --users",
         ),
         "topic_permissions" => (
             format!("topic permissions of {}", names("user")),

@@ -16,7 +16,7 @@ pub(crate) enum Topology {
 /// Create the virtual hosts, queues, exchanges and bindings that RabbitMQ has exported
 ///
 /// Each virtual host becomes a namespace, and `/` is `default`. Only the export of a single virtual host goes to --namespace. Policies
-/// become settings of the queues and exchanges that they match. The command lists what it leaves out, such as users. It changes
+/// become settings of the queues and exchanges that they match. The command lists what it leaves out, such as shovels. It changes
 /// nothing that exists, so you can repeat it.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Example:\n  ticketrail topology import definitions.json --dry-run")]
@@ -27,9 +27,13 @@ pub(crate) struct ImportFile {
     #[arg(long)]
     pub(crate) dry_run: bool,
     /// Exit with 1 if a queue, exchange or binding, or one of their settings, is left out. The rest is still created, unless you give
-    /// --dry-run. Users and shovels do not count
+    /// --dry-run. Shovels and tags do not count; users and their permissions count only with --users
     #[arg(long)]
     pub(crate) strict: bool,
+    /// Also create the users, with their passwords and the permissions that stay within RabbitMQ's. Leaves out `guest`, the names in
+    /// `users.anonymous_names`, and users that exist or have no password hash. Needs `admin`
+    #[arg(long)]
+    pub(crate) users: bool,
 }
 
 /// Help text with an example of the file that `topology apply` reads.

@@ -14,7 +14,9 @@ use ticketrail_client::{Client, Error, Reason};
 use ticketrail_rabbitmq::{Exchange, Import, ImportedHost, LeftOut, Queue};
 use ticketrail_views::json;
 use ticketrail_views::text::read_text;
+use ticketrail_views::text::units::count_of;
 
+use super::import_users::Users;
 use crate::args::ImportFile;
 use crate::failure::{Failure, Result};
 use crate::invocation::Context;
@@ -22,7 +24,7 @@ use crate::records::{input_name, open_input};
 use crate::show::{self, change};
 
 const CALLS_AT_ONCE: usize = 32;
-const STATE_VERSION_OF_RELEASE_0_4_0: u32 = 4;
+pub(super) const STATE_VERSION_OF_RELEASE_0_4_0: u32 = 4;
 
 /// The refusals that concern one object. Any other error ends the import.
 const LEAVES_OUT: [Reason; 5] = [
@@ -54,7 +56,12 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
     let text = open_input(&args.file)
         .and_then(read_text)
         .map_err(|error| wrong(&error))?;
-    let import = Import::read(&text, &context.global.namespace).map_err(|error| wrong(&error))?;
+    let import = Import::read(&text, &context.global.namespace, args.users)
+        .map_err(|error| wrong(&error))?;
+    let mut users = match args.users {
+        true => Some(Users::prepare(context).await?),
+        false => None,
+    };
     let mut names = import.hosts.iter().map(|host| host.namespace.as_str());
     let has_others = names.any(|name| name != context.global.namespace);
     let (mut created, mut namespaces) = (Vec::new(), Vec::new());
@@ -78,33 +85,40 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
         );
         is_complete &= outcome.left_out.is_empty();
         created.extend(outcome.created);
-        imported.map_err(|error| match args.dry_run || created.is_empty() {
-            true => Failure::from(error),
-            false => Failure::from(error).hint(format!(
-                "{}; run the same command again for the rest",
-                change::summary(&created)
-            )),
-        })?;
+        imported.map_err(|error| interrupted(error, summary(&created, 0), args))?;
+    }
+    let mut user_count = 0;
+    if let Some(users) = &mut users {
+        let imported = users.import(context, import.users, args.dry_run).await;
+        print(context, users.lines())?;
+        print(context, users.left_out.iter().map(left_out_line).collect())?;
+        is_complete &= users.is_complete;
+        user_count = users.created.len();
+        imported.map_err(|error| interrupted(error, summary(&created, user_count), args))?;
     }
     print(context, import.left_out.iter().map(left_out_line).collect())?;
-    let sentence = match (created.is_empty(), args.dry_run) {
-        (true, _) => "nothing to create".to_owned(),
-        (false, true) => format!(
-            "nothing was changed; would be {}",
-            change::summary(&created)
-        ),
-        (false, false) => change::summary(&created),
+    let done = summary(&created, user_count);
+    let applied = !args.dry_run && done.is_some();
+    let sentence = match done {
+        None => "nothing to create".to_owned(),
+        Some(done) if args.dry_run => format!("nothing was changed; would be {done}"),
+        Some(done) => done,
     };
-    let applied = !args.dry_run && !created.is_empty();
-    let object =
+    let mut object =
         json!({ "namespaces": namespaces, "left_out": import.left_out, "applied": applied });
+    if let Some(users) = &users {
+        object["users"] = users.json();
+    }
     context.done(&sentence, &object)?;
+    if let Some(users) = &users {
+        users.advise(context);
+    }
     if applied && has_others {
         let hint = "to see another namespace: `ticketrail queue list --namespace NAME`";
         context.show.note(hint);
     }
     if args.strict && !is_complete {
-        let text = "a queue, exchange, binding or setting is left out, which --strict does not allow: the output says which, and why";
+        let text = "a queue, exchange, binding, setting, user or permission is left out, which --strict does not allow: the output says which, and why";
         return Err(Failure::Refused(text.to_owned()));
     }
     Ok(())
@@ -285,6 +299,21 @@ impl Object {
             Self::Binding(binding) => client.create_binding(binding).await.map(drop),
         }
     }
+}
+
+/// As in `created: 2 queues, 1 user`; `None` if nothing is created.
+fn summary(created: &[TopologyChange], users: usize) -> Option<String> {
+    let mut parts = vec![change::counted(created, ChangeKind::Create)];
+    parts.extend((users > 0).then(|| count_of(users as u64, "user")));
+    parts.retain(|part| !part.is_empty());
+    (!parts.is_empty()).then(|| format!("created: {}", parts.join(", ")))
+}
+
+/// The failure of an import that has `done` a part of its work.
+fn interrupted(error: Error, done: Option<String>, args: &ImportFile) -> Failure {
+    let done = done.filter(|_| !args.dry_run);
+    Failure::from(error)
+        .hints(done.map(|done| format!("{done}; run the same command again for the rest")))
 }
 
 fn left_out_line(LeftOut { what, why }: &LeftOut) -> String {
