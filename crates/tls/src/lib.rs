@@ -50,5 +50,6 @@ pub use issue::{Ca, Issued};
 pub use limits::{CLUSTER_NAME, NODE_GRACE, NODE_NAME, NODE_SUBJECT};
 pub use stream::Stream;
 pub use trust::Trust;
+pub use trust::explain::without_clock;
 pub use x509::certificate::{Certificate, time_text};
 pub use x509::pem::Pem;

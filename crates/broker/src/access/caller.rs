@@ -403,7 +403,7 @@ impl Caller {
                 let name = names.first().map_or("", String::as_str).escape_debug();
                 format!("the certificate `{name}` belongs to no user")
             }
-            Err(why) => why.clone(),
+            Err((_, sentence)) => sentence.clone(),
         })
     }
 
@@ -478,7 +478,7 @@ impl Caller {
             true => (
                 match &self.0.source.certificate {
                     Some(Ok(_)) => "the certificate belongs to no user",
-                    Some(Err(why)) => without_clock(why),
+                    Some(Err((cause, _))) => cause.as_str(),
                     None => "no login",
                 },
                 self.login_missing(None),
@@ -507,12 +507,6 @@ impl Caller {
         }
         self.certificate_refusal()
     }
-}
-
-/// Removes the current time from the reason why a certificate is not trusted, so that its refusals are counted together.
-fn without_clock(why: &str) -> &str {
-    let parts = why.split_once(", and this machine's clock");
-    parts.map_or(why, |(cause, _)| cause)
 }
 
 fn allows(row: &UserRow, right: Right, resource: Resource<'_>) -> bool {

@@ -28,8 +28,8 @@ pub struct Source {
     is_private: bool,
     is_admin_socket: bool,
     is_on_this_machine: bool,
-    /// The names in the client's certificate, or the reason why the certificate is not trusted.
-    pub(super) certificate: Option<Result<Vec<String>, String>>,
+    /// The names in the client's certificate, or why it is not trusted: see [`Self::with_certificate`].
+    pub(super) certificate: Option<Result<Vec<String>, (String, String)>>,
     pub(super) certificate_refused: Notify,
     tls_scheme: &'static str,
     protocol: Option<&'static str>,
@@ -81,9 +81,10 @@ impl Source {
         }
     }
 
-    /// Records the client's certificate: `Ok` with the names in it, or `Err` with the reason why it is not trusted.
+    /// Records the client's certificate: `Ok` with the names in it, or `Err` with why it is not trusted: the cause by which refusals
+    /// are counted together, and the sentence for the client, which may have the current time.
     #[must_use]
-    pub fn with_certificate(mut self, names: Result<Vec<String>, String>) -> Self {
+    pub fn with_certificate(mut self, names: Result<Vec<String>, (String, String)>) -> Self {
         self.certificate = Some(names);
         self
     }

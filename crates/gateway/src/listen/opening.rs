@@ -11,7 +11,7 @@ use futures::stream::{self, BoxStream, StreamExt};
 use ticketrail_broker::Source;
 use ticketrail_tls::{
     Certificates, ClientProtocol, HandshakeError, NodeProtocol, ShownCertificate, Stream,
-    begins_with_tls,
+    begins_with_tls, without_clock,
 };
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
@@ -273,10 +273,11 @@ fn login(guarded: &Guarded, protection: Protection, shown: Option<ShownCertifica
         .with_tls_scheme(guarded.opening.tls_scheme)
         .with_anonymous_names(guarded.anonymous_names.clone())
         .with_usage(usage.unwrap_or_default());
-    match shown {
-        Some(shown) => Login::new(source.with_certificate(shown.names), shown.is_node),
-        None => Login::new(source, false),
-    }
+    let Some(ShownCertificate { names, is_node }) = shown else {
+        return Login::new(source, false);
+    };
+    let names = names.map_err(|why| (without_clock(&why).to_owned(), why));
+    Login::new(source.with_certificate(names), is_node)
 }
 
 impl Accepted {

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::commands::SET_QUOTA;
 use super::{Problem, Reason};
 
 /// The retry delay suggested when a queue is full. It is short, since consumers free space all the time; producers add their own backoff.
@@ -31,14 +32,14 @@ pub(super) fn quota_full(namespace: &str, limit: u64, never_fits: bool) -> Probl
     let problem = if never_fits {
         let message = format!(
             "the quota of namespace `{namespace}`, {limit} bytes, is too small for this much at once; publish less at once, or ask an \
-             administrator to raise its `max_bytes` with SetQuota or `ticketrail namespace quota`"
+             administrator to raise its `max_bytes` with {SET_QUOTA}"
         );
         Problem::new(Reason::QueueTooSmall, message)
     } else {
         let message = format!(
             "namespace `{namespace}` has reached its quota of {limit} bytes, so the message was refused. A worker that publishes before \
              it acknowledges frees no space, unless it does both in one transaction; try again when the namespace contains less, or ask \
-             an administrator to raise its `max_bytes` with SetQuota or `ticketrail namespace quota`"
+             an administrator to raise its `max_bytes` with {SET_QUOTA}"
         );
         Problem::new(Reason::QueueFull, message).retry_after(FULL_RETRY)
     };
@@ -51,8 +52,7 @@ impl Problem {
     pub fn quota_full_for_output(namespace: &str, limit: u64) -> Self {
         let message = format!(
             "the quota of namespace `{namespace}`, {limit} bytes, has no room for this output, so the delivery was not settled; settle it \
-             without the output, shorten `keep_results`, or ask an administrator to raise `max_bytes` with SetQuota or \
-             `ticketrail namespace quota`"
+             without the output, shorten `keep_results`, or ask an administrator to raise `max_bytes` with {SET_QUOTA}"
         );
         let problem = Self::new(Reason::QueueFull, message);
         with_quota(problem, namespace, "max_bytes", limit)
@@ -67,7 +67,7 @@ pub(super) fn quota_exceeded(namespace: &str, quota: &str, limit: u64) -> Proble
     };
     let message = format!(
         "namespace `{namespace}` has reached its quota of {what}, which is {limit}; delete some, or ask an administrator to raise its \
-         `{quota}` with SetQuota or `ticketrail namespace quota`"
+         `{quota}` with {SET_QUOTA}"
     );
     with_quota(
         Problem::new(Reason::QuotaExceeded, message),

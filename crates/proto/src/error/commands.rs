@@ -2,19 +2,22 @@
 
 use super::Problem;
 
-/// Advice that names a call, and what takes its place.
+pub(super) const SET_QUOTA: &str = "SetQuota or `ticketrail namespace quota`";
+pub(super) const OR_READ_STREAM: &str = ", or only look with ReadStream";
+
+/// A call's name, or a phrase that errors take from here, and what takes its place. The blank spares a queue that is named like a call.
 const COMMANDS: [(&str, &str); 11] = [
-    ("with CreateNamespace", "with `ticketrail namespace create`"),
-    ("with SetQuota or", "with"),
-    ("with CreateQueue", "with `ticketrail queue create`"),
-    ("with UpdateQueue", "with `ticketrail queue update`"),
-    ("with DeleteQueue", "with `ticketrail queue delete`"),
-    ("with CreateExchange", "with `ticketrail exchange create`"),
-    ("with UpdateExchange", "with `ticketrail exchange update`"),
-    ("with DeleteExchange", "with `ticketrail exchange delete`"),
-    ("with CreateGroup", "with `ticketrail group create`"),
-    ("with UpdateGroup", "with `ticketrail group update`"),
-    (", or only look with ReadStream", ""),
+    (" CreateNamespace", " `ticketrail namespace create`"),
+    (SET_QUOTA, "`ticketrail namespace quota`"),
+    (" CreateQueue", " `ticketrail queue create`"),
+    (" UpdateQueue", " `ticketrail queue update`"),
+    (" DeleteQueue", " `ticketrail queue delete`"),
+    (" CreateExchange", " `ticketrail exchange create`"),
+    (" UpdateExchange", " `ticketrail exchange update`"),
+    (" DeleteExchange", " `ticketrail exchange delete`"),
+    (" CreateGroup", " `ticketrail group create`"),
+    (" UpdateGroup", " `ticketrail group update`"),
+    (OR_READ_STREAM, ""),
 ];
 
 impl Problem {

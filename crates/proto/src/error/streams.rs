@@ -1,5 +1,6 @@
 //! Client-facing errors about streams and their consumer groups.
 
+use super::commands::OR_READ_STREAM;
 use super::problem::did_you_mean;
 use super::rejection::public_fields;
 use super::{Problem, Reason};
@@ -103,7 +104,7 @@ pub(super) fn some_group_required(namespace: &str, stream: &str) -> Problem {
 
 fn needs_group(namespace: &str, stream: &str, way_out: &str) -> Problem {
     let message = format!(
-        "queue `{stream}` is a stream, so this needs a consumer group; {way_out}, or only look with ReadStream"
+        "queue `{stream}` is a stream, so this needs a consumer group; {way_out}{OR_READ_STREAM}"
     );
     Problem::new(Reason::GroupRequired, message)
         .with("namespace", namespace)

@@ -16,6 +16,9 @@ use crate::x509::certificate::{Certificate, DIRECTORY_NAME, quoted, time_text};
 use crate::x509::der;
 use crate::x509::key::{self, KeyUse};
 
+/// Comes before the current time, which ends the explanation of a wrong date.
+const CLOCK_SAYS: &str = ", and this machine's clock says";
+
 /// The extensions that rustls allows to be critical.
 const UNDERSTOOD: [&str; 6] = [
     "2.5.29.15",
@@ -123,14 +126,20 @@ pub(crate) fn flaw(certificate: &Certificate) -> Option<String> {
     )
 }
 
+/// Removes the current time from the reason why a certificate is not trusted.
+#[must_use]
+pub fn without_clock(why: &str) -> &str {
+    why.split_once(CLOCK_SAYS).map_or(why, |(cause, _)| cause)
+}
+
 pub(crate) fn expired(not_after: SystemTime, now: SystemTime) -> String {
     let (end, now) = (time_text(not_after), time_text(now));
-    format!("expired on {end}, and this machine's clock says {now}")
+    format!("expired on {end}{CLOCK_SAYS} {now}")
 }
 
 fn not_valid_yet(not_before: SystemTime, now: SystemTime) -> String {
     let (begin, now) = (time_text(not_before), time_text(now));
-    format!("is valid only from {begin}, and this machine's clock says {now}")
+    format!("is valid only from {begin}{CLOCK_SAYS} {now}")
 }
 
 /// Follows issuer names up from the leaf. Returns the leaf with its intermediate CAs, and the trusted CA that they lead to, if any.
