@@ -18,12 +18,8 @@ impl ServerConfig {
         running: &Self,
         cluster_id: Option<u128>,
     ) -> Result<(), String> {
-        if let Some((given, found)) = self.cluster_id.zip(cluster_id)
-            && given != found
-        {
-            return Err(format!(
-                "its data belongs to cluster {found:032x}, and `cluster_id` says {given:032x}: install this cluster's file"
-            ));
+        if let Some(why) = cluster_id.and_then(|found| self.other_cluster(found)) {
+            return Err(format!("its data {why}: install this cluster's file"));
         }
         if self.node != running.node {
             return Err(format!(
@@ -39,6 +35,14 @@ impl ServerConfig {
             );
         }
         check_addresses(&self.listeners(), &running.listeners())
+    }
+
+    /// Why a node with these settings cannot start on data of the cluster `found`. It continues a sentence about the data.
+    pub(crate) fn other_cluster(&self, found: u128) -> Option<String> {
+        let given = self.cluster_id.filter(|given| *given != found)?;
+        Some(format!(
+            "belongs to cluster {found:032x}, `cluster_id` says {given:032x}"
+        ))
     }
 
     /// Every address that the node listens on, with the name of its setting.

@@ -43,13 +43,10 @@ pub(super) async fn cluster_id(
         }
         return Ok(cluster_id);
     }
-    match config.cluster_id {
-        Some(given) if found.cluster_id != given => Err(RunError::OtherCluster {
-            folder: config.data_dir.display().to_string(),
-            found: found.cluster_id,
-            given,
-        }),
-        _ => Ok(found.cluster_id),
+    let data_dir = config.data_dir.display();
+    match config.other_cluster(found.cluster_id) {
+        Some(why) => Err(RunError::Start(format!("`{data_dir}` {why}"))),
+        None => Ok(found.cluster_id),
     }
 }
 

@@ -53,16 +53,6 @@ pub enum RunError {
         /// The path of the data folder.
         folder: String,
     },
-    /// The data folder is another cluster's.
-    #[error("`{folder}` belongs to cluster {found:032x}, `cluster_id` says {given:032x}")]
-    OtherCluster {
-        /// The path of the data folder.
-        folder: String,
-        /// The id of the cluster that the folder belongs to.
-        found: u128,
-        /// The cluster id in the configuration.
-        given: u128,
-    },
     /// The cluster at the `join` endpoints has a different id than the configured one.
     #[error("the members to join are of cluster {found:032x}, `cluster_id` says {given:032x}")]
     JoinsOther {
