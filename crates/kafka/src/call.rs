@@ -12,7 +12,7 @@ use ticketrail_proto::error::Problem;
 use tokio::time::{Instant, timeout_at};
 
 use crate::addresses::{Addresses, Brokers, Origin};
-use crate::limits::{SMALL_FRAME_BYTES_MAX, TOPIC_NAME_BYTES_MAX};
+use crate::limits::{FREE_FRAME_BYTES_MAX, TOPIC_NAME_BYTES_MAX};
 use crate::settings::Settings;
 
 /// Refusals whose cause a client cannot be told, or does not show.
@@ -126,7 +126,7 @@ impl Call {
 
     /// Waits for the memory of an answer whose size depends on the state. Call it once, before the answer is built.
     pub(crate) async fn reserve_answer(&self, bytes: usize) -> Result<(), Problem> {
-        if bytes > SMALL_FRAME_BYTES_MAX {
+        if bytes > FREE_FRAME_BYTES_MAX {
             let admission = self.broker.admission();
             let share = timeout_at(self.deadline, admission.memory.answers.take(bytes)).await;
             self.keep(share.map_err(|_| admission.refuse(Bound::AnswerBytes, RETRY_AFTER))?);

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// A frame up to this size is read without a login and without a share of a budget. Of a larger one, this much must have arrived
 /// before it gets its share, so a length alone takes nothing from other clients.
-pub(crate) const SMALL_FRAME_BYTES_MAX: usize = 64 << 10;
+pub(crate) const FREE_FRAME_BYTES_MAX: usize = 64 << 10;
 /// The largest frame, unless the node's limits for messages allow more.
 pub(crate) const FRAME_BYTES_MAX: usize = 16 << 20;
 /// A larger Produce request is read past and answered, up to the size that librdkafka can be set to send.

@@ -35,7 +35,7 @@ pub(crate) const SCANNED_NAMES_MAX: usize = 1_000;
 /// The bytes of a connection's requests that may wait for their turn. As many may be with the broker.
 pub(crate) const BACKLOG_BYTES_MAX: usize = 1 << 20;
 /// A request is read beyond this size only with a reservation.
-pub(crate) const SMALL_REQUEST_BYTES_MAX: usize = 128 << 10;
+pub(crate) const FREE_COMMAND_BYTES_MAX: usize = 128 << 10;
 /// Replies pause while this much waits to be written.
 pub(crate) const OUTPUT_BYTES_MAX: usize = 64 << 10;
 /// The replies that may wait for a client that is still writing its pipeline.
@@ -51,5 +51,5 @@ pub(crate) const AFTER_STALL: Duration = Duration::from_secs(2);
 
 const _: () = {
     assert!(2 * ELEMENTS_MAX as usize <= ARGUMENTS_MAX);
-    assert!(LINE_BYTES_MAX <= SMALL_REQUEST_BYTES_MAX);
+    assert!(LINE_BYTES_MAX <= FREE_COMMAND_BYTES_MAX);
 };

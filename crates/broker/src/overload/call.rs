@@ -19,8 +19,8 @@ use super::bound::Bound;
 use super::budget::{Budget, Share};
 use super::publish_budget::{BudgetSource, PublishBudget};
 
-/// A request above this size is large.
-const SMALL_REQUEST_BYTES_MAX: usize = 64 << 10;
+/// A request up to this size gets its share before it arrives. A larger one may [arrive first](CallBudgets::arrives_first).
+const SHARE_FIRST_BYTES_MAX: usize = 64 << 10;
 
 /// What a call of a client does, on any protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl CallBudgets {
     /// Whether a message of this size needs [`Self::try_arrive`] first, and gets its share only when it is whole.
     #[must_use]
     pub fn arrives_first(&self, bytes: usize) -> bool {
-        bytes > SMALL_REQUEST_BYTES_MAX && !self.kind.waits()
+        bytes > SHARE_FIRST_BYTES_MAX && !self.kind.waits()
     }
 
     /// Takes the memory into which a large message arrives; `None`: it must wait ([`Self::arrive`]).

@@ -15,7 +15,7 @@ use crate::addresses::Addresses;
 use crate::call::{Call, NOTICES};
 use crate::calls::unsupported;
 use crate::error::{Error, Subject};
-use crate::limits::{FREE_ITEMS_MAX, ITEM_BYTES, ITEMS_MAX, SMALL_FRAME_BYTES_MAX, STRING_COPIES};
+use crate::limits::{FREE_FRAME_BYTES_MAX, FREE_ITEMS_MAX, ITEM_BYTES, ITEMS_MAX, STRING_COPIES};
 use crate::login::with_client_settings;
 use crate::wire::{
     Api, ApiVersionsRequest, Encode, Header, Malformed, OffsetCommitRequest, ProduceRequest,
@@ -187,7 +187,7 @@ pub(super) async fn decode<T>(
     bytes: usize,
     attempt: impl Fn(usize) -> Result<(T, usize), Malformed>,
 ) -> Result<(T, usize, Option<Share>), Close> {
-    if bytes <= SMALL_FRAME_BYTES_MAX {
+    if bytes <= FREE_FRAME_BYTES_MAX {
         match attempt(FREE_ITEMS_MAX) {
             Ok((request, items)) => return Ok((request, items, None)),
             Err(Malformed::TooManyItems) => {}

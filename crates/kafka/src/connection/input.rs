@@ -12,8 +12,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::call::{NOTICES, Session};
 use crate::limits::{
-    FRAME_BYTES_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, REFUSED_FRAME_BYTES_MAX,
-    SMALL_FRAME_BYTES_MAX,
+    FRAME_BYTES_MAX, FREE_FRAME_BYTES_MAX, IDLE_BEFORE_LOGIN_MAX, IDLE_MAX, REFUSED_FRAME_BYTES_MAX,
 };
 use crate::wire::{ProduceRequest, Request};
 
@@ -71,7 +70,7 @@ impl Input {
         let due = Instant::now() + CALL_TIME_MAX;
         self.fill(LENGTH_BYTES, due).await?;
         let length = (&self.reader.bytes[..]).get_u32() as usize;
-        if length > SMALL_FRAME_BYTES_MAX {
+        if length > FREE_FRAME_BYTES_MAX {
             self.reserve(length, due).await?;
         }
         self.fill(LENGTH_BYTES + length, due).await?;
@@ -90,7 +89,7 @@ impl Input {
 
     /// Resolves when the client has left, unless many unread requests hide that. They stay in the buffer.
     pub(super) async fn ended(&mut self) {
-        while self.reader.bytes.len() < SMALL_FRAME_BYTES_MAX {
+        while self.reader.bytes.len() < FREE_FRAME_BYTES_MAX {
             if self.read(false).await.is_err() {
                 return;
             }
@@ -116,7 +115,7 @@ impl Input {
             self.reader.bytes.advance(LENGTH_BYTES);
             return Err(NoFrame::Oversized(length));
         }
-        self.fill(SMALL_FRAME_BYTES_MAX, due).await?;
+        self.fill(FREE_FRAME_BYTES_MAX, due).await?;
         let (publishes, reader) = (self.is_produce(due).await?, &mut self.reader);
         let reserved = poll_fn(|cx| reader.poll_reserve(cx, length, publishes, 0));
         timeout_at(due, reserved)

@@ -10,7 +10,7 @@ use ticketrail_gateway::runtime::Stall;
 use ticketrail_proto::error::{Problem, Reason};
 
 use crate::error::Error;
-use crate::limits::{BACKLOG_BYTES_MAX, SMALL_REQUEST_BYTES_MAX};
+use crate::limits::{BACKLOG_BYTES_MAX, FREE_COMMAND_BYTES_MAX};
 use crate::wire::{Decoder, Request};
 
 /// The commands that store messages. Large ones cannot take the memory that large acknowledgements need.
@@ -73,9 +73,7 @@ impl Input {
 
     pub(super) fn is_full(&self) -> bool {
         self.backlog_bytes >= BACKLOG_BYTES_MAX
-            || self.backlog_bytes >= SMALL_REQUEST_BYTES_MAX
-                && self.is_node_full
-                && !self.is_blocked
+            || self.backlog_bytes >= FREE_COMMAND_BYTES_MAX && self.is_node_full && !self.is_blocked
     }
 
     pub(super) fn request_bytes_max(&self) -> usize {
@@ -162,6 +160,6 @@ impl Input {
     }
 
     fn is_large(&self) -> bool {
-        self.decoder.held_bytes() + self.reader.bytes.len() > SMALL_REQUEST_BYTES_MAX
+        self.decoder.held_bytes() + self.reader.bytes.len() > FREE_COMMAND_BYTES_MAX
     }
 }
