@@ -27,6 +27,7 @@ fn scripts_and_their_operators_are_told_what_they_need() {
     a_routing_key_has_both_its_names(&dev, folder.path());
     an_exclusive_queue_ends_with_its_consumer(&dev);
     the_active_consumer_is_named(&dev);
+    the_list_of_clients_points_out_a_misspelt_queue(&dev);
     it_is_told_who_publishes_to_what(&dev);
     the_queues_are_counted_by_the_call_that_lists_them(&dev, port + 200);
     the_log_says_who_removed_messages(&dev, folder.path());
@@ -273,6 +274,19 @@ fn the_active_consumer_is_named(dev: &Dev) {
     // Without --count a signal is the usual end.
     assert!(first.terminate().success());
     until("the other one", || active().filter(|active| *active != was));
+}
+
+fn the_list_of_clients_points_out_a_misspelt_queue(dev: &Dev) {
+    let remarks = |queue: &str| {
+        let output = dev.run(&["cluster", "clients", "--queue", queue]);
+        assert!(output.status.success());
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let said = remarks("orderd");
+    assert!(said.contains("queue `orderd` not found"), "{said}");
+    assert!(said.contains("did you mean `ordered`?"), "{said}");
+    says(dev, "--namespace shop queue create unused");
+    assert!(!remarks("unused").contains("not found"));
 }
 
 fn it_is_told_who_publishes_to_what(dev: &Dev) {

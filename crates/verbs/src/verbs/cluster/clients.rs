@@ -3,16 +3,18 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use ticketrail_client::Error;
 use ticketrail_client::proto::{Client, ClientConsumer, ClientDestination, ListClientsResponse};
+use ticketrail_client::{Error, Reason};
 use ticketrail_views::json;
 use ticketrail_views::text::units::{count_of, show_count};
+use tokio::time::timeout;
 
-use crate::failure::Result;
+use crate::failure::{Result, for_people};
 use crate::invocation::Context;
 use crate::show::consumer::is_other_protocol;
 use crate::show::user::ANONYMOUS;
 use crate::show::{self, about, name, only_if, or_dash};
+use crate::verbs::suggest::missing_queue;
 
 /// The timeout for querying one node.
 const NODE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -71,6 +73,17 @@ pub(super) async fn run(
         });
         rows.extend(wanted.map(|client| (node_id, client)));
     }
+    // The time limit keeps the list usable without a leader.
+    if let Some(queue) = queue.filter(|_| rows.is_empty())
+        && let Ok(Some(error)) = timeout(NODE_TIMEOUT, not_found(context, queue)).await
+    {
+        // Not a failure: a script may wait for its workers before they have created the queue.
+        let told = for_people(&error);
+        show::remark(&name(told));
+        if let Some(hint) = missing_queue(context, queue, told, false).await {
+            show::remark(&hint);
+        }
+    }
     if context.show.is_json() {
         for (node, client) in &rows {
             let mut object = json::client::json(*node, client);
@@ -115,6 +128,18 @@ pub(super) async fn run(
 
 pub(super) async fn list(context: &Context, endpoint: &str) -> Result<ListClientsResponse, Error> {
     context.client_of(endpoint, NODE_TIMEOUT)?.clients().await
+}
+
+/// The error for a queue that is known to be in no namespace. `--queue` matches the queues of all namespaces.
+async fn not_found(context: &Context, queue: &str) -> Option<Error> {
+    let is_missing = |error: &Error| error.is(Reason::QueueNotFound);
+    let client = &context.client;
+    let error = client.get_queue(queue).await.err().filter(is_missing)?;
+    for namespace in client.list_namespaces().await.ok()? {
+        let there = client.with_namespace(namespace.name);
+        there.get_queue(queue).await.err().filter(is_missing)?;
+    }
+    Some(error)
 }
 
 /// Builds a client's table row. `namespace` is this command's namespace, which the row leaves out.
