@@ -71,6 +71,15 @@ pub fn response(status: http::StatusCode, body: impl Into<Bytes>) -> Response {
     response
 }
 
+/// Whether a web page has made a browser send this request. Any site can do that, also to a cluster on its visitor's own machine.
+///
+/// A browser sends `Origin` with every method but `GET` and `HEAD`, even to the page's own origin. So this also finds a change by a site
+/// that has pointed its own name at this machine.
+pub fn is_from_web_page(headers: &http::HeaderMap) -> bool {
+    let site = headers.get("sec-fetch-site");
+    headers.contains_key(http::header::ORIGIN) || site.is_some_and(|site| site != "none")
+}
+
 /// Serves connections until `incoming` ends and all have ended. `head_bytes_max` bounds a request's line and headers.
 pub async fn serve(
     mut incoming: Incoming,

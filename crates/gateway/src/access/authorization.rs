@@ -40,6 +40,15 @@ impl<'a> Authorization<'a> {
     }
 }
 
+/// The user name in the header, if its scheme has one. Nobody has verified it.
+pub fn claimed_user(header: &[u8]) -> Option<String> {
+    let authorization = Authorization::read(header);
+    match authorization.credentials() {
+        Credentials::Password { user, .. } => Some(user.to_owned()),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -4,5 +4,6 @@ mod authorization;
 mod login;
 mod need;
 
+pub use authorization::claimed_user;
 pub use login::{AS_NODE, Login, Presented};
 pub use need::Need;

@@ -1,11 +1,11 @@
 //! The steps of a request: read it, find its operation, admit it, run it, and count it.
 
-use http::header::{CONTENT_TYPE, ORIGIN, USER_AGENT};
+use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method};
 use ticketrail_broker::{CallBudgets, CallKind, Credentials};
 use ticketrail_gateway::Call;
-use ticketrail_gateway::http::{NoBody, RequestBody, Response, read_body};
+use ticketrail_gateway::http::{NoBody, RequestBody, Response, is_from_web_page, read_body};
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::runtime::patiently_for;
@@ -120,7 +120,7 @@ impl Request<'_> {
         drop(arriving);
         let stopping = &peer.port.gateway.stopping;
         let login = peer.signatures.check(&peer.port.gateway, head, &body);
-        if matches!(login.credentials(), Credentials::None) && is_from_web_page(head) {
+        if matches!(login.credentials(), Credentials::None) && is_from_web_page(&head.headers) {
             let message =
                 "A request from a web page needs an access key or a token of this cluster.";
             return Err(Error::new(Kind::ACCESS_DENIED, message));
@@ -195,12 +195,6 @@ fn program(head: &Parts) -> &str {
     let agent = agent.unwrap_or_default();
     let metadata = [" md/", " ua/"].into_iter().filter_map(|it| agent.find(it));
     &agent[..metadata.min().unwrap_or(agent.len())]
-}
-
-/// Any site can make its visitor's browser send a form, also to a cluster on the visitor's own machine.
-fn is_from_web_page(head: &Parts) -> bool {
-    let site = head.headers.get("sec-fetch-site");
-    head.headers.contains_key(ORIGIN) || site.is_some_and(|site| site != "none")
 }
 
 fn no_body(why: NoBody) -> Error {
