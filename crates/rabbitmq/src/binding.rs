@@ -1,7 +1,8 @@
 //! The arguments of a binding. Only a headers exchange reads them; on others they tell bindings apart.
 
+use serde_json::Value as Json;
 use ticketrail_api::v1::header_value::Value;
-use ticketrail_api::v1::{HeaderMatch, HeadersMatch};
+use ticketrail_api::v1::{Binding, HeaderMatch, HeadersMatch};
 
 use crate::declaration::Arguments;
 use crate::error::Refusal;
@@ -18,7 +19,7 @@ pub fn arguments_as_headers(arguments: &Arguments) -> Vec<HeaderMatch> {
     if arguments.is_empty() {
         return Vec::new();
     }
-    let mut json = serde_json::Value::from(arguments.clone()).to_string();
+    let mut json = Json::from(arguments.clone()).to_string();
     while json.len() > ARGUMENTS_BYTES_MAX {
         json.pop();
     }
@@ -50,6 +51,41 @@ pub fn headers_rule(
     arguments.sort_by(|a, b| a.key.cmp(&b.key));
     arguments.dedup_by(|a, b| a.key == b.key);
     Ok((arguments, rule))
+}
+
+/// The arguments of a binding: the reverse of [`arguments_as_headers`] and [`headers_rule`]. Those that were too long to keep are left out.
+#[must_use]
+pub fn binding_arguments(binding: &Binding) -> Arguments {
+    let headers = binding.headers.as_slice();
+    if let [only] = headers
+        && only.key == ARGUMENTS
+    {
+        return serde_json::from_str(text(only).unwrap_or_default()).unwrap_or_default();
+    }
+    let has_x = headers.iter().any(|header| header.key.starts_with("x-"));
+    let mode = match (binding.r#match(), has_x) {
+        (HeadersMatch::Unspecified, _) => return Arguments::new(),
+        (HeadersMatch::All, false) => "all",
+        (HeadersMatch::Any, false) => "any",
+        (HeadersMatch::All, true) => "all-with-x",
+        (HeadersMatch::Any, true) => "any-with-x",
+    };
+    let entries = headers.iter().map(|one| (one.key.clone(), json(one)));
+    let mut arguments: Arguments = entries.collect();
+    arguments.insert(MATCH.to_owned(), mode.into());
+    arguments
+}
+
+fn json(argument: &HeaderMatch) -> Json {
+    match argument.value.as_ref().and_then(|one| one.value.as_ref()) {
+        None => Json::Null,
+        Some(Value::Text(text)) => text.as_str().into(),
+        Some(Value::Integer(number)) => (*number).into(),
+        Some(Value::Real(number)) => (*number).into(),
+        Some(Value::Boolean(flag)) => (*flag).into(),
+        Some(Value::Bytes(bytes)) => String::from_utf8_lossy(bytes).into(),
+        Some(Value::Time(time)) => time.seconds.into(),
+    }
 }
 
 fn text(argument: &HeaderMatch) -> Option<&str> {

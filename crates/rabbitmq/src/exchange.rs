@@ -31,6 +31,44 @@ pub struct Exchange {
 }
 
 impl Exchange {
+    /// The names of the [built-in](Self::built_in) exchanges.
+    pub const BUILT_IN: [&str; 5] = [
+        "amq.direct",
+        "amq.fanout",
+        "amq.headers",
+        "amq.match",
+        "amq.topic",
+    ];
+
+    /// The declaration that made an exchange. If AMQP did not declare it, a declaration that fits its settings.
+    #[must_use]
+    pub fn of(exchange: &v1::Exchange) -> Self {
+        let (settings, labels) = (
+            exchange.settings.clone().unwrap_or_default(),
+            &exchange.labels,
+        );
+        let (durable, auto_delete, arguments) =
+            declaration::from_labels(labels).unwrap_or_else(|| {
+                let mut arguments = Arguments::new();
+                if !settings.alternate_exchange.is_empty() {
+                    let alternate = settings.alternate_exchange.as_str();
+                    arguments.insert(ALTERNATE.to_owned(), alternate.into());
+                }
+                (true, settings.auto_delete, arguments)
+            });
+        let kind = match Self::is_delayed(labels) {
+            true => DELAYED,
+            false => settings.r#type().word(),
+        };
+        Self {
+            kind: kind.to_owned(),
+            durable,
+            auto_delete,
+            internal: Self::is_internal(labels),
+            arguments,
+        }
+    }
+
     /// The exchange of this name that each virtual host of RabbitMQ has, such as `amq.topic`.
     #[must_use]
     pub fn built_in(name: &str) -> Option<Self> {
