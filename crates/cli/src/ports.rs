@@ -18,13 +18,14 @@ pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
     let mut listeners = Listeners::bind(config, grpc).await?;
     let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
     let (addresses, proxies) = (&amqp.listen, &amqp.proxy_protocol_from);
-    let create = || Amqp::new(amqp.enforce_heartbeats);
-    open(&mut listeners, addresses, proxies, create).await?;
+    let protocol = Amqp::new(amqp.enforce_heartbeats);
+    let management = Management::new(&protocol, amqp.management_writes);
+    open(&mut listeners, addresses, proxies, || protocol).await?;
     let (addresses, proxies) = (
         &amqp.management_listen,
         &amqp.management_proxy_protocol_from,
     );
-    open(&mut listeners, addresses, proxies, Management::default).await?;
+    open(&mut listeners, addresses, proxies, || management).await?;
     let settings = RedisSettings {
         namespace: redis.namespace.clone(),
         allow_flush: redis.allow_flush,

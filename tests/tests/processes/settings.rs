@@ -150,6 +150,10 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
             format!("{:?}", config.users.anonymous_names),
         ),
         (
+            "amqp.management_writes",
+            config.amqp.management_writes.to_string(),
+        ),
+        (
             "amqp.enforce_heartbeats",
             config.amqp.enforce_heartbeats.to_string(),
         ),

@@ -207,6 +207,7 @@ impl<'a> Channels<'a> {
                         expects: Expects::Method,
                     },
                 );
+                shared.listed.channels().insert(number);
                 self.running
                     .push(channel::serve(shared, number, received, slot).boxed());
                 output.send(number, Method::ChannelOpenOk(ChannelOpenOk::default()));
@@ -246,6 +247,7 @@ impl<'a> Channels<'a> {
             Method::ChannelClose(_) | Method::ChannelCloseOk(_) => {
                 self.send(number, Request::Method(method), bytes);
                 self.open.remove(&number);
+                self.shared.listed.channels().remove(&number);
             }
             method => self.send(number, Request::Method(method), bytes),
         }

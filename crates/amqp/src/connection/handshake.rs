@@ -2,12 +2,13 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use bytes::{Buf as _, Bytes};
 use ticketrail_broker::CallKind;
-use ticketrail_gateway::limits::GOODBYE_WAIT_MAX;
+use ticketrail_gateway::limits::{GOODBYE_WAIT_MAX, PROGRAM_CHARS_MAX};
 use ticketrail_gateway::runtime::patiently_for;
+use ticketrail_gateway::tls::Protection;
 use ticketrail_gateway::{Call, Gateway, Route};
 use tokio::time::timeout;
 
@@ -18,7 +19,9 @@ use crate::limits::{
     LOGIN_WAIT_MAX,
 };
 use crate::notices;
-use crate::shared::{Capabilities, Gauge, Login, MECHANISMS, Shared, metric_name};
+use crate::shared::{
+    Capabilities, Gauge, Login, MECHANISMS, OpenConnection, OpenConnections, Shared, metric_name,
+};
 use crate::topology::Topology;
 use crate::wire::method::{ConnectionOpenOk, ConnectionStart, ConnectionTune, ConnectionTuneOk};
 use crate::wire::{
@@ -38,6 +41,9 @@ const CAPABILITIES: [&str; 9] = [
     "direct_reply_to",
 ];
 
+/// The properties by which a client names itself.
+const NAMES: [&str; 3] = ["connection_name", "product", "version"];
+
 /// A connection after its handshake.
 pub(super) struct Opened {
     pub(super) shared: Shared,
@@ -45,7 +51,11 @@ pub(super) struct Opened {
     pub(super) heartbeat: Duration,
 }
 
-pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<Opened, End> {
+pub(super) async fn open(
+    socket: &mut Socket,
+    gateway: &Arc<Gateway>,
+    connections: &OpenConnections,
+) -> Result<Opened, End> {
     read_protocol_header(socket).await?;
     let Method::ConnectionStartOk(start) = ask(socket, Some(start(gateway))).await? else {
         return Err(expected("connection.start-ok"));
@@ -85,10 +95,25 @@ pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<
         asked.virtual_host.text()?,
         connection.client_info(),
     );
+    let topology = topology
+        .await
+        .map_err(|exception| exception.caused_by(open.ids()))?;
+    let listed = connections.add(OpenConnection {
+        from: connection.from,
+        to: connection.to,
+        is_encrypted: connection.protection == Protection::Tls,
+        user: broker.caller().user(),
+        user_name: broker.caller().name().to_owned(),
+        namespace: topology.namespace().to_owned(),
+        opened_at: SystemTime::now(),
+        heartbeat_seconds: tuned.heartbeat,
+        client_properties: names(&start.client_properties),
+        channels: Default::default(),
+        is_blocked: false.into(),
+    });
     let shared = Shared {
-        topology: topology
-            .await
-            .map_err(|exception| exception.caused_by(open.ids()))?,
+        topology,
+        listed,
         gateway: Arc::clone(gateway),
         connection,
         login,
@@ -210,11 +235,21 @@ fn capabilities(properties: &Table) -> Capabilities {
 
 /// The client's program, in the form of a user agent.
 fn program(properties: &Table) -> String {
-    let [name, product, version] =
-        ["connection_name", "product", "version"].map(|key| word(properties, key));
+    let [name, product, version] = NAMES.map(|key| word(properties, key));
     format!("{name} {product}/{version}")
         .trim_matches([' ', '/'])
         .to_owned()
+}
+
+fn names(properties: &Table) -> Vec<(&'static str, String)> {
+    let text = |key: &'static str| match find(properties, key)? {
+        Value::String(text) => {
+            let text = String::from_utf8_lossy(&text);
+            Some((key, String::from_iter(text.chars().take(PROGRAM_CHARS_MAX))))
+        }
+        _ => None,
+    };
+    NAMES.into_iter().filter_map(text).collect()
 }
 
 fn word(table: &Table, name: &str) -> String {

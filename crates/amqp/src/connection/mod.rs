@@ -26,7 +26,7 @@ use self::socket::{End, Socket};
 use crate::channel::COUNTED_METHODS;
 use crate::exception::{Code, Exception};
 use crate::limits;
-use crate::shared::{Neighbours, Shared, metric_name};
+use crate::shared::{Neighbours, OpenConnections, Shared, metric_name};
 use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked, ConnectionUpdateSecretOk};
 use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortString};
 
@@ -34,6 +34,7 @@ use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortStrin
 #[derive(Clone, Debug)]
 pub struct Amqp {
     neighbours: Neighbours,
+    pub(crate) connections: OpenConnections,
     enforces_heartbeats: bool,
 }
 
@@ -44,6 +45,7 @@ impl Amqp {
         Self {
             enforces_heartbeats,
             neighbours: Neighbours::default(),
+            connections: OpenConnections::default(),
         }
     }
 }
@@ -96,7 +98,7 @@ fn turn_away(why: &str) -> Vec<u8> {
 
 async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     let opened = tokio::select! {
-        opened = handshake::open(&mut socket, &gateway).boxed() => opened,
+        opened = handshake::open(&mut socket, &gateway, &amqp.connections).boxed() => opened,
         () = gateway.stopping.drains() => Err(gateway.shutting_down().into()),
     };
     let opened = match opened {
@@ -234,9 +236,10 @@ impl Connection<'_> {
 
     fn tell_blocked(&mut self, blocked: Option<Blocked>) {
         let shared = self.shared;
-        let is_blocked = (blocked.is_some() || shared.quota_waits.is_any())
-            && self.channels.has_published
-            && shared.capabilities.understands_blocked;
+        let waits =
+            (blocked.is_some() || shared.quota_waits.is_any()) && self.channels.has_published;
+        shared.listed.set_blocked(waits);
+        let is_blocked = waits && shared.capabilities.understands_blocked;
         if std::mem::replace(&mut self.was_told_blocked, is_blocked) == is_blocked {
             return;
         }

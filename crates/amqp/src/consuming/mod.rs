@@ -1,6 +1,7 @@
 //! A channel's consumers and gets: it opens them (`open`), sends their deliveries, and passes on what the client decides.
 
 mod arguments;
+mod getter;
 mod ledger;
 mod open;
 mod prefetch;
@@ -20,6 +21,7 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
+pub(crate) use self::getter::Getter;
 use self::ledger::Ledger;
 pub(crate) use self::ledger::Unsettled;
 use self::prefetch::Prefetch;

@@ -1,6 +1,6 @@
 //! `basic.consume` and `basic.get`: opening their sessions.
 
-use ticketrail_broker::{CallKind, ConsumerOptions, group_queue_name};
+use ticketrail_broker::{AuthorizedBroker, CallKind, Consumer, ConsumerOptions, group_queue_name};
 use ticketrail_core::SessionMode;
 use ticketrail_core::limits::{LEASE_MS_MAX, PREFETCH_MAX};
 use ticketrail_gateway::Admitted;
@@ -15,8 +15,8 @@ use super::{Consuming, Get, Key};
 use crate::exception::{Code, Exception};
 use crate::limits::{IDLE_GETTERS_MAX, NO_ACK_PREFETCH};
 use crate::notices;
-use crate::shared::{ChannelHost, Shared};
-use crate::topology::{DIRECT_REPLY_TO, QueueInfo};
+use crate::shared::ChannelHost;
+use crate::topology::{DIRECT_REPLY_TO, QueueInfo, Topology};
 use crate::wire::ShortString;
 use crate::wire::method::BasicConsume;
 
@@ -84,8 +84,8 @@ impl Consuming<'_> {
                 sole: consume.exclusive,
                 ..CONSUMER
             };
-            let attaching = || attach(shared, &admitted, &info, open.clone(), mode);
             let topology = &shared.topology;
+            let attaching = || attach(topology, &admitted.broker, &info, open.clone(), mode);
             match topology
                 .despite_dead_consumers(&admitted.broker, &queue, attaching)
                 .await
@@ -93,7 +93,7 @@ impl Consuming<'_> {
                 Err(problem) if problem.reason() == Reason::QueueInUse => {
                     return Err(topology.in_exclusive_use(&queue));
                 }
-                attached => attached?,
+                attached => Source::Queue(attached?),
             }
         };
         let key = self.add(
@@ -144,25 +144,9 @@ impl Consuming<'_> {
     ) -> Result<Key, Exception> {
         let shared = self.shared;
         let admitted = shared.admit("basic.get", CallKind::Consume).await?;
-        let info = shared.topology.queue(&admitted.broker, queue).await?;
-        if info.is_stream {
-            let text = format!(
-                "`{queue}` is a stream, which basic.get cannot read; use basic.consume with `x-stream-offset`, or a consumer group as the queue `{}`",
-                group_queue_name(queue, "GROUP")
-            );
-            return Err(Exception::new(Code::NotImplemented, text));
-        }
-        let open = v1::ConsumeOpen {
-            queue: queue.to_owned(),
-            auto_ack: no_ack,
-            consumer_name: "basic.get".to_owned(),
-            ..Default::default()
-        };
-        let mode = SessionMode {
-            passive: true,
-            ..CONSUMER
-        };
-        let source = attach(shared, &admitted, &info, open, mode).await?;
+        let attaching = attach_getter(&shared.topology, &admitted.broker, queue, no_ack);
+        let (consumer, info) = attaching.await?;
+        let source = Source::Queue(consumer);
         self.close_spare_getter();
         Ok(self.add(name.clone(), source, no_ack, &info, (0, 0), admitted))
     }
@@ -242,15 +226,44 @@ impl Consuming<'_> {
     }
 }
 
+/// Opens the session for a client's gets from one queue.
+pub(super) async fn attach_getter(
+    topology: &Topology,
+    broker: &AuthorizedBroker,
+    queue: &str,
+    no_ack: bool,
+) -> Result<(Box<Consumer>, QueueInfo), Exception> {
+    let info = topology.queue(broker, queue).await?;
+    if info.is_stream {
+        let text = format!(
+            "`{queue}` is a stream, which basic.get cannot read; use basic.consume with `x-stream-offset`, or a consumer group as the queue `{}`",
+            group_queue_name(queue, "GROUP")
+        );
+        return Err(Exception::new(Code::NotImplemented, text));
+    }
+    let open = v1::ConsumeOpen {
+        queue: queue.to_owned(),
+        auto_ack: no_ack,
+        consumer_name: "basic.get".to_owned(),
+        ..Default::default()
+    };
+    let mode = SessionMode {
+        passive: true,
+        ..CONSUMER
+    };
+    let consumer = attach(topology, broker, &info, open, mode).await?;
+    Ok((consumer, info))
+}
+
 async fn attach(
-    shared: &Shared,
-    admitted: &Admitted,
+    topology: &Topology,
+    broker: &AuthorizedBroker,
     queue: &QueueInfo,
     open: v1::ConsumeOpen,
     mode: SessionMode,
-) -> Result<Source, Problem> {
+) -> Result<Box<Consumer>, Problem> {
     let mut open = v1::ConsumeOpen {
-        namespace: shared.topology.namespace().to_owned(),
+        namespace: topology.namespace().to_owned(),
         // The leases of a bound session are renewed, and the longest ones least often.
         lease_duration: Some(public::duration_to_proto(std::time::Duration::from_millis(
             LEASE_MS_MAX,
@@ -265,13 +278,7 @@ async fn attach(
         queue_owner: queue.owner,
         declaration: None,
     };
-    let (client, host) = (
-        shared.connection.client_info(),
-        ChannelHost::of_consumer(&shared.gateway),
-    );
-    let opened = admitted
-        .broker
-        .consumer_with(open, options, client, host)
-        .await?;
-    Ok(Source::Queue(Box::new(opened.consumer)))
+    let host = ChannelHost::of_consumer(topology.gateway());
+    let opening = broker.consumer_with(open, options, topology.client(), host);
+    Ok(Box::new(opening.await?.consumer))
 }

@@ -34,6 +34,20 @@ pub(crate) enum Verdict {
     Abandon,
 }
 
+impl Verdict {
+    /// The broker's kind of settlement, with `delay` if that is a requeue.
+    pub(super) fn settlement(self, delay: Duration) -> (i32, Option<prost_types::Duration>) {
+        use v1::SettleKind::{Ack, Nack, Reject};
+        match self {
+            Self::Ack => (Ack.into(), None),
+            Self::Discard => (Reject.into(), None),
+            Self::Requeue | Self::RequeueLater | Self::Recover | Self::Abandon => {
+                (Nack.into(), Some(public::duration_to_proto(delay)))
+            }
+        }
+    }
+}
+
 /// How the client refers to a subscription.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Name {
@@ -107,15 +121,11 @@ impl Subscription {
         delivery: &Unsettled<'_>,
         verdict: Verdict,
     ) -> (i32, Option<prost_types::Duration>) {
-        use v1::SettleKind::{Ack, Nack, Reject};
-        let delay = match verdict {
-            Verdict::Ack => return (Ack.into(), None),
-            Verdict::Discard => return (Reject.into(), None),
+        verdict.settlement(match verdict {
+            Verdict::Ack | Verdict::Discard | Verdict::Abandon => Duration::ZERO,
             Verdict::Requeue | Verdict::Recover => self.requeue_delay(delivery, Duration::ZERO),
             Verdict::RequeueLater => self.requeue_delay(delivery, REQUEUE_DELAY),
-            Verdict::Abandon => Duration::ZERO,
-        };
-        (Nack.into(), Some(public::duration_to_proto(delay)))
+        })
     }
 
     pub(super) fn settle(&mut self, delivery: &Unsettled<'_>, verdict: Verdict) {

@@ -2,21 +2,35 @@
 
 use bytes::Bytes;
 use http::header::{ALLOW, CACHE_CONTROL, CONTENT_TYPE, WWW_AUTHENTICATE};
-use http::{HeaderValue, StatusCode};
+use http::{HeaderValue, Method, StatusCode};
 use serde_json::{Value, json};
-use ticketrail_broker::Problem;
 pub(super) use ticketrail_gateway::http::Response as Answer;
 use ticketrail_gateway::http::response;
+use ticketrail_proto::error::Reason;
 use tonic::Code;
+
+use crate::exception::Exception;
+
+/// Some tools, such as Nagios's plugins, send their password only for this realm.
+const CHALLENGE: &str = r#"Basic realm="RabbitMQ Management""#;
 
 pub(super) fn ok(body: &Value) -> Answer {
     with_status(StatusCode::OK, body.to_string().into())
 }
 
+/// The answer to a change.
+pub(super) fn done(is_created: bool) -> Answer {
+    let status = match is_created {
+        true => StatusCode::CREATED,
+        false => StatusCode::NO_CONTENT,
+    };
+    with_status(status, Bytes::new())
+}
+
 pub(super) fn with_status(status: StatusCode, json: Bytes) -> Answer {
     let mut answer = response(status, json);
     let required = match status {
-        StatusCode::UNAUTHORIZED => Some((WWW_AUTHENTICATE, r#"Basic realm="Ticketrail""#)),
+        StatusCode::UNAUTHORIZED => Some((WWW_AUTHENTICATE, CHALLENGE)),
         StatusCode::METHOD_NOT_ALLOWED => Some((ALLOW, "GET, HEAD")),
         _ => None,
     };
@@ -41,16 +55,24 @@ pub(super) fn not_found(reason: &str) -> Answer {
     error(StatusCode::NOT_FOUND, "Object Not Found", reason)
 }
 
-pub(super) fn refusal(problem: &Problem) -> Answer {
-    let (status, word) = match problem.reason().code() {
-        Code::NotFound => return not_found(&problem.message_with_commands()),
-        Code::Unauthenticated | Code::PermissionDenied => {
+pub(super) fn refusal(exception: &Exception, method: &Method) -> Answer {
+    let (status, word) = match (exception.reason, exception.reason.code()) {
+        (_, Code::NotFound) if matches!(*method, Method::PUT | Method::POST) => {
+            (StatusCode::NOT_FOUND, "not_found")
+        }
+        (_, Code::NotFound) => return not_found(&exception.text),
+        (_, Code::Unauthenticated | Code::PermissionDenied) => {
             (StatusCode::UNAUTHORIZED, "not_authorized")
         }
-        Code::InvalidArgument | Code::FailedPrecondition => {
-            (StatusCode::BAD_REQUEST, "bad_request")
-        }
+        (Reason::Overloaded, _) => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
+        (
+            _,
+            Code::InvalidArgument
+            | Code::FailedPrecondition
+            | Code::AlreadyExists
+            | Code::ResourceExhausted,
+        ) => (StatusCode::BAD_REQUEST, "bad_request"),
         _ => (StatusCode::SERVICE_UNAVAILABLE, "service_unavailable"),
     };
-    error(status, word, &problem.message_with_commands())
+    error(status, word, &exception.text)
 }

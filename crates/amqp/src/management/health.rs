@@ -71,17 +71,7 @@ impl Request<'_> {
         if voters.len() == 1 || !voters.contains(&gateway.node_id) {
             return Ok(None);
         }
-        // A follower hears only from the leader. A request for the workers is the call by which it reaches every node.
-        let request = v1::ListConsumersRequest {
-            all_namespaces: true,
-            consumers_per_queue: Some(0),
-            ..Default::default()
-        };
-        let query = self.broker.worker_query(&request, self.deadline).await?;
-        let silent = gateway
-            .worker_reports(query, self.deadline)
-            .await
-            .unanswered;
+        let silent = self.silent_nodes().await?;
         let others = voters.iter().filter(|id| !silent.contains(id)).count() - 1;
         let why = || {
             format!(

@@ -4,8 +4,16 @@ use std::time::Duration;
 
 /// The size of a request's line and headers.
 pub(super) const HEAD_BYTES_MAX: usize = 16 << 10;
-/// The size of a request's body.
+/// The size of a policy.
 pub(super) const BODY_BYTES_MAX: usize = 4 << 10;
+/// The size of any other request's body, beside a payload. JSON's escapes make a payload up to so many times larger.
+pub(super) const FIELDS_BYTES_MAX: usize = 256 << 10;
+pub(super) const PAYLOAD_GROWTH_MAX: usize = 3;
+/// The bytes of a body that are neither strings nor spaces, and the most memory that each of them takes once it is parsed.
+pub(super) const STRUCTURE_BYTES_MAX: usize = 32 << 10;
+pub(super) const STRUCTURE_GROWTH_MAX: usize = 128;
+/// How long a get waits for its settlement. It stops taking messages twice as long before its deadline.
+pub(super) const SETTLE_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The items of a page, as in RabbitMQ.
 pub(super) const PAGE_DEFAULT: usize = 100;
@@ -14,7 +22,7 @@ pub(super) const PAGE_MAX: usize = 500;
 pub(super) const FILTER_BYTES_MAX: usize = 512;
 /// The time that one request may spend on matching names.
 pub(super) const FILTER_TIME_MAX: Duration = Duration::from_secs(2);
-/// The size of one list, and how long it waits for more memory while it holds some.
+/// The size of one list or get, and how long it waits for more memory while it holds some.
 pub(super) const LIST_BYTES_MAX: u32 = 32 << 20;
 pub(super) const GROWTH_WAIT_MAX: Duration = Duration::from_secs(1);
 /// How long a list is built before the node's other tasks get their turn.

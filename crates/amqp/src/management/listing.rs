@@ -1,22 +1,20 @@
 //! Builds a list with RabbitMQ's filter, order, pages and columns. It keeps only the text of the items that the answer may need.
 
 use std::ops::Range;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use http::StatusCode;
 use serde_json::Value;
-use ticketrail_broker::{Admission, Problem, Share};
+use ticketrail_broker::Problem;
 use ticketrail_proto::error::Reason;
 use ticketrail_rabbitmq::{BadPattern, Pattern};
 use tokio::task::{spawn_blocking, yield_now};
 
 use super::answer::{self, Answer};
 use super::limits::{
-    FILTER_BYTES_MAX, FILTER_TIME_MAX, GROWTH_WAIT_MAX, LIST_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX,
-    WORK_TIME_MAX,
+    FILTER_BYTES_MAX, FILTER_TIME_MAX, LIST_BYTES_MAX, PAGE_DEFAULT, PAGE_MAX, WORK_TIME_MAX,
 };
+use super::memory::AnswerMemory;
 use super::query::{Query, field};
 use super::request::Request;
 
@@ -27,12 +25,11 @@ pub(super) struct Listing {
     /// The places of the requested page among the items that pass the filter.
     page: Option<Range<usize>>,
     is_sorted: bool,
+    order: &'static [&'static str],
     total_count: usize,
     filtered_count: usize,
     items: Vec<Item>,
-    bytes: usize,
-    admission: Arc<Admission>,
-    memory: Vec<Share>,
+    memory: AnswerMemory,
     yielded_at: Instant,
 }
 
@@ -45,24 +42,17 @@ enum Filter {
 struct Item {
     /// The field to sort by, as a number or else as text.
     key: (f64, String),
+    /// The fields of [`Listing::ordered_by`].
+    order: String,
     json: String,
-}
-
-/// A body that counts against the memory for answers until it has been sent.
-struct Body {
-    json: String,
-    _memory: Vec<Share>,
 }
 
 impl Listing {
     pub(super) async fn new(request: &Request<'_>) -> Result<Self, Problem> {
-        let (query, admission) = (
-            request.query.clone(),
-            Arc::clone(request.broker.admission()),
-        );
+        let query = request.query.clone();
         let size = query.number("page_size", PAGE_MAX)?.unwrap_or(PAGE_DEFAULT);
         let page = query.number("page", u32::MAX as usize / PAGE_MAX)?;
-        let memory = vec![admission.answer(request.deadline).await?];
+        let memory = AnswerMemory::new(request).await?;
         // Compiling a regular expression can take long enough to hold up other clients.
         let built = spawn_blocking(move || {
             Ok(Self {
@@ -70,12 +60,11 @@ impl Listing {
                 filter_time: Duration::ZERO,
                 page: page.map(|number| (number - 1) * size..number * size),
                 is_sorted: query.text("sort").is_some() || query.flag("sort_reverse"),
+                order: &[],
                 query,
                 total_count: 0,
                 filtered_count: 0,
                 items: Vec::new(),
-                bytes: 0,
-                admission,
                 memory,
                 yielded_at: Instant::now(),
             })
@@ -83,6 +72,11 @@ impl Listing {
         built
             .await
             .map_err(|error| Problem::invalid_field("name", format!("simpler: {error}")))?
+    }
+
+    /// Names the texts by which RabbitMQ orders a list whose items come in another order. Without `sort`, pages are cut before that.
+    pub(super) fn ordered_by(self, order: &'static [&'static str]) -> Self {
+        Self { order, ..self }
     }
 
     /// Offers the next item in the default order.
@@ -129,20 +123,21 @@ impl Listing {
                 String::new(),
             ),
         };
+        let mut order = String::new();
+        for name in self.order {
+            order.push_str(object[*name].as_str().unwrap_or_default());
+            order.push('\0');
+        }
         let json = self.query.columns_of(object).to_string();
-        self.bytes += size_of::<Item>() + key.1.len() + json.len();
-        if self.bytes > LIST_BYTES_MAX as usize {
+        let bytes = size_of::<Item>() + key.1.len() + order.len() + json.len();
+        if !self.memory.grow(bytes).await? {
             let must = format!(
                 "given, without `sort`: the whole list has over {} MiB",
                 LIST_BYTES_MAX >> 20
             );
             return Err(Problem::invalid_field("page", must));
         }
-        if self.bytes > self.memory.iter().map(Share::amount).sum() {
-            let soon = tokio::time::Instant::now() + GROWTH_WAIT_MAX;
-            self.memory.push(self.admission.answer(soon).await?);
-        }
-        self.items.push(Item { key, json });
+        self.items.push(Item { key, order, json });
         Ok(())
     }
 
@@ -152,6 +147,7 @@ impl Listing {
                 .0
                 .total_cmp(&b.key.0)
                 .then_with(|| a.key.1.cmp(&b.key.1))
+                .then_with(|| a.order.cmp(&b.order))
         });
         if self.query.flag("sort_reverse") {
             self.items.reverse();
@@ -179,18 +175,7 @@ impl Listing {
                 r#"{{{counts},"page":{page},"page_count":{pages},"page_size":{size},"items":{json}}}"#
             );
         }
-        let (mut memory, mut left) = (self.memory, json.len());
-        for share in &mut memory {
-            share.shrink_to(left);
-            left -= share.amount();
-        }
-        answer::with_status(
-            StatusCode::OK,
-            Bytes::from_owner(Body {
-                json,
-                _memory: memory,
-            }),
-        )
+        self.memory.answer(json)
     }
 }
 
@@ -217,12 +202,6 @@ impl Filter {
             Self::Part(part) => Ok(name.to_lowercase().contains(part)),
             Self::Pattern(pattern) => pattern.matches(name).map_err(bad_pattern),
         }
-    }
-}
-
-impl AsRef<[u8]> for Body {
-    fn as_ref(&self) -> &[u8] {
-        self.json.as_bytes()
     }
 }
 

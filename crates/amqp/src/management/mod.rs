@@ -1,18 +1,30 @@
-//! The part of RabbitMQ's HTTP API that monitors, autoscalers, health probes and frameworks use. Start at `routes.rs`.
+//! The part of RabbitMQ's HTTP API that its tools, monitors, autoscalers and frameworks use. Start at `routes.rs`.
 //!
-//! A field that has no counterpart here, such as the memory of an Erlang process, is left out.
+//! A field that has no counterpart here, such as the memory of an Erlang process, is left out. A change is made by the code of the AMQP
+//! method that makes it.
 
 mod answer;
+mod bindings;
+mod connections;
+mod consumers;
 mod counts;
+mod exchanges;
+mod fields;
+mod get;
 mod health;
 mod limits;
 mod listing;
+mod memory;
+mod nodes;
 mod overview;
 mod policies;
+mod properties;
+mod publish;
 mod query;
 mod queues;
 mod request;
 mod routes;
+mod virtual_hosts;
 
 use std::sync::Arc;
 
@@ -24,13 +36,28 @@ use ticketrail_gateway::{Gateway, Protocol};
 
 use self::counts::History;
 use self::request::Api;
+use crate::connection::Amqp;
+use crate::shared::OpenConnections;
 
 const PROTOCOL: &str = "amqp-management";
 
 /// A part of RabbitMQ's HTTP API.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Management;
+#[derive(Clone, Debug)]
+pub struct Management {
+    connections: OpenConnections,
+    allows_writes: bool,
+}
+
+impl Management {
+    /// It lists the connections of `amqp`. With `allows_writes`, it also creates, deletes, purges, publishes and gets.
+    #[must_use]
+    pub fn new(amqp: &Amqp, allows_writes: bool) -> Self {
+        Self {
+            connections: amqp.connections.clone(),
+            allows_writes,
+        }
+    }
+}
 
 impl Protocol for Management {
     fn opening(&self) -> Opening {
@@ -45,8 +72,13 @@ impl Protocol for Management {
     }
 
     fn serve(&self, gateway: Arc<Gateway>, incoming: Incoming) -> BoxFuture<'static, ()> {
-        let (stopping, history) = (gateway.stopping.clone(), History::default());
-        let api = Arc::new(Api { gateway, history });
+        let stopping = gateway.stopping.clone();
+        let api = Arc::new(Api {
+            gateway,
+            history: History::default(),
+            connections: self.connections.clone(),
+            allows_writes: self.allows_writes,
+        });
         Box::pin(server::serve(
             incoming,
             stopping,

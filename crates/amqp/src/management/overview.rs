@@ -1,14 +1,13 @@
-//! `/api/overview`, `/api/feature-flags`, `/api/vhosts` and `/api/whoami`.
+//! `/api/overview`, `/api/feature-flags` and `/api/whoami`.
 
 use serde_json::{Value, json};
 use ticketrail_broker::Problem;
 use ticketrail_proto::v1::ExchangeType;
-use ticketrail_rabbitmq::{VERSION, namespace_of, virtual_host_of};
+use ticketrail_rabbitmq::VERSION;
 
 use super::answer::{self, Answer};
 use super::counts::Counts;
 use super::health::protocol_name;
-use super::listing::Listing;
 use super::request::{Request, unless_deleted};
 
 /// The feature flags of RabbitMQ that tell a program what it may use.
@@ -30,12 +29,10 @@ impl Request<'_> {
         let (gateway, caller) = (&self.api.gateway, self.broker.caller());
         let mut objects = json!({ "queues": totals.queues, "exchanges": exchanges, "consumers": totals.consumers });
         if caller.is_admin() {
-            let clients = gateway.list_clients(caller).await?.clients;
-            objects["connections"] = clients
-                .iter()
-                .filter(|one| one.protocol == "amqp")
-                .count()
-                .into();
+            let connections = self.api.connections.all();
+            let channels = connections.iter().map(|one| one.channels().len());
+            objects["channels"] = channels.sum::<usize>().into();
+            objects["connections"] = connections.len().into();
         }
         let types = ExchangeType::all().map(|kind| json!({ "name": kind.word(), "enabled": true }));
         let listeners = gateway.listeners().iter().map(|(protocol, address)| {
@@ -58,25 +55,6 @@ impl Request<'_> {
         }))))
     }
 
-    pub(super) async fn virtual_hosts(&self) -> Result<Answer, Problem> {
-        let mut listing = Listing::new(self).await?;
-        for namespace in self.namespaces().await? {
-            let totals = unless_deleted(self.totals(&namespace).await)?;
-            let name = virtual_host_of(&namespace);
-            listing
-                .add(name, || self.describe_host(name, &totals))
-                .await?;
-        }
-        Ok(listing.finish())
-    }
-
-    pub(super) async fn virtual_host(&self, name: &str) -> Result<Answer, Problem> {
-        let totals = self.totals(namespace_of(name)).await?;
-        Ok(answer::ok(
-            &self.query.columns_of(self.describe_host(name, &totals)),
-        ))
-    }
-
     pub(super) fn who_am_i(&self) -> Answer {
         let caller = self.broker.caller();
         let tag = if caller.is_admin() {
@@ -85,17 +63,5 @@ impl Request<'_> {
             "management"
         };
         answer::ok(&json!({ "name": caller.name(), "tags": [tag] }))
-    }
-
-    fn describe_host(&self, name: &str, totals: &Counts) -> Value {
-        totals.with_lengths(json!({
-            "name": name,
-            "description": "",
-            "tags": [],
-            "default_queue_type": "classic",
-            "tracing": false,
-            "cluster_state": { (self.node()): "running" },
-            "message_stats": totals.message_stats(),
-        }))
     }
 }

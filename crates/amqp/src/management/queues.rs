@@ -1,14 +1,20 @@
-//! `/api/queues`, `/api/queues/VHOST` and `/api/queues/VHOST/NAME`.
+//! `/api/queues`: lists, declares, deletes and purges queues.
 
 use serde_json::{Value, json};
 use ticketrail_broker::{Name, Problem};
+use ticketrail_core::Right;
+use ticketrail_gateway::http::RequestBody;
 use ticketrail_proto::v1;
 use ticketrail_rabbitmq::{Queue, QueueType, namespace_of, virtual_host_of};
 use tokio::time::Instant;
 
 use super::answer::{self, Answer};
+use super::fields::short;
 use super::listing::Listing;
 use super::request::{Cursor, Request, unless_deleted};
+use crate::exception::Exception;
+use crate::wire::Method;
+use crate::wire::method::{QueueDeclare, QueueDelete, QueuePurge};
 
 impl Request<'_> {
     pub(super) async fn queues(&self, virtual_host: Option<&str>) -> Result<Answer, Problem> {
@@ -30,6 +36,71 @@ impl Request<'_> {
         Ok(answer::ok(
             &self.query.columns_of(self.describe_queue(&queue)),
         ))
+    }
+
+    pub(super) async fn put_queue(
+        &self,
+        virtual_host: &str,
+        name: &str,
+        body: RequestBody,
+    ) -> Result<Answer, Exception> {
+        let mut fields = self.fields(body, false).await?;
+        if fields.flag("exclusive")? {
+            let must = "false: an exclusive queue belongs to an AMQP connection";
+            return Err(Problem::invalid_field("exclusive", must).into());
+        }
+        let declare = QueueDeclare {
+            queue: short(name, "name")?,
+            durable: fields.flag("durable")?,
+            auto_delete: fields.flag("auto_delete")?,
+            arguments: fields.table("arguments")?.unwrap_or_default(),
+            ..QueueDeclare::default()
+        };
+        let topology = self.enter(virtual_host).await?;
+        let queue = Name::new(topology.namespace(), name, "name")?;
+        (self.broker)
+            .require_any_right(queue, Right::Configure)
+            .await?;
+        let is_new = self
+            .broker
+            .find_queue(queue, self.deadline)
+            .await?
+            .is_none();
+        self.perform(&topology, Method::QueueDeclare(declare))
+            .await?;
+        Ok(answer::done(is_new))
+    }
+
+    pub(super) async fn delete_queue(
+        &self,
+        virtual_host: &str,
+        name: &str,
+    ) -> Result<Answer, Exception> {
+        let delete = QueueDelete {
+            queue: short(name, "name")?,
+            if_empty: self.query.flag("if-empty"),
+            if_unused: self.query.flag("if-unused"),
+            ..QueueDelete::default()
+        };
+        let topology = self.enter(virtual_host).await?;
+        // Over AMQP, a missing queue is no error.
+        Box::pin(topology.existing_queue(&self.broker, name, Right::Configure)).await?;
+        self.perform(&topology, Method::QueueDelete(delete)).await?;
+        Ok(answer::done(false))
+    }
+
+    pub(super) async fn purge_queue(
+        &self,
+        virtual_host: &str,
+        name: &str,
+    ) -> Result<Answer, Exception> {
+        let purge = QueuePurge {
+            queue: short(name, "name")?,
+            ..QueuePurge::default()
+        };
+        let topology = self.enter(virtual_host).await?;
+        self.perform(&topology, Method::QueuePurge(purge)).await?;
+        Ok(answer::done(false))
     }
 
     async fn list_queues(&self, namespace: &str, listing: &mut Listing) -> Result<(), Problem> {

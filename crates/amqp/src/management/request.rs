@@ -1,26 +1,38 @@
 //! An admitted request, and its reads. The broker leaves out whatever the user may not watch.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use http::HeaderMap;
 use ticketrail_broker::limits::PAGE_MAX;
-use ticketrail_broker::{AuthorizedBroker, Namespace, Page, PageSize, Problem};
+use ticketrail_broker::{AuthorizedBroker, Namespace, Page, PageSize, Problem, Resource};
+use ticketrail_core::{NodeId, Right};
 use ticketrail_gateway::Gateway;
+use ticketrail_gateway::listen::Connection;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
-use ticketrail_rabbitmq::{LABEL_PREFIX, virtual_host_of};
+use ticketrail_rabbitmq::{Exchange, LABEL_PREFIX, virtual_host_of};
 use tokio::time::Instant;
 
 use super::counts::{Counts, History};
 use super::query::Query;
+use crate::exception::Exception;
+use crate::shared::OpenConnections;
+use crate::topology::Topology;
+use crate::wire::Method;
 
 /// What all connections of the port share.
 pub(super) struct Api {
     pub(super) gateway: Arc<Gateway>,
     pub(super) history: History,
+    pub(super) connections: OpenConnections,
+    pub(super) allows_writes: bool,
 }
 
 pub(super) struct Request<'a> {
     pub(super) api: &'a Api,
+    pub(super) connection: &'a Connection,
+    pub(super) headers: &'a HeaderMap,
     pub(super) broker: AuthorizedBroker,
     pub(super) query: Query,
     pub(super) deadline: Instant,
@@ -29,14 +41,31 @@ pub(super) struct Request<'a> {
 /// The place in a list that is read page by page.
 #[derive(Default)]
 pub(super) struct Cursor {
-    after: Option<String>,
+    pub(super) after: Option<String>,
     pub(super) is_done: bool,
 }
 
 impl Request<'_> {
-    /// This node's name, in the form of RabbitMQ's.
+    /// This node's name.
     pub(super) fn node(&self) -> String {
-        format!("ticketrail@node-{}", self.api.gateway.node_id.0)
+        node_name(self.api.gateway.node_id)
+    }
+
+    /// Enters a virtual host for a change, as an AMQP connection does.
+    pub(super) async fn enter(&self, virtual_host: &str) -> Result<Topology, Exception> {
+        let (gateway, client) = (Arc::clone(&self.api.gateway), self.connection.client_info());
+        Topology::open(gateway, &self.broker, virtual_host, client).await
+    }
+
+    /// Serves a method of the classes `queue` and `exchange`.
+    pub(super) async fn perform(
+        &self,
+        topology: &Topology,
+        method: Method,
+    ) -> Result<(), Exception> {
+        let mut last_queue = String::new();
+        Box::pin(topology.handle(&self.broker, &method, &mut last_queue)).await?;
+        Ok(())
     }
 
     /// The namespaces, in the order of their virtual hosts.
@@ -84,30 +113,57 @@ impl Request<'_> {
         Ok(totals)
     }
 
+    /// The exchanges by name, with those that each virtual host of RabbitMQ has, although nobody may have created them here.
+    pub(super) async fn next_exchanges(
+        &self,
+        namespace: &str,
+        cursor: &mut Cursor,
+    ) -> Result<BTreeMap<String, Exchange>, Problem> {
+        let (valid, after) = (Namespace::new(namespace)?, cursor.after.take());
+        let reading = (self.broker).exchanges(valid, after.as_deref(), full_page()?, self.deadline);
+        let mut found = BTreeMap::new();
+        for exchange in cursor.advance(reading.await?) {
+            found.insert(exchange.name.clone(), Exchange::of(&exchange));
+        }
+        for name in Exchange::BUILT_IN.into_iter().chain([""]) {
+            let is_on_page = after.as_deref() < Some(name)
+                && cursor.after.as_deref().is_none_or(|last| name <= last);
+            if is_on_page && let Some(implied) = self.implied_exchange(namespace, name) {
+                found.entry(name.to_owned()).or_insert(implied);
+            }
+        }
+        Ok(found)
+    }
+
+    /// The default exchange, or a built-in one that the user may watch.
+    pub(super) fn implied_exchange(&self, namespace: &str, name: &str) -> Option<Exchange> {
+        if name.is_empty() {
+            return Exchange::built_in("amq.direct");
+        }
+        let resource = Resource::name(namespace, name);
+        Exchange::built_in(name).filter(|_| self.broker.caller().may(Right::Watch, resource))
+    }
+
     pub(super) async fn exchange_count(&self, namespace: &str) -> Result<usize, Problem> {
-        let (namespace, mut count, mut cursor) = (Namespace::new(namespace)?, 0, Cursor::default());
+        let (mut count, mut cursor) = (0, Cursor::default());
         while !cursor.is_done {
-            let page = self
-                .broker
-                .exchanges(
-                    namespace,
-                    cursor.after.as_deref(),
-                    full_page()?,
-                    self.deadline,
-                )
-                .await?;
-            count += cursor.advance(page).len();
+            count += self.next_exchanges(namespace, &mut cursor).await?.len();
         }
         Ok(count)
     }
 }
 
 impl Cursor {
-    fn advance<T>(&mut self, page: Page<T>) -> Vec<T> {
+    pub(super) fn advance<T>(&mut self, page: Page<T>) -> Vec<T> {
         self.is_done = page.next_after.is_none();
         self.after = page.next_after;
         page.items
     }
+}
+
+/// A node's name, in the form of RabbitMQ's.
+pub(super) fn node_name(node: NodeId) -> String {
+    format!("ticketrail@node-{}", node.0)
 }
 
 /// Treats a namespace as empty if it was deleted after it was listed.
@@ -118,6 +174,6 @@ pub(super) fn unless_deleted<T: Default>(read: Result<T, Problem>) -> Result<T, 
     }
 }
 
-fn full_page() -> Result<PageSize, Problem> {
+pub(super) fn full_page() -> Result<PageSize, Problem> {
     PageSize::new(None, PAGE_MAX)
 }

@@ -1,26 +1,38 @@
-//! Admits a request, and passes it to the handler of its path.
+//! Admits a request, and passes it to the handler of its path: in `read`, or in `write`.
 
 use std::time::Duration;
 
+use futures::FutureExt;
 use http::header::{AUTHORIZATION, USER_AGENT};
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
 use percent_encoding::percent_decode_str;
 use ticketrail_broker::{CallKind, Credentials, Problem};
 use ticketrail_gateway::access::{Need, Presented};
-use ticketrail_gateway::http::RequestBody;
+use ticketrail_gateway::http::{RequestBody, is_from_web_page};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::{Call, Route};
+use ticketrail_proto::error::Reason;
+use ticketrail_rabbitmq::namespace_of;
 use tokio::time::timeout_at;
 
 use super::answer::{self, Answer};
+use super::bindings::Ends;
 use super::overview::feature_flags;
 use super::query::Query;
 use super::request::{Api, Request};
+use crate::exception::Exception;
+use crate::shared::count_failure;
 
 /// The first part of each path below `/api`.
-pub(super) const RESOURCES: [&str; 9] = [
+pub(super) const RESOURCES: [&str; 15] = [
     "queues",
+    "exchanges",
+    "bindings",
+    "connections",
+    "channels",
+    "consumers",
+    "nodes",
     "overview",
     "feature-flags",
     "policies",
@@ -47,17 +59,30 @@ pub(super) async fn answer(
         .map(|part| percent_decode_str(part).decode_utf8_lossy())
         .collect();
     let parts: Vec<&str> = parts.iter().map(|part| &**part).collect();
-    let (kind, host_of_policy) = match (&head.method, &parts[..]) {
-        (&Method::GET | &Method::HEAD, _) => (CallKind::Read, None),
-        (&Method::PUT, &["api", "policies", host, _]) => (CallKind::Topology, Some(host)),
-        _ => {
-            let reason = "this API changes only delivery limits: make other changes over AMQP or with the `ticketrail` command";
-            return answer::error(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason);
-        }
-    };
+    let is_read = matches!(head.method, Method::GET | Method::HEAD);
     let (resource, path) = match parts[..] {
         ["api", resource, ..] if RESOURCES.contains(&resource) => (resource, &parts[1..]),
-        _ => return unknown_path(),
+        _ if is_read => return unknown_path(),
+        _ => return unknown_write(),
+    };
+    let kind = match (&head.method, path) {
+        _ if is_read => CallKind::Read,
+        // This port has no pages of its own. A login proves nothing, since a browser remembers it for all pages.
+        _ if is_from_web_page(&head.headers) => {
+            let reason =
+                "a web page may not make changes; use a tool such as `rabbitmqadmin` or `curl`";
+            return answer::error(StatusCode::FORBIDDEN, "forbidden", reason);
+        }
+        // NServiceBus sets a delivery limit at its start, which has never needed the setting.
+        (&Method::PUT, &["policies", _, _]) => CallKind::Topology,
+        _ if !api.allows_writes => {
+            return not_allowed(
+                "changes through this API are turned off; set `amqp.management_writes` on the nodes",
+            );
+        }
+        (&Method::POST, &["exchanges", _, _, "publish"]) => CallKind::Publish,
+        (&Method::POST, &["queues", _, _, "get"]) => CallKind::Consume,
+        _ => CallKind::Topology,
     };
     let header = |name| head.headers.get(name).map(HeaderValue::as_bytes);
     if let Some(client) = &connection.client {
@@ -66,39 +91,79 @@ pub(super) async fn answer(
     let method = method(resource);
     let mut call = Call::new(&method, kind, Credentials::None);
     call.presented = Presented::Header(header(AUTHORIZATION));
+    if kind == CallKind::Consume {
+        call.namespace = namespace_of(path[1]);
+    }
     if resource.starts_with("health") {
         // A probe must get its answer from a node that has no majority, too.
         (call.need, call.route) = (Need::Status, Route::Local);
     }
-    let counted = api.gateway.calls.begin(&method);
+    let mut counted = api.gateway.calls.begin(&method);
     let answered = timeout_at(call.deadline, async {
+        let admitted = api.gateway.admit(connection, &call).await?;
+        let _slot = admitted.slot;
         let request = Request {
-            broker: api.gateway.admit(connection, &call).await?.broker,
+            broker: admitted.broker,
             api,
+            connection,
+            headers: &head.headers,
             query: Query::parse(head.uri.query().unwrap_or_default()),
             deadline: call.deadline,
         };
-        match host_of_policy {
-            Some(host) => request.put_policy(host, body).await,
-            None => dispatch(&request, path).await,
+        match is_read {
+            true => read(&request, path).boxed().await.map_err(Exception::from),
+            false => write(&request, &head.method, path, body).boxed().await,
         }
     });
-    let too_late = |_| {
-        Err(Problem::overloaded(
-            "time for one request",
-            Duration::from_secs(1),
-        ))
-    };
-    let answered = answered.await.unwrap_or_else(too_late);
-    counted.end(answered.as_ref().err());
-    answered.unwrap_or_else(|problem| answer::refusal(&problem))
+    match answered.await.unwrap_or_else(|_| Err(too_late(is_read))) {
+        Ok(answer) => {
+            counted.end(None);
+            answer
+        }
+        Err(exception) => {
+            count_failure(&mut counted, &exception);
+            answer::refusal(&exception, &head.method)
+        }
+    }
 }
 
-async fn dispatch(request: &Request<'_>, path: &[&str]) -> Result<Answer, Problem> {
+async fn read(request: &Request<'_>, path: &[&str]) -> Result<Answer, Problem> {
     match *path {
         ["queues"] => request.queues(None).await,
         ["queues", host] => request.queues(Some(host)).await,
         ["queues", host, name] => request.queue(host, name).await,
+        ["exchanges"] => request.exchanges(None).await,
+        ["exchanges", host] => request.exchanges(Some(host)).await,
+        ["exchanges", host, name] => request.exchange(host, name).await,
+        ["bindings"] => request.bindings(None, Ends::default()).await,
+        ["bindings", host] => request.bindings(Some(host), Ends::default()).await,
+        ["queues", host, name, "bindings"] => {
+            request.bindings(Some(host), Ends::to("q", name)).await
+        }
+        ["exchanges", host, name, "bindings", "destination"] => {
+            request.bindings(Some(host), Ends::to("e", name)).await
+        }
+        ["exchanges", host, name, "bindings", "source"] => {
+            let ends = Ends::default().of(name);
+            request.bindings(Some(host), ends).await
+        }
+        ["bindings", host, "e", source, kind @ ("q" | "e"), name] => {
+            let ends = Ends::to(kind, name).of(source);
+            request.bindings(Some(host), ends).await
+        }
+        ["bindings", host, "e", source, kind @ ("q" | "e"), name, key] => {
+            let ends = Ends::to(kind, name).of(source);
+            request.binding(host, ends, key).await
+        }
+        ["connections"] => request.connections(None).await,
+        ["connections", name] => Ok(request.connection_named(name)),
+        ["vhosts", host, "connections"] => request.connections(Some(host)).await,
+        ["channels"] => request.channels(None).await,
+        ["vhosts", host, "channels"] => request.channels(Some(host)).await,
+        ["consumers"] => request.consumers(None).await,
+        ["consumers", host] => request.consumers(Some(host)).await,
+        ["nodes"] => request.nodes().await,
+        ["nodes", name] => request.node_named(name).await,
         ["overview"] => request.overview().await,
         ["feature-flags"] => Ok(feature_flags()),
         // Policies become settings, so none is kept.
@@ -113,9 +178,58 @@ async fn dispatch(request: &Request<'_>, path: &[&str]) -> Result<Answer, Proble
     }
 }
 
+async fn write(
+    request: &Request<'_>,
+    method: &Method,
+    path: &[&str],
+    body: RequestBody,
+) -> Result<Answer, Exception> {
+    match (method.as_str(), path) {
+        ("PUT", &["vhosts", host]) => Ok(request.put_virtual_host(host, body).await?),
+        ("DELETE", &["vhosts", host]) => Ok(request.delete_virtual_host(host).await?),
+        ("PUT", &["queues", host, name]) => request.put_queue(host, name, body).await,
+        ("DELETE", &["queues", host, name]) => request.delete_queue(host, name).await,
+        ("DELETE", &["queues", host, name, "contents"]) => request.purge_queue(host, name).await,
+        ("POST", &["queues", host, name, "get"]) => request.get(host, name, body).await,
+        ("PUT", &["exchanges", host, name]) => request.put_exchange(host, name, body).await,
+        ("DELETE", &["exchanges", host, name]) => request.delete_exchange(host, name).await,
+        ("POST", &["exchanges", host, name, "publish"]) => request.publish(host, name, body).await,
+        ("POST", &["bindings", host, "e", source, kind @ ("q" | "e"), name]) => {
+            request.bind(host, source, kind, name, body).await
+        }
+        ("DELETE", &["bindings", host, "e", source, kind @ ("q" | "e"), name, key]) => {
+            let ends = Ends::to(kind, name).of(source);
+            request.unbind(host, ends, key).await
+        }
+        ("PUT", &["policies", host, _]) => Ok(request.put_policy(host, body).await?),
+        _ => Ok(unknown_write()),
+    }
+}
+
+fn too_late(is_read: bool) -> Exception {
+    let problem = match is_read {
+        true => Problem::overloaded("time for one request", Duration::from_secs(1)),
+        false => Problem::new(
+            Reason::OutcomeUnknown,
+            "the request took too long, and may have taken effect in part or in full; check that, or repeat it",
+        ),
+    };
+    problem.into()
+}
+
 fn unknown_path() -> Answer {
     let served = RESOURCES.join(", ");
     answer::not_found(&format!(
         "Ticketrail serves only a part of RabbitMQ's API, below /api: {served}"
     ))
+}
+
+fn unknown_write() -> Answer {
+    not_allowed(
+        "this API changes only virtual hosts, queues, exchanges, bindings and policies; make other changes with the `ticketrail` command",
+    )
+}
+
+fn not_allowed(reason: &str) -> Answer {
+    answer::error(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason)
 }

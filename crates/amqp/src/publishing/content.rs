@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use ticketrail_broker::{AuthorizedBroker, MessageShare, ROUTING_HEADERS, may_name_group};
-use ticketrail_core::command::ExtraRouting;
+use ticketrail_core::command::{ExtraRouting, RunOptions};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use crate::exception::{Code, Exception};
 use crate::limits::CALL_WAIT_MAX;
-use crate::shared::{Login, Shared};
-use crate::topology::DIRECT_REPLY_TO;
+use crate::shared::Shared;
+use crate::topology::{DIRECT_REPLY_TO, Topology};
 use crate::wire::method::{BasicPublish, BasicReturn};
 use crate::wire::{Method, Properties, ShortString};
 use crate::{message, notices};
@@ -47,6 +47,28 @@ impl Item {
     pub(super) fn body_bytes(&self) -> Option<u32> {
         self.item.message.as_ref()?.body.len().try_into().ok()
     }
+
+    /// What a publisher sends. There are no `rules` while some nodes do not know them.
+    pub(super) fn with_rules(
+        self,
+        rules: Option<&RunOptions>,
+        limits_bodies: bool,
+    ) -> (v1::PublishItem, RunOptions) {
+        let body_bytes = self.body_bytes().filter(|_| limits_bodies);
+        let Self { item, routing } = self;
+        let options = match rules {
+            Some(rules) => RunOptions {
+                routing,
+                body_bytes,
+                ..*rules
+            },
+            None => RunOptions {
+                routing,
+                ..RunOptions::NONE
+            },
+        };
+        (item, options)
+    }
 }
 
 impl Checker {
@@ -57,9 +79,11 @@ impl Checker {
         }
     }
 
+    /// `login` is the name that the client has given with its password.
     pub(super) async fn item(
         &mut self,
-        shared: &Shared,
+        topology: &Topology,
+        login: Option<&str>,
         content: &Content,
     ) -> Result<Item, Exception> {
         let Content {
@@ -73,7 +97,7 @@ impl Checker {
             return Err(Exception::new(Code::NotImplemented, "immediate=true"));
         }
         if let Some(user_id) = &properties.user_id {
-            self.check_user_id(&shared.login, user_id)?;
+            self.check_user_id(login, user_id)?;
         }
         let (Ok(exchange), Ok(routing_key)) = (method.exchange.text(), method.routing_key.text())
         else {
@@ -81,11 +105,11 @@ impl Checker {
             return Err(Exception::new(Code::PreconditionFailed, text));
         };
         if !exchange.is_empty() && self.last_exchange.as_ref() != Some(&method.exchange) {
-            Box::pin(shared.topology.check_exchange(&self.broker, exchange)).await?;
+            Box::pin(topology.check_exchange(&self.broker, exchange)).await?;
             self.last_exchange = Some(method.exchange.clone());
         }
         if exchange.is_empty() && may_name_group(routing_key) {
-            Box::pin(shared.topology.check_no_group(&self.broker, routing_key)).await?;
+            Box::pin(topology.check_no_group(&self.broker, routing_key)).await?;
         }
         let message = message::published(properties, body.clone())?;
         let mut keys = message.headers.iter().map(|header| header.key.as_str());
@@ -98,8 +122,7 @@ impl Checker {
         };
         let mut routing = None;
         if is_routed_by_headers {
-            let (namespace, deadline) =
-                (shared.topology.namespace(), Instant::now() + CALL_WAIT_MAX);
+            let (namespace, deadline) = (topology.namespace(), Instant::now() + CALL_WAIT_MAX);
             routing =
                 Box::pin(self.broker.route_by_headers(namespace, &mut item, deadline)).await?;
         }
@@ -107,10 +130,10 @@ impl Checker {
     }
 
     /// Consumers trust `user_id`. The name beside a token is not verified, so it counts only for a client without a user.
-    fn check_user_id(&self, login: &Login, user_id: &ShortString) -> Result<(), Exception> {
+    fn check_user_id(&self, login: Option<&str>, user_id: &ShortString) -> Result<(), Exception> {
         let caller = self.broker.caller();
         let user = match login {
-            Login::Password { user, .. } if caller.is_anonymous() => user,
+            Some(user) if caller.is_anonymous() => user,
             _ => caller.name(),
         };
         // A relay such as a shovel needs the permission `impersonate`. Where nobody logs in, the name alone decides, as for RabbitMQ's `guest`.

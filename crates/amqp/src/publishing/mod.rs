@@ -10,6 +10,7 @@
 mod confirms;
 mod content;
 mod quota;
+mod single;
 mod transaction;
 
 use std::collections::VecDeque;
@@ -30,6 +31,7 @@ use self::confirms::Confirms;
 use self::content::{Checker, Item};
 pub(crate) use self::content::{Content, PUBLISH};
 use self::quota::QuotaWait;
+pub(crate) use self::single::publish_one;
 pub(crate) use self::transaction::Transaction;
 use crate::exception::{Code, Exception};
 use crate::limits::{BACKLOG_BYTES_MAX, PUBLISHER_LOOK_EVERY, REQUEST_OVERHEAD_BYTES};
@@ -143,7 +145,8 @@ impl<'a> Publishing<'a> {
             Some(open) => open,
             none => none.insert(Box::pin(Open::new(self.shared)).await?),
         };
-        let item = open.checker.item(self.shared, &content).await;
+        let (topology, login) = (&self.shared.topology, self.shared.login.user());
+        let item = open.checker.item(topology, login, &content).await;
         let item = item.inspect_err(|exception| count_failure(&mut open.call, exception))?;
         open.waiting.push_back(Pending {
             number: self.accepted,
@@ -405,22 +408,14 @@ impl Open<'_> {
         for mut message in self.waiting.drain(..count) {
             let checked = match message.item.take() {
                 Some(item) => item,
-                None => Box::pin(self.checker.item(shared, &message.content)).await?,
+                None => {
+                    let (topology, login) = (&shared.topology, shared.login.user());
+                    Box::pin(self.checker.item(topology, login, &message.content)).await?
+                }
             };
-            let body_bytes = checked.body_bytes().filter(|_| limits_bodies);
-            let Item { item, routing } = checked;
+            let (item, own) = checked.with_rules(has_options.then_some(&rules), limits_bodies);
             items.push(item);
-            options.push(match has_options {
-                true => RunOptions {
-                    routing,
-                    body_bytes,
-                    ..rules
-                },
-                false => RunOptions {
-                    routing,
-                    ..RunOptions::NONE
-                },
-            });
+            options.push(own);
             message.backlog = None;
             self.sent.push_back(message);
         }

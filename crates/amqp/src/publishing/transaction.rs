@@ -62,7 +62,8 @@ impl<'a> Transaction<'a> {
                 "the open transactions of this node have their whole part of `limits.memory_bytes_max`",
             ));
         };
-        let item = self.checker.item(self.shared, &content).await?;
+        let (topology, login) = (&self.shared.topology, self.shared.login.user());
+        let item = self.checker.item(topology, login, &content).await?;
         self.messages.push(Uncommitted {
             item,
             content,

@@ -37,6 +37,14 @@ impl Login {
         })
     }
 
+    /// The name that came with the password.
+    pub(crate) fn user(&self) -> Option<&str> {
+        match self {
+            Self::Password { user, .. } => Some(user),
+            Self::External => None,
+        }
+    }
+
     pub(crate) fn credentials(&self) -> Credentials<'_> {
         match self {
             Self::Password { user, password } => Credentials::Password { user, password },

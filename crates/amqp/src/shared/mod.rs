@@ -1,8 +1,9 @@
-//! What the channels of a connection share. They all run in the connection's task, so no lock here is ever contended.
+//! What the channels of a connection share. They all run in the connection's task, so only the HTTP API contends for a lock here.
 
 mod gauge;
 mod host;
 mod login;
+mod open_connections;
 mod output;
 
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use ticketrail_gateway::{Admitted, Call, Gateway};
 pub(crate) use self::gauge::{Counted, Gauge, Neighbours, QuotaWaits};
 pub(crate) use self::host::ChannelHost;
 pub(crate) use self::login::{Login, MECHANISMS};
+pub(crate) use self::open_connections::{Listed, OpenConnection, OpenConnections};
 pub(crate) use self::output::Output;
 use crate::exception::Exception;
 use crate::limits::REQUEST_OVERHEAD_BYTES;
@@ -36,6 +38,7 @@ pub(crate) struct Shared {
     pub(crate) unsettled: Gauge,
     pub(crate) quota_waits: QuotaWaits,
     pub(crate) dismissed: AtomicBool,
+    pub(crate) listed: Listed,
 }
 
 /// What a client's library expects.

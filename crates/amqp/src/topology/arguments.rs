@@ -26,7 +26,7 @@ pub(super) fn note_ignored<'a>(method: &str, names: impl IntoIterator<Item = &'a
     }
 }
 
-fn json(value: Value) -> Json {
+pub(crate) fn json(value: Value) -> Json {
     match value {
         Value::Bool(value) => value.into(),
         Value::I8(value) => value.into(),

@@ -16,7 +16,7 @@ use crate::message::header_value;
 use crate::wire::{ShortString, Table, Value};
 
 /// A binding as a request names it, without its arguments.
-pub(super) struct Binding<'a> {
+pub(crate) struct Binding<'a> {
     source: &'a str,
     destination: Destination,
     key: &'a str,
@@ -24,7 +24,7 @@ pub(super) struct Binding<'a> {
 
 impl<'a> Binding<'a> {
     /// The channel's last queue stands in for an empty queue name, and then for an empty key, too.
-    pub(super) fn of_queue(
+    pub(crate) fn of_queue(
         source: &'a ShortString,
         queue: &ShortString,
         key: &'a ShortString,
@@ -40,7 +40,7 @@ impl<'a> Binding<'a> {
         })
     }
 
-    pub(super) fn of_exchange(
+    pub(crate) fn of_exchange(
         source: &'a ShortString,
         destination: &ShortString,
         key: &'a ShortString,
@@ -54,18 +54,18 @@ impl<'a> Binding<'a> {
 }
 
 impl Topology {
-    pub(super) async fn bind(
+    /// Returns the binding as it is stored.
+    pub(crate) async fn bind(
         &self,
         broker: &AuthorizedBroker,
         binding: Binding<'_>,
         table: &Table,
-    ) -> Result<(), Exception> {
+    ) -> Result<Valid<ticketrail_core::Binding>, Exception> {
         let binding = self.resolve(broker, binding, table).await?;
         let namespace = Namespace::new(&self.namespace)?;
-        Ok(
-            idempotently(|deadline| broker.declare_binding(namespace, binding.clone(), deadline))
-                .await?,
-        )
+        idempotently(|deadline| broker.declare_binding(namespace, binding.clone(), deadline))
+            .await?;
+        Ok(binding)
     }
 
     /// Succeeds if the binding or one of its ends is missing, too.
@@ -82,6 +82,28 @@ impl Topology {
             }) => return Ok(()),
             resolved => resolved?,
         };
+        self.delete_binding(broker, binding).await
+    }
+
+    /// Like [`Self::unbind`], for a binding from the broker's list, whose arguments need no reading.
+    pub(crate) async fn unbind_listed(
+        &self,
+        broker: &AuthorizedBroker,
+        listed: v1::Binding,
+    ) -> Result<(), Exception> {
+        exchange_name(&ShortString::truncated(&listed.exchange))?;
+        if let Some(Destination::Queue(name)) = &listed.destination {
+            self.existing_queue(broker, name, Right::Watch).await?;
+        }
+        let binding = Valid::binding(Some(listed))?;
+        self.delete_binding(broker, binding).await
+    }
+
+    async fn delete_binding(
+        &self,
+        broker: &AuthorizedBroker,
+        binding: Valid<ticketrail_core::Binding>,
+    ) -> Result<(), Exception> {
         let namespace = Namespace::new(&self.namespace)?;
         unless_missing(
             idempotently(|deadline| broker.delete_binding(namespace, binding.clone(), deadline))

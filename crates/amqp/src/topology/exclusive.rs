@@ -24,8 +24,8 @@ use crate::exception::{Code, Exception, patiently};
 use crate::limits::OWNER_LOOK_EVERY;
 
 pub(super) struct ExclusiveQueues {
-    gateway: Arc<Gateway>,
-    client: ClientInfo,
+    pub(super) gateway: Arc<Gateway>,
+    pub(super) client: ClientInfo,
     owners: Mutex<Owners>,
     /// Wakes [`Self::lost`] when a queue is added.
     added: AtomicWaker,

@@ -19,7 +19,8 @@ use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_rabbitmq::{Inequivalent, namespace_of, virtual_host_of};
 use tokio::time::Instant;
 
-use self::bindings::Binding;
+pub(crate) use self::arguments::json as argument_json;
+pub(crate) use self::bindings::Binding;
 use self::exclusive::ExclusiveQueues;
 pub(crate) use self::queues::{DIRECT_REPLY_TO, QueueInfo, queue_name};
 use crate::exception::{Code, Exception, patiently};
@@ -57,6 +58,15 @@ impl Topology {
 
     pub(crate) fn namespace(&self) -> &str {
         &self.namespace
+    }
+
+    pub(crate) fn gateway(&self) -> &Arc<Gateway> {
+        &self.exclusive.gateway
+    }
+
+    /// What the lists of workers show of the connection.
+    pub(crate) fn client(&self) -> ClientInfo {
+        self.exclusive.client.clone()
     }
 
     /// Serves a request, and returns its answer unless the client wants none. `last_queue` is the queue that the channel declared last.
@@ -196,7 +206,7 @@ where
 }
 
 /// Turns the error for a missing queue, exchange or binding into `None`.
-fn unless_missing<T>(result: Result<T, Problem>) -> Result<Option<T>, Problem> {
+pub(crate) fn unless_missing<T>(result: Result<T, Problem>) -> Result<Option<T>, Problem> {
     result.map(Some).or_else(|problem| match problem.reason() {
         Reason::QueueNotFound | Reason::ExchangeNotFound | Reason::BindingNotFound => Ok(None),
         _ => Err(problem),

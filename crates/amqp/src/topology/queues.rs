@@ -195,7 +195,7 @@ impl Topology {
     }
 
     /// Finds a queue that this connection may use, for a request that `needs` a right on it.
-    pub(super) async fn existing_queue(
+    pub(crate) async fn existing_queue(
         &self,
         broker: &AuthorizedBroker,
         name: &str,

@@ -18,6 +18,8 @@ pub struct RawAmqp {
     /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `management_listen` (default
     /// none).
     pub management_proxy_protocol_from: Option<String>,
+    /// Lets [the HTTP API](migrating/rabbitmq.md#the-http-api) create, delete, purge, publish and get (default `false`).
+    pub management_writes: Option<bool>,
     /// Ends a connection whose client has been silent for two of its heartbeats. Set it behind a proxy, which hides a dead machine (default `false`).
     pub enforce_heartbeats: Option<bool>,
 }
@@ -33,6 +35,8 @@ pub struct AmqpConfig {
     pub management_listen: Vec<String>,
     /// The load balancers that send a PROXY header to `management_listen`.
     pub management_proxy_protocol_from: Proxies,
+    /// Whether the HTTP API makes changes.
+    pub management_writes: bool,
     /// Whether missed heartbeats end a connection.
     pub enforce_heartbeats: bool,
 }
@@ -53,6 +57,7 @@ impl RawAmqp {
                 "amqp.management_proxy_protocol_from",
                 self.management_proxy_protocol_from.as_deref(),
             )?,
+            management_writes: self.management_writes.unwrap_or(false),
             enforce_heartbeats: self.enforce_heartbeats.unwrap_or(false),
         })
     }

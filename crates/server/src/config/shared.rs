@@ -43,6 +43,7 @@ fn values(config: &ServerConfig) -> Vec<(&'static str, Value)> {
         ("amqp.proxy_protocol_from", json!(amqp.proxy_protocol_from.to_setting())),
         ("amqp.management_listen", list(&amqp.management_listen)),
         ("amqp.management_proxy_protocol_from", json!(amqp.management_proxy_protocol_from.to_setting())),
+        ("amqp.management_writes", json!(amqp.management_writes)),
         ("amqp.enforce_heartbeats", json!(amqp.enforce_heartbeats)),
         ("redis.listen", list(&redis.listen)),
         ("redis.proxy_protocol_from", json!(redis.proxy_protocol_from.to_setting())),

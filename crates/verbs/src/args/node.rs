@@ -167,6 +167,9 @@ pub struct Serve {
         value_name = "LIST"
     )]
     pub amqp_management_proxy_protocol_from: Option<String>,
+    /// Let RabbitMQ's HTTP API create, delete, purge, publish and get
+    #[arg(long, env = "TICKETRAIL_AMQP_MANAGEMENT_WRITES", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    pub amqp_management_writes: Option<bool>,
     /// End an AMQP connection whose client has been silent for two of its heartbeats
     #[arg(long, env = "TICKETRAIL_AMQP_ENFORCE_HEARTBEATS", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub amqp_enforce_heartbeats: Option<bool>,

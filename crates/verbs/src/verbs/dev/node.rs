@@ -82,6 +82,8 @@ pub(super) fn start(plan: &Plan, id: u64, exits: mpsc::Sender<Exit>) -> Result<P
         .arg(plan.node_dir(id))
         .args(["--bootstrap", &plan.bootstrap()])
         .args(["--cluster-id", plan.cluster_id()])
+        // Scripts set up their queues with `rabbitmqadmin`.
+        .arg("--amqp-management-writes")
         // Test suites begin with `FLUSHDB`.
         .arg("--redis-allow-flush")
         // Scripts that were written for Amazon ask for encryption.
