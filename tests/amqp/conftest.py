@@ -20,6 +20,13 @@ NUMBERS = itertools.count(1)
 
 
 @pytest.fixture(scope="session")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """The shared cluster. Its HTTP API makes changes, as RabbitMQ's does."""
+    with Cluster(tmp_path_factory.mktemp("shared"), flags=["--amqp-management-writes"]) as cluster:
+        yield cluster
+
+
+@pytest.fixture(scope="session")
 def rabbitmq(tmp_path_factory: pytest.TempPathFactory) -> Iterator[RabbitMQ]:
     with contextlib.closing(RabbitMQ(tmp_path_factory.mktemp("rabbitmq"))) as rabbitmq:
         rabbitmq.start()

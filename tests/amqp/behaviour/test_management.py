@@ -92,16 +92,67 @@ def test_lists_have_pages_filters_and_an_order(node, vhost, channel):
         assert node.api(f"/api/queues/{vhost}?{query}")[0] == 400, query
 
 
+def test_exchanges_and_bindings_include_those_that_every_virtual_host_has(node, vhost, channel):
+    channel.exchange_declare("events", "topic", durable=True, arguments={"alternate-exchange": "amq.fanout"})
+    channel.queue_declare("q")
+    channel.queue_bind("q", "events", "a b.*")
+    channel.exchange_bind("events", "amq.match", arguments={"x-match": "any", "n": 1})
+    exchanges = {one["name"]: one for one in read(node, f"exchanges/{vhost}") if one["name"] != "amq.rabbitmq.trace"}
+    assert list(exchanges) == ["", "amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.topic", "events"]
+    assert exchanges["events"]["arguments"] == {"alternate-exchange": "amq.fanout"}
+    assert read(node, f"exchanges/{vhost}/amq.default?columns=name,type") == {"name": "", "type": "direct"}
+
+    default, by_headers, by_key = read(node, f"bindings/{vhost}")
+    assert (default["source"], default["routing_key"], by_key["properties_key"]) == ("", "q", "a+b.%2A")
+    assert (by_headers["destination_type"], by_headers["arguments"]) == ("exchange", {"x-match": "any", "n": 1})
+    for path, expected in [
+        (f"queues/{vhost}/q/bindings", [default, by_key]),
+        (f"exchanges/{vhost}/events/bindings/source", [by_key]),
+        (f"exchanges/{vhost}/events/bindings/destination", [by_headers]),
+        (f"bindings/{vhost}/e/events/q/q", [by_key]),
+        (f"bindings/{vhost}/e/events/q/q/a+b.%252A", by_key),
+        (f"bindings/{vhost}/e/amq.topic/q/q", []),
+    ]:
+        assert read(node, path) == expected, path
+
+
+def test_connections_are_those_of_one_node_and_consumers_those_of_all(cluster, node, vhost, connect):
+    here = connect(client_properties={"connection_name": "night shift"})
+    first, _, there = here.channel(), here.channel(), connect(cluster.leader()).channel()
+    first.close()
+    (listed,) = read(node, f"vhosts/{vhost}/connections")
+    assert (listed["user_provided_name"], listed["state"], listed["channels"]) == ("night shift", "running", 1)
+    assert read(node, f"connections/{quote(listed['name'])}")["port"] == node.port
+    assert names(read(node, f"vhosts/{vhost}/channels")) == [f"{listed['name']} (2)"]
+    here.close()
+    wait_for(lambda: read(node, f"vhosts/{vhost}/connections") == [])
+
+    there.queue_declare("q")
+    there.basic_qos(prefetch_count=7)
+    there.basic_consume("q", lambda *_: None, consumer_tag="worker")
+    expected = [{"consumer_tag": "worker", "prefetch_count": 7, "queue": {"name": "q", "vhost": vhost}}]
+    wait_for(lambda: read(node, f"consumers/{vhost}?columns=consumer_tag,prefetch_count,queue") == expected)
+
+
+def test_a_node_is_found_by_the_names_that_monitors_make_up(cluster, node):
+    assert names(read(node, "nodes")) == [f"ticketrail@node-{one.id}" for one in cluster.nodes]
+    leader = cluster.leader()
+    for name, expected in [(f"rabbit@node-{leader.id}", leader), ("rabbit@127", node)]:
+        found = wait_for(lambda name=name: (one := read(node, f"nodes/{name}"))["running"] and one)
+        assert found["name"] == f"ticketrail@node-{expected.id}"
+        assert (found["partitions"], found["mem_alarm"], found["disk_free_alarm"]) == ([], False, False)
+
+
 def test_what_is_missing_is_not_found(node):
-    for path in ["queues/nowhere", "queues/%2F/nothing", "vhosts/nowhere", "aliveness-test/nowhere", "nothing"]:
+    hosts = [f"{kind}/nowhere" for kind in ["queues", "exchanges", "bindings", "consumers", "vhosts", "aliveness-test"]]
+    for path in [*hosts, "queues/%2F/nothing", "exchanges/%2F/nothing", "nodes/rabbit@nowhere", "nothing"]:
         status, answer = node.api(f"/api/{path}")
         assert (status, answer["error"]) == (404, "Object Not Found"), path
 
 
 @pytest.mark.differs
-def test_changes_and_bad_requests_are_refused(node, vhost, channel):
+def test_bad_requests_are_refused(node, vhost, channel):
     channel.queue_declare("a" * 100)
-    assert node.api(f"/api/queues/{vhost}/{'a' * 100}", method="DELETE")[0] == 405
     for pattern in [r"(a|a(?=a)|aa)+\1b", r"(\w{1000}){1000}", "a" * 1000]:
         assert node.api(f"/api/queues/{vhost}?page=1&use_regex=true&name={quote(pattern)}")[0] == 400, pattern
     for head, status in [(b"AMQP\0\0\x09\x01", b"400"), (b"GET / HTTP/1.1\r\na: ".ljust(16 << 10, b"a"), b"431")]:
@@ -139,6 +190,7 @@ def test_checks_fail_as_nodes_go(new_cluster):
     for node in (leader, last):
         assert node.api("/api/health/checks/node-is-quorum-critical")[0] == 503
         assert read(node, "aliveness-test/%2F") == {"status": "ok"}
+    wait_for(lambda: sorted(one["running"] for one in read(last, "nodes")) == [False, True, True])
     leader.kill()
     wait_for(lambda: last.api("/api/health/checks/virtual-hosts")[0] == 503)
     assert last.api("/api/aliveness-test/%2F")[0] == 503
@@ -150,6 +202,11 @@ def test_a_full_disk_is_an_alarm(new_cluster):
     wait_for(lambda: node.api("/api/health/checks/alarms")[0] == 503)
     for path in ["health/checks/local-alarms", "aliveness-test/%2F"]:
         assert "disk" in node.api(f"/api/{path}")[1]["reason"]
+    assert read(node, "nodes?columns=disk_free_alarm,mem_alarm") == [{"disk_free_alarm": True, "mem_alarm": False}]
+    # It stays open, since a close would wait for the publish.
+    connection = node.connect()
+    connection.channel().basic_publish("", "jobs", b"")
+    wait_for(lambda: read(node, "connections?columns=state") == [{"state": "blocked"}], connection)
 
 
 def test_a_certificate_that_will_expire_is_reported_over_https(new_cluster, tmp_path):
@@ -184,7 +241,9 @@ def test_a_user_sees_only_what_it_may_watch(new_cluster):
     page = read(node, "queues?page=1", *keda)
     assert (names(page["items"]), page["total_count"]) == (["jobs"], 1)
     assert read(node, "vhosts?columns=name,messages", *keda) == [{"name": "/", "messages": 1}]
-    assert read(node, "overview", *keda)["object_totals"] == {"queues": 1, "exchanges": 0, "consumers": 0}
+    assert read(node, "overview", *keda)["object_totals"] == {"queues": 1, "exchanges": 1, "consumers": 0}
+    assert names(read(node, "exchanges", *keda)) == [""]
+    assert read(node, "bindings?columns=destination", *keda) == [{"destination": "jobs"}]
     for path in ["queues/%2F/salaries", "queues/%2F/nothing", "queues/other", "vhosts/other", "aliveness-test/other"]:
         assert node.api(f"/api/{path}", *keda)[0] == 401, path
     for path in ["queues", "overview", "whoami", "health/checks/alarms"]:
@@ -192,11 +251,18 @@ def test_a_user_sees_only_what_it_may_watch(new_cluster):
     assert node.api("/api/whoami", "keda", "wrong")[0] == 401
 
     with node.connect("/", "ops", tokens["ops"]) as connection:
-        connection.channel().queue_declare("orders", durable=True, arguments={"x-queue-type": "quorum"})
+        channel = connection.channel()
+        channel.queue_declare("orders", durable=True, arguments={"x-queue-type": "quorum"})
+        channel.basic_consume("orders", lambda *_: None)
+        for path in ["connections", "channels", "consumers"]:
+            assert (len(read(node, path, "ops", tokens["ops"])), read(node, path, *keda)) == (1, []), path
     cluster.cli("user", "allow", "keda", "watch", "orders", env={"TICKETRAIL_TOKEN": tokens["ops"]})
     policy = {"pattern": "^orders$", "definition": {"delivery-limit": 0}}
     for user, status in [("keda", 401), ("ops", 204)]:
         assert node.api("/api/policies/%2F/p", user, tokens[user], "PUT", policy)[0] == status
+    # Any other change needs the setting.
+    status, answer = node.api("/api/queues/%2F/orders", "ops", tokens["ops"], "DELETE")
+    assert (status, "amqp.management_writes" in answer["reason"]) == (405, True)
 
 
 def fields(value, path=""):
@@ -219,10 +285,18 @@ def test_the_fields_are_those_of_rabbitmq(node, rabbitmq, vhost, connect):
     assert {path: ours[path] for path in same} == {path: theirs[path] for path in same}
 
     wait_for(lambda: "messages" in read(rabbitmq, f"vhosts/{vhost}"))
+    wait_for(lambda: any("state" in one for one in read(rabbitmq, f"vhosts/{vhost}/connections")))
+    wait_for(lambda: all(read(rabbitmq, path) for path in [f"consumers/{vhost}", f"vhosts/{vhost}/channels"]))
     paths = [
         f"queues/{vhost}",
         f"queues/{vhost}?page=1",
         f"vhosts/{vhost}",
+        f"exchanges/{vhost}",
+        f"bindings/{vhost}",
+        f"consumers/{vhost}",
+        f"vhosts/{vhost}/connections",
+        f"vhosts/{vhost}/channels",
+        "nodes",
         "overview",
         "feature-flags",
         "whoami",

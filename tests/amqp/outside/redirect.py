@@ -52,7 +52,7 @@ def amqp_direct_url() -> URL:
 
 @pytest.fixture(scope="session", autouse=True)
 def amqpstorm_cleans_up_over_amqp() -> Iterator[None]:
-    """It would delete its queues and exchanges through the HTTP API, which cannot do that here."""
+    """It would delete its queues and exchanges through the HTTP API, whose changes these nodes have turned off."""
     utility: Any = sys.modules.get("amqpstorm.tests.functional.utility")
 
     def clean(names: list[str], queue: bool, exchange: bool) -> None:

@@ -16,8 +16,17 @@ SCHEDULERS = "+S 1 +SDcpu 1 +sbwt none +sbwtdcpu none +sbwtdio none"
 ERLANG_FLAGS = SCHEDULERS + " -kernel inet_dist_use_interface {127,0,0,1}"
 
 
+def rabbitmqadmin() -> Path:
+    """The Python script that comes with this RabbitMQ."""
+    prefix = Path(output(ROOT / ".ci/with-conda", PACKAGE, "which", "rabbitmq-server", cwd=ROOT).strip()).parents[1]
+    (script,) = prefix.glob("lib/rabbitmq/plugins/rabbitmq_management-*/priv/www/cli/rabbitmqadmin")
+    return script
+
+
 class RabbitMQ(Server):
     """A fresh node that shares no port, file or port mapper with a RabbitMQ that the machine may run."""
+
+    node_name = "tests@localhost"
 
     def start(self, *more_hosts: str) -> None:
         """It listens for AMQP on loopback, and on these addresses."""
@@ -37,7 +46,7 @@ class RabbitMQ(Server):
             "ERL_EPMD_PORT": str(mapper_port),
             # With this, the script becomes the Erlang process, so that a kill leaves nothing behind.
             "RUNNING_UNDER_SYSTEMD": "true",
-            "RABBITMQ_NODENAME": "tests@localhost",
+            "RABBITMQ_NODENAME": self.node_name,
             "RABBITMQ_DIST_PORT": str(self.reserve_port()),
             "RABBITMQ_CONF_ENV_FILE": os.devnull,
             "RABBITMQ_CONFIG_FILE": str(self.folder / "rabbitmq.conf"),

@@ -5,6 +5,7 @@ import contextlib
 import http.client
 import json
 import urllib.parse
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
@@ -32,11 +33,17 @@ class Server(Process):
         return pika.BlockingConnection(pika.ConnectionParameters(HOST, self.port, vhost, **parameters))
 
     def api(
-        self, path: str, user: str = "guest", password: str = "guest", method: str = "GET", body: object = None
+        self,
+        path: str,
+        user: str = "guest",
+        password: str = "guest",
+        method: str = "GET",
+        body: object = None,
+        headers: Mapping[str, str] | None = None,
     ) -> tuple[int, Any]:
         """The status and the JSON with which the HTTP API answers."""
         login = base64.b64encode(f"{user}:{password}".encode()).decode()
-        headers = {"Authorization": f"Basic {login}", "Content-Type": "application/json"}
+        headers = {"Authorization": f"Basic {login}", "Content-Type": "application/json", **(headers or {})}
         with contextlib.closing(http.client.HTTPConnection(HOST, self.management_port, PATIENCE_S)) as connection:
             connection.request(method, path, None if body is None else json.dumps(body), headers)
             response = connection.getresponse()
