@@ -25,7 +25,7 @@ type TopologyServiceClient interface {
 	GetNamespace(ctx context.Context, in *GetNamespaceRequest, opts ...grpc.CallOption) (*GetNamespaceResponse, error)
 	// Lists the namespaces by name.
 	ListNamespaces(ctx context.Context, in *ListNamespacesRequest, opts ...grpc.CallOption) (*ListNamespacesResponse, error)
-	// Deletes an empty namespace, together with its producer names and its dead-letter operations.
+	// Deletes an empty namespace, together with its policies, its producer names and its dead-letter operations.
 	//
 	// Errors:
 	//
@@ -40,7 +40,8 @@ type TopologyServiceClient interface {
 	SetQuota(ctx context.Context, in *SetQuotaRequest, opts ...grpc.CallOption) (*SetQuotaResponse, error)
 	// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
 	// Otherwise the call is refused. A value is compatible if it is the current one, the one before
-	// the queue's first change, or one that an earlier call has declared successfully.
+	// the queue's first change, or one that an earlier call has declared successfully. Under a policy,
+	// both the queue's own value and the one in effect are compatible.
 	//
 	// Errors:
 	//
@@ -55,6 +56,8 @@ type TopologyServiceClient interface {
 	// Lists the queues of a namespace by name.
 	ListQueues(ctx context.Context, in *ListQueuesRequest, opts ...grpc.CallOption) (*ListQueuesResponse, error)
 	// Changes settings of a queue. They apply from then on. Running leases and delays keep their end times.
+	//
+	// The call changes the queue's own settings. A value of its policy may still win: see `Queue.policy` in the response.
 	//
 	// Errors:
 	//
@@ -135,6 +138,20 @@ type TopologyServiceClient interface {
 	// * NOT_FOUND EXCHANGE_NOT_FOUND.
 	// * FAILED_PRECONDITION TOO_MANY_COPIES: the message would reach more queues than a publish may.
 	ExplainRoute(ctx context.Context, in *ExplainRouteRequest, opts ...grpc.CallOption) (*ExplainRouteResponse, error)
+	// Creates a policy, or replaces the one of that name. The call returns when every existing queue follows it, and may be repeated.
+	// A lower limit can delete messages, so call it with `validate_only` first. Needs the permissions `configure`, `consume` and
+	// `publish` on the whole namespace. Since release 0.5.0.
+	//
+	// Errors:
+	//
+	// * INVALID_ARGUMENT INVALID_FIELD, also if the namespace would have more than 1,000 policies, or more than 32 KiB of patterns.
+	// * DEADLINE_EXCEEDED: the policy may be set, and then reaches the remaining queues without another call.
+	SetPolicy(ctx context.Context, in *SetPolicyRequest, opts ...grpc.CallOption) (*SetPolicyResponse, error)
+	// Lists all policies of a namespace. Needs the permission `watch` on the whole namespace. Since release 0.5.0.
+	ListPolicies(ctx context.Context, in *ListPoliciesRequest, opts ...grpc.CallOption) (*ListPoliciesResponse, error)
+	// Deletes a policy. Its queues go back to their own settings, or follow the next policy that matches, which can delete messages.
+	// The call succeeds if there is no such policy. Otherwise it works like SetPolicy. Since release 0.5.0.
+	DeletePolicy(ctx context.Context, in *DeletePolicyRequest, opts ...grpc.CallOption) (*DeletePolicyResponse, error)
 	// Makes a namespace match a declaration. The call creates missing objects and changes those that differ, one after the other,
 	// in the order of their dependencies. Objects that are not declared are kept, unless `delete_others` is set. After an error,
 	// repeat the call to make the remaining changes.
@@ -155,7 +172,8 @@ type TopologyServiceClient interface {
 	// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
 	ApplyTopology(ctx context.Context, in *ApplyTopologyRequest, opts ...grpc.CallOption) (*ApplyTopologyResponse, error)
 	// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
-	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
+	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted. Queues and groups have their own
+	// settings, without the values of policies. The policies are included if the caller may list them.
 	//
 	// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
 	// then.
@@ -350,6 +368,33 @@ func (c *topologyServiceClient) ExplainRoute(ctx context.Context, in *ExplainRou
 	return out, nil
 }
 
+func (c *topologyServiceClient) SetPolicy(ctx context.Context, in *SetPolicyRequest, opts ...grpc.CallOption) (*SetPolicyResponse, error) {
+	out := new(SetPolicyResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.TopologyService/SetPolicy", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *topologyServiceClient) ListPolicies(ctx context.Context, in *ListPoliciesRequest, opts ...grpc.CallOption) (*ListPoliciesResponse, error) {
+	out := new(ListPoliciesResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.TopologyService/ListPolicies", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *topologyServiceClient) DeletePolicy(ctx context.Context, in *DeletePolicyRequest, opts ...grpc.CallOption) (*DeletePolicyResponse, error) {
+	out := new(DeletePolicyResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.TopologyService/DeletePolicy", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *topologyServiceClient) ApplyTopology(ctx context.Context, in *ApplyTopologyRequest, opts ...grpc.CallOption) (*ApplyTopologyResponse, error) {
 	out := new(ApplyTopologyResponse)
 	err := c.cc.Invoke(ctx, "/ticketrail.v1.TopologyService/ApplyTopology", in, out, opts...)
@@ -380,7 +425,7 @@ type TopologyServiceServer interface {
 	GetNamespace(context.Context, *GetNamespaceRequest) (*GetNamespaceResponse, error)
 	// Lists the namespaces by name.
 	ListNamespaces(context.Context, *ListNamespacesRequest) (*ListNamespacesResponse, error)
-	// Deletes an empty namespace, together with its producer names and its dead-letter operations.
+	// Deletes an empty namespace, together with its policies, its producer names and its dead-letter operations.
 	//
 	// Errors:
 	//
@@ -395,7 +440,8 @@ type TopologyServiceServer interface {
 	SetQuota(context.Context, *SetQuotaRequest) (*SetQuotaResponse, error)
 	// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
 	// Otherwise the call is refused. A value is compatible if it is the current one, the one before
-	// the queue's first change, or one that an earlier call has declared successfully.
+	// the queue's first change, or one that an earlier call has declared successfully. Under a policy,
+	// both the queue's own value and the one in effect are compatible.
 	//
 	// Errors:
 	//
@@ -410,6 +456,8 @@ type TopologyServiceServer interface {
 	// Lists the queues of a namespace by name.
 	ListQueues(context.Context, *ListQueuesRequest) (*ListQueuesResponse, error)
 	// Changes settings of a queue. They apply from then on. Running leases and delays keep their end times.
+	//
+	// The call changes the queue's own settings. A value of its policy may still win: see `Queue.policy` in the response.
 	//
 	// Errors:
 	//
@@ -490,6 +538,20 @@ type TopologyServiceServer interface {
 	// * NOT_FOUND EXCHANGE_NOT_FOUND.
 	// * FAILED_PRECONDITION TOO_MANY_COPIES: the message would reach more queues than a publish may.
 	ExplainRoute(context.Context, *ExplainRouteRequest) (*ExplainRouteResponse, error)
+	// Creates a policy, or replaces the one of that name. The call returns when every existing queue follows it, and may be repeated.
+	// A lower limit can delete messages, so call it with `validate_only` first. Needs the permissions `configure`, `consume` and
+	// `publish` on the whole namespace. Since release 0.5.0.
+	//
+	// Errors:
+	//
+	// * INVALID_ARGUMENT INVALID_FIELD, also if the namespace would have more than 1,000 policies, or more than 32 KiB of patterns.
+	// * DEADLINE_EXCEEDED: the policy may be set, and then reaches the remaining queues without another call.
+	SetPolicy(context.Context, *SetPolicyRequest) (*SetPolicyResponse, error)
+	// Lists all policies of a namespace. Needs the permission `watch` on the whole namespace. Since release 0.5.0.
+	ListPolicies(context.Context, *ListPoliciesRequest) (*ListPoliciesResponse, error)
+	// Deletes a policy. Its queues go back to their own settings, or follow the next policy that matches, which can delete messages.
+	// The call succeeds if there is no such policy. Otherwise it works like SetPolicy. Since release 0.5.0.
+	DeletePolicy(context.Context, *DeletePolicyRequest) (*DeletePolicyResponse, error)
 	// Makes a namespace match a declaration. The call creates missing objects and changes those that differ, one after the other,
 	// in the order of their dependencies. Objects that are not declared are kept, unless `delete_others` is set. After an error,
 	// repeat the call to make the remaining changes.
@@ -510,7 +572,8 @@ type TopologyServiceServer interface {
 	// An error after the first changes has the metadata `made`. That many changes were made, or a few more.
 	ApplyTopology(context.Context, *ApplyTopologyRequest) (*ApplyTopologyResponse, error)
 	// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
-	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
+	// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted. Queues and groups have their own
+	// settings, without the values of policies. The policies are included if the caller may list them.
 	//
 	// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
 	// then.
@@ -581,6 +644,15 @@ func (UnimplementedTopologyServiceServer) UpdateLabels(context.Context, *UpdateL
 }
 func (UnimplementedTopologyServiceServer) ExplainRoute(context.Context, *ExplainRouteRequest) (*ExplainRouteResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ExplainRoute not implemented")
+}
+func (UnimplementedTopologyServiceServer) SetPolicy(context.Context, *SetPolicyRequest) (*SetPolicyResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method SetPolicy not implemented")
+}
+func (UnimplementedTopologyServiceServer) ListPolicies(context.Context, *ListPoliciesRequest) (*ListPoliciesResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListPolicies not implemented")
+}
+func (UnimplementedTopologyServiceServer) DeletePolicy(context.Context, *DeletePolicyRequest) (*DeletePolicyResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DeletePolicy not implemented")
 }
 func (UnimplementedTopologyServiceServer) ApplyTopology(context.Context, *ApplyTopologyRequest) (*ApplyTopologyResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method ApplyTopology not implemented")
@@ -961,6 +1033,60 @@ func _TopologyService_ExplainRoute_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TopologyService_SetPolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetPolicyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TopologyServiceServer).SetPolicy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.TopologyService/SetPolicy",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TopologyServiceServer).SetPolicy(ctx, req.(*SetPolicyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TopologyService_ListPolicies_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListPoliciesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TopologyServiceServer).ListPolicies(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.TopologyService/ListPolicies",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TopologyServiceServer).ListPolicies(ctx, req.(*ListPoliciesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TopologyService_DeletePolicy_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DeletePolicyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TopologyServiceServer).DeletePolicy(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.TopologyService/DeletePolicy",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TopologyServiceServer).DeletePolicy(ctx, req.(*DeletePolicyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _TopologyService_ApplyTopology_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ApplyTopologyRequest)
 	if err := dec(in); err != nil {
@@ -1080,6 +1206,18 @@ var _TopologyService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ExplainRoute",
 			Handler:    _TopologyService_ExplainRoute_Handler,
+		},
+		{
+			MethodName: "SetPolicy",
+			Handler:    _TopologyService_SetPolicy_Handler,
+		},
+		{
+			MethodName: "ListPolicies",
+			Handler:    _TopologyService_ListPolicies_Handler,
+		},
+		{
+			MethodName: "DeletePolicy",
+			Handler:    _TopologyService_DeletePolicy_Handler,
 		},
 		{
 			MethodName: "ApplyTopology",

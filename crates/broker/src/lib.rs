@@ -153,7 +153,9 @@ pub use topology::group_queues::{group_is_only_consumed, group_queue_name, may_n
 pub use topology::outlines::QueueOutline;
 pub use topology::protocols::*;
 pub use topology::stream_outlines::{StreamOutline, StreamOutlines, StreamShape};
-pub use topology::{ApplyOptions, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo};
+pub use topology::{
+    ApplyOptions, ChangedPolicy, DeclaredGroup, DeclaredTopology, DeletedQueue, Page, QueueInfo,
+};
 pub use usage::spans::{Span, Tracer, Work};
 pub use usage::totals::{MessageCounts, Totals};
 pub use usage::{Destination, OTHERS, Usage};

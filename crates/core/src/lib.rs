@@ -21,7 +21,7 @@
 //! | `group` | who gets the messages of a queue: their states, leases, and the line of consumers |
 //! | `queue` | one queue, which joins its messages and its group: grants, capacity, rate, expiry |
 //! | `exchanges` | bindings, and the route of a message |
-//! | `state` | [`State`]: all queues, namespaces, producers, schedules, labels, users and the audit log |
+//! | `state` | [`State`]: all queues, namespaces, producers, schedules, labels, policies, users and the audit log |
 //! | `dead_letters` | how a queue gives a message up, and where it goes |
 //! | `delivery` | handing out after commands, retries, the end of a session |
 //! | `deletion` | removing a queue, an exchange, a binding or a producer |
@@ -58,6 +58,7 @@ mod stories;
 mod timers;
 
 pub use apply::entry::{EntryEffects, Halt};
+pub use apply::policies::PolicyPreview;
 pub use checkpoint::overdue::Overdue;
 pub use checkpoint::restore::{RestoreError, Restoring};
 pub use command::{Command, Entry, Stamps, StreamPosition};
@@ -84,8 +85,10 @@ pub use data::partitions::{
     KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey, SequenceLosses,
     SequenceRow, SequencedBatch,
 };
+pub use data::pattern::Pattern;
 pub use data::permission::{Permission, Right, pattern_matches};
 pub use data::places::{End, Located, TimedOffset};
+pub use data::policy::{Policies, Policy, PolicyScope, PolicyValueStatus};
 pub use data::quota::{Quota, QuotaUse};
 pub use data::reserved::{PLACEHOLDER_PREFIX, is_reserved};
 pub use data::row::{Counters, Row, RowKey};

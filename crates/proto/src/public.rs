@@ -58,18 +58,63 @@ pub fn group_settings(settings: &core::QueueSettings) -> v1::QueueSettings {
 
 /// Converts the scalar settings that apply to `role`, and the non-scalar settings that work queues and groups share.
 fn delivery_settings(settings: &core::QueueSettings, role: Role) -> v1::QueueSettings {
-    let on_reject = match settings.on_reject {
-        core::OnReject::Drop => v1::RejectPolicy::Drop,
-        core::OnReject::Park => v1::RejectPolicy::Park,
-    };
     v1::QueueSettings {
         max_deliveries: Some(settings.deliveries_max()),
         retry_backoff: Some(backoff(settings.backoff())),
         dead_letter: settings.dead_letter.as_ref().map(target),
-        on_reject: on_reject.into(),
+        on_reject: reject_policy(settings.on_reject).into(),
         messages_per_second: settings.rate.map(rate),
         on_key_failure: key_failure_policy(settings.on_key_failure).into(),
         ..scalars_to_public(settings, role)
+    }
+}
+
+/// A policy, with only the values that it gives.
+#[must_use]
+pub fn policy(policy: &core::Policy) -> v1::Policy {
+    let (given, values) = (&policy.settings, policy.values());
+    let settings = v1::QueueSettings {
+        lease_duration: given.lease_ms.map(duration),
+        max_deliveries: values.max_deliveries,
+        retry_backoff: values.retry_backoff.map(backoff),
+        dead_letter: values.dead_letter.as_ref().map(target),
+        on_reject: given.on_reject.map_or(0, |it| reject_policy(it).into()),
+        overflow: given.overflow.map_or(0, |it| overflow_policy(it).into()),
+        messages_per_second: values.rate.map(rate),
+        on_key_failure: (given.on_key_failure).map_or(0, |it| key_failure_policy(it).into()),
+        ..scalars_to_public(&values, policy.applies_to.role())
+    };
+    v1::Policy {
+        name: policy.name.clone(),
+        pattern: policy.pattern.clone(),
+        priority: policy.priority,
+        applies_to: policy_scope(policy.applies_to).into(),
+        settings: Some(settings),
+        labels: labels(&policy.labels, ""),
+    }
+}
+
+/// What a policy applies to.
+#[must_use]
+pub fn policy_scope(scope: core::PolicyScope) -> v1::PolicyScope {
+    match scope {
+        core::PolicyScope::Queues => v1::PolicyScope::Queues,
+        core::PolicyScope::ClassicQueues => v1::PolicyScope::ClassicQueues,
+        core::PolicyScope::QuorumQueues => v1::PolicyScope::QuorumQueues,
+        core::PolicyScope::Streams => v1::PolicyScope::Streams,
+        core::PolicyScope::Groups => v1::PolicyScope::Groups,
+    }
+}
+
+/// Whether a value of a policy is in effect in a queue, or why not.
+#[must_use]
+pub fn policy_value_status(status: core::PolicyValueStatus) -> v1::PolicyValueStatus {
+    match status {
+        core::PolicyValueStatus::Applied => v1::PolicyValueStatus::Applied,
+        core::PolicyValueStatus::Overridden => v1::PolicyValueStatus::Overridden,
+        core::PolicyValueStatus::Exempt => v1::PolicyValueStatus::Exempt,
+        core::PolicyValueStatus::Unsuitable => v1::PolicyValueStatus::Unsuitable,
+        core::PolicyValueStatus::Pending => v1::PolicyValueStatus::Pending,
     }
 }
 
@@ -104,6 +149,13 @@ pub fn target(target: &core::DeadLetter) -> v1::DeadLetterTarget {
 #[must_use]
 pub fn rate(rate: core::Rate) -> f64 {
     rate.0 as f64 / 1e3
+}
+
+fn reject_policy(on_reject: core::OnReject) -> v1::RejectPolicy {
+    match on_reject {
+        core::OnReject::Drop => v1::RejectPolicy::Drop,
+        core::OnReject::Park => v1::RejectPolicy::Park,
+    }
 }
 
 fn overflow_policy(overflow: core::Overflow) -> v1::OverflowPolicy {

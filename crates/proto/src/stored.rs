@@ -19,6 +19,7 @@ mod membership;
 mod message;
 mod partitions;
 mod parts;
+mod policies;
 mod row;
 mod row_columns;
 mod row_consumers;

@@ -32,10 +32,9 @@ impl Model {
     /// All that an update could change, as text.
     fn updated_by(&self, command: &Command) -> Option<String> {
         Some(match command {
-            Command::UpdateQueue(c) => format!(
-                "{:?}",
-                self.need_queue(&c.namespace, &c.queue).ok()?.settings
-            ),
+            Command::UpdateQueue(c) => {
+                format!("{:?}", self.need_queue(&c.namespace, &c.queue).ok()?.own())
+            }
             Command::UpdateExchange(c) => format!(
                 "{:?}",
                 self.need_exchange(&c.namespace, &c.exchange).ok()?.settings
@@ -43,6 +42,10 @@ impl Model {
             Command::UpdateLabels(_) => format!(
                 "{:?}",
                 Vec::from_iter(self.labels.iter().filter(|(_, all)| !all.is_empty()))
+            ),
+            Command::ChangePolicies(c) => format!(
+                "{:?}",
+                Vec::from_iter(self.policies.get(&c.namespace).into_iter().flatten())
             ),
             Command::SetQuota(c) => format!("{:?}", self.quota(&c.namespace)),
             Command::ChangeJob(c) => format!("{:?}", self.jobs.get(&c.job)),
@@ -58,7 +61,7 @@ impl Model {
         };
         let queue = |namespace: &str, name: &str| {
             let found = self.queue(namespace, name);
-            found.is_some_and(|q| q.exclusive.is_some() || is_brief(&q.settings))
+            found.is_some_and(|q| q.exclusive.is_some() || is_brief(q.own()))
         };
         let is_list = |namespace: &str, name: &str| {
             let found = self.queue(namespace, name);

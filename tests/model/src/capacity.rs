@@ -192,13 +192,13 @@ impl Queue {
         let limits = [
             (
                 "settings.max_messages",
-                self.settings.max_messages,
+                self.own().max_messages,
                 max_messages,
                 held.messages,
             ),
             (
                 "settings.max_bytes",
-                self.settings.max_bytes,
+                self.own().max_bytes,
                 max_bytes,
                 held.bytes,
             ),

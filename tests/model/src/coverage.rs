@@ -70,7 +70,7 @@ names! {
     DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
     Expire, AsConsumer, AcknowledgePending, Together, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
-    UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions
+    UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies
 }
 
 names! {

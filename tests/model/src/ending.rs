@@ -31,6 +31,7 @@ impl Model {
         let name = (c.namespace.clone(), Labelled::Queue(c.queue.clone()));
         self.labels.insert(name, labels);
         self.queue_mut(id).exclusive = Some(c.session);
+        self.follow_policies();
         self.reached("queue made for one consumer");
         Ok(())
     }

@@ -13,6 +13,7 @@ mod memberships;
 mod messages;
 mod names;
 mod partitions;
+mod policies;
 mod producers;
 mod queues;
 mod rabbitmq;
@@ -84,6 +85,9 @@ const SQS_OF_NINETEEN: u64 = 4;
 /// Of twenty-three episodes with streams, so many have what clients of Kafka need.
 const KAFKA_OF_TWENTY_THREE: u64 = 11;
 
+/// One in so many episodes has policies.
+const POLICIES_EVERY: u64 = 7;
+
 /// What an episode is like.
 #[derive(Clone, Debug)]
 struct Habits {
@@ -135,6 +139,8 @@ struct Habits {
     sqs: bool,
     /// Streams have partitions and record batches, and groups have members and positions.
     kafka: bool,
+    /// Policies give settings to queues.
+    policies: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
     keys: Option<KeyHabits>,
 }
@@ -218,6 +224,7 @@ impl Generator {
             statuses: seed % 17 < STATUSES_OF_SEVENTEEN,
             sqs: seed % 19 < SQS_OF_NINETEEN,
             kafka: seed % 23 < KAFKA_OF_TWENTY_THREE,
+            policies: seed % POLICIES_EVERY == 3,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
                 .then(|| KeyHabits::new(&mut dice)),
@@ -314,6 +321,7 @@ impl Generator {
         self.add_statuses(model, &mut commands);
         self.add_kafka(model, &mut commands);
         commands.extend(self.tls_policy(model));
+        commands.extend(self.policies(model));
         let acts = Vec::new();
         self.with_users(
             model,

@@ -11,7 +11,8 @@
 //! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
 //! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids without a quota, transactions, users and audit rows,
 //! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
-//! The caps on queues, labels, consumer names, members, positions and the producers of partitions are out of its reach, too.
+//! The caps on queues, labels, policies, consumer names, members, positions and the producers of partitions are out of its reach, too. A change
+//! of policies reaches all queues in one step, and their patterns are matched by the core.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -50,6 +51,7 @@ mod memberships;
 mod named_consumers;
 mod parked;
 mod partitions;
+mod policies;
 mod positions;
 mod producers;
 mod publish;
@@ -135,6 +137,7 @@ impl Model {
             }
             outcomes.push(answer.unwrap_or_else(Outcome::Rejected));
             self.forget_labels();
+            self.follow_policies();
             self.deal_after(commands);
         }
         self.note_acts(entry, &outcomes, &routine);
@@ -199,6 +202,7 @@ impl Model {
             Command::CreateLabelled(c) => self.create_labelled(position, c),
             Command::Declare(c) => self.declare(position, c),
             Command::UpdateLabels(c) => self.update_labels(c),
+            Command::ChangePolicies(c) => self.change_policies(c),
             Command::OpenProducer(c) => self.open_producer(c),
             Command::DeleteProducer(c) => self.delete_producer(c),
             Command::Publish(c) => self.publish(position, c),

@@ -113,6 +113,7 @@ impl Model {
         self.create_labelled(position, &CreateLabelled { creation, labels })?;
         let id = QueueId(self.last_queue);
         self.queue_mut(id).entrance = end;
+        self.follow_policies();
         Ok((id, true))
     }
 
@@ -189,7 +190,7 @@ impl Model {
             self.queues[&id].namespace.clone(),
             to.create.then(Labels::default),
         );
-        let (target, _) = self.open(
+        let (target, created) = self.open(
             position,
             (&namespace, &to.queue),
             Some(to.end),
@@ -199,6 +200,9 @@ impl Model {
         let (located, queue) = (message.located(), &self.queues[&target]);
         let first = queue.end();
         if target != id && !self.is_admitted && !queue.keeps_limits_with(message) {
+            if created {
+                self.remove_queue(target);
+            }
             let (queue, never_fits) = (to.queue.clone(), false);
             return Err(Rejection::QueueFull { queue, never_fits });
         }
@@ -326,7 +330,7 @@ impl Model {
     pub(super) fn is_disposable(&self, list: &Queue) -> bool {
         list.messages.is_empty()
             && self.sessions_on(list.id).is_empty()
-            && list.settings == QueueSettings::default()
+            && *list.own() == QueueSettings::default()
     }
 
     pub(super) fn is_bound(&self, queue: &Queue) -> bool {

@@ -145,6 +145,7 @@ impl Model {
         self.namespaces.retain(|n| *n != c.namespace);
         self.namespaces_made.remove(&c.namespace);
         self.quotas.remove(&c.namespace);
+        self.policies.remove(&c.namespace);
         self.used_at_quota.remove(&c.namespace);
         Ok(Outcome::Done)
     }
@@ -183,7 +184,7 @@ impl Model {
 
     pub(super) fn declare_again(&mut self, id: QueueId, settings: &QueueSettings) -> Answer {
         let queue = &self.queues[&id];
-        let mut differs = differences(&queue.settings, settings);
+        let mut differs = differences(queue.own(), settings);
         differs.extend(queue.exclusive.map(|_| "exclusive"));
         if !differs.is_empty() {
             return Err(Rejection::QueueExists { differs });
@@ -221,6 +222,7 @@ impl Model {
             positions: BTreeMap::new(),
             settings,
             declarations: Vec::new(),
+            policy: None,
             revision: 1,
             created_at: (self.version >= 2).then_some(self.wall_now),
             exclusive: None,
@@ -256,7 +258,7 @@ impl Model {
 
     pub(super) fn update_queue(&mut self, c: &UpdateQueue) -> Answer {
         let queue = self.need_queue(&c.namespace, &c.queue)?;
-        let mut settings = queue.settings.clone();
+        let mut settings = queue.own().clone();
         overwrite(&mut settings, c.changes.clone());
         if !self.is_careful() {
             settings = filled_in(settings);
@@ -277,7 +279,7 @@ impl Model {
         }
         let with_new_expiry = QueueSettings {
             idle_expiry_ms: settings.idle_expiry_ms,
-            ..queue.settings.clone()
+            ..queue.own().clone()
         };
         if settings != with_new_expiry {
             queue.need_positions(false)?;
@@ -285,7 +287,18 @@ impl Model {
         if queue.stream.is_none() {
             queue.check_limits(settings.max_messages, settings.max_bytes)?;
         }
-        let id = queue.id;
+        let (id, keeps_declarations) = (queue.id, self.version >= 4);
+        let queue = self.queue_mut(id);
+        let before = queue.own().clone();
+        queue.revision += u64::from(before != settings);
+        if keeps_declarations && before != settings && queue.declarations.is_empty() {
+            queue.declarations.push(before);
+        }
+        self.set_own(id, settings);
+        Ok(queue_answer(&self.queues[&id], false))
+    }
+
+    pub(super) fn put_into_effect(&mut self, id: QueueId, settings: QueueSettings) {
         if self.queues[&id].settings.idle_expiry_ms != settings.idle_expiry_ms {
             self.use_queue(id);
         }
@@ -298,13 +311,8 @@ impl Model {
         {
             self.keep_queue(id);
         }
-        let keeps_declarations = self.version >= 4;
         let queue = self.queue_mut(id);
         let is_changed = queue.settings != settings;
-        if keeps_declarations && is_changed && queue.declarations.is_empty() {
-            queue.declarations.push(queue.settings.clone());
-        }
-        queue.revision += u64::from(is_changed);
         let has_new_rate = queue.settings.rate != settings.rate;
         let may_receive = (queue.settings.paused && !settings.paused)
             || (queue.settings.single_active_consumer && !settings.single_active_consumer)
@@ -318,7 +326,6 @@ impl Model {
         if is_changed {
             self.cut(id);
         }
-        Ok(queue_answer(&self.queues[&id], false))
     }
 
     pub(super) fn delete_queue(&mut self, c: &DeleteQueue) -> Answer {

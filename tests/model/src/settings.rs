@@ -272,7 +272,7 @@ fn check_unset(settings: &QueueSettings, names: &[&'static str]) -> Result<(), R
     }
 }
 
-fn check_bounds(settings: &QueueSettings) -> Result<(), Rejection> {
+pub(super) fn check_bounds(settings: &QueueSettings) -> Result<(), Rejection> {
     if !(1..=limits::LEASE_MS_MAX).contains(&settings.lease_ms) {
         return Err(invalid("settings.lease_ms"));
     }

@@ -11,8 +11,8 @@ use ticketrail_core::row::{Counters, Named};
 use ticketrail_core::{
     AuditRow, Binding, BodyRef, DeathReason, DeduplicationHash, DiskId, End, ExchangeId,
     ExchangeSettings, Failures, Fence, Grant, GroupName, History, JobId, JobRow, KeyHash,
-    LeaseTime, MessageId, NodeId, Offset, Output, Owner, PositionRow, ProducerId, QueueId,
-    QueueSettings, Quota, ScheduleName, ScheduleRow, SequenceKey, SequenceRow, SessionId,
+    LeaseTime, MessageId, NodeId, Offset, Output, Owner, Pattern, Policy, PositionRow, ProducerId,
+    QueueId, QueueSettings, Quota, ScheduleName, ScheduleRow, SequenceKey, SequenceRow, SessionId,
     SessionMode, Traced, UserId, WallTime,
 };
 
@@ -57,6 +57,8 @@ pub struct Model {
     pub exchanges: Vec<Exchange>,
     /// Labels, by namespace and what has them.
     pub labels: BTreeMap<(String, ticketrail_core::Labelled), BTreeMap<String, String>>,
+    /// The policies of each namespace that ever had any, in the order in which they are tried.
+    pub(super) policies: BTreeMap<String, Vec<(Policy, Pattern)>>,
     /// All sessions.
     pub sessions: BTreeMap<SessionId, Session>,
     /// The sessions that are named consumers.
@@ -142,8 +144,10 @@ pub struct Queue {
     pub namespace: String,
     /// Its name.
     pub name: String,
-    /// Its settings.
+    /// The settings in effect.
     pub settings: QueueSettings,
+    /// The name of its policy, and the settings that it would have without one.
+    pub policy: Option<(String, QueueSettings)>,
     /// Its settings before their first change, and those that were noted since.
     pub declarations: Vec<QueueSettings>,
     /// Counts changes of settings, from 1.

@@ -22,6 +22,7 @@ mod line_protocol;
 mod logins;
 mod messages;
 mod placement;
+mod policies;
 mod programs;
 mod rights_messages;
 mod rights_names;

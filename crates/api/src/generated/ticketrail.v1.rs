@@ -6764,13 +6764,13 @@ pub struct Queue {
     /// Its name.
     #[prost(string, tag = "2")]
     pub name: ::prost::alloc::string::String,
-    /// Its settings, defaults filled in.
+    /// The settings in effect, with the values of its policy, and with defaults filled in.
     #[prost(message, optional, tag = "3")]
     pub settings: ::core::option::Option<QueueSettings>,
     /// A number that is unique in the cluster. A queue that is deleted and created again gets a new one.
     #[prost(uint64, tag = "4")]
     pub incarnation: u64,
-    /// Changes with each change of the settings, and when the queue is paused or resumed. Opaque.
+    /// Changes with each change of its own settings, and when the queue is paused or resumed. Opaque.
     #[prost(string, tag = "5")]
     pub etag: ::prost::alloc::string::String,
     /// Its creation time (replicated UTC, milliseconds). Absent if that was not recorded.
@@ -6809,6 +6809,9 @@ pub struct Queue {
     /// The time until it is deleted with its messages, if a Redis client has set one with EXPIRE. Since release 0.4.0.
     #[prost(message, optional, tag = "15")]
     pub expires_in: ::core::option::Option<::prost_types::Duration>,
+    /// The policy that it follows. Absent if there is none. Since release 0.5.0.
+    #[prost(message, optional, tag = "16")]
+    pub policy: ::core::option::Option<AppliedPolicy>,
 }
 /// The range of messages that a stream retains.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -7568,6 +7571,10 @@ pub struct Topology {
     /// The schedules. Since release 0.4.0.
     #[prost(message, repeated, tag = "5")]
     pub schedules: ::prost::alloc::vec::Vec<DeclaredSchedule>,
+    /// The policies. ApplyTopology changes them all in one step, after everything else. A declaration without policies deletes none,
+    /// even with `delete_others`. A node of a release before 0.5.0 ignores them.
+    #[prost(message, repeated, tag = "6")]
+    pub policies: ::prost::alloc::vec::Vec<Policy>,
 }
 /// A schedule as it is declared. Whether it is paused is not a setting, so a declaration does not change that.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -7662,14 +7669,15 @@ pub struct TopologyChange {
     /// For an update, the settings that differ.
     #[prost(message, repeated, tag = "5")]
     pub settings: ::prost::alloc::vec::Vec<SettingChange>,
-    /// For a queue that would be deleted, the number of its messages. It can only be deleted if that is 0.
+    /// For a queue that would be deleted, the number of its messages. It can only be deleted if that is 0. For a policy, and for a
+    /// queue in a PolicyEffect, the number of messages that the change deletes: see PolicyEffect.deleted_messages.
     #[prost(uint64, tag = "6")]
     pub messages: u64,
     /// The change concerns this consumer group of the stream `queue`. Since release 0.3.0.
     #[prost(string, tag = "8")]
     pub group: ::prost::alloc::string::String,
     /// Exactly one is set.
-    #[prost(oneof = "topology_change::Subject", tags = "2, 3, 4, 7, 9")]
+    #[prost(oneof = "topology_change::Subject", tags = "2, 3, 4, 7, 9, 10")]
     pub subject: ::core::option::Option<topology_change::Subject>,
 }
 /// Nested message and enum types in `TopologyChange`.
@@ -7692,6 +7700,9 @@ pub mod topology_change {
         /// The schedule of this name. Since release 0.4.0.
         #[prost(string, tag = "9")]
         Schedule(::prost::alloc::string::String),
+        /// The policy of this name. Since release 0.5.0.
+        #[prost(string, tag = "10")]
+        Policy(::prost::alloc::string::String),
     }
 }
 /// A setting that changes.
@@ -7720,6 +7731,170 @@ pub struct ExportTopologyResponse {
     /// In the form that ApplyTopology accepts.
     #[prost(message, optional, tag = "1")]
     pub topology: ::core::option::Option<Topology>,
+}
+/// A standing rule that gives settings to the queues whose names match a pattern, whichever protocol creates them and when.
+/// Since release 0.5.0.
+///
+/// A queue follows at most one policy: of those that match, the one with the highest priority, and then the first by name. It keeps
+/// its own settings, which are those that were declared or updated. Each value of the policy is compared with the queue's own, by
+/// RabbitMQ's rules:
+///
+/// * `max_deliveries`, `message_ttl`, `max_messages`, `max_bytes` and `idle_expiry`: the lower limit wins.
+/// * The retention of a stream: the policy wins.
+/// * All others: the queue's own value wins, unless it is the default. A queue with a limit of its own also keeps its `overflow`.
+///
+/// What an AMQP client leaves out does not count as the queue's own value: the `overflow` that goes with `x-max-length`, and the 21
+/// deliveries of a quorum queue. On a quorum queue, a policy's REJECT_PUBLISH always wins. In a queue with `rabbitmq_rules`, an own
+/// dead-letter exchange without a routing key gets the key of the policy's exchange, and DROP_HEAD becomes DEAD_LETTER_HEAD if the
+/// queue has a dead-letter target.
+///
+/// A policy gives nothing to its own dead-letter queue. No policy applies to the broker's own queues (for replies with a name
+/// that begins with `tr.exclusive.` or `amq.rabbitmq.reply-to.`, and for delays), or to the groups of Kafka's consumers.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Policy {
+    /// 1..255 bytes.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// A regular expression that may match anywhere in a name, such as `^jobs\.`. Empty matches every name.
+    ///
+    /// It may have `.`, `^`, `$`, `|`, classes such as `\[^a-z\]`, `\d`, `\w` and `\s` and their capitals, escaped punctuation, groups,
+    /// `*`, `+`, `?`, counts such as `{2,4}`, lookaheads and lookbehinds such as `(?!amq\.)`, and `(?i)` at its start. `.` and a class
+    /// match one byte, and `(?i)` concerns only ASCII. Anything else is refused. Up to 4 KiB, with each count written out.
+    #[prost(string, tag = "2")]
+    pub pattern: ::prost::alloc::string::String,
+    /// Among the policies that match a queue, the highest priority wins.
+    #[prost(int32, tag = "3")]
+    pub priority: i32,
+    /// Default QUEUES.
+    #[prost(enumeration = "PolicyScope", tag = "4")]
+    pub applies_to: i32,
+    /// The values that it gives. A field that is absent or unspecified gives nothing, and responses fill in no defaults. A policy
+    /// without any value exempts its queues from those with a lower priority.
+    ///
+    /// A policy may have `lease_duration`, `max_deliveries`, `retry_backoff`, `dead_letter`, `on_reject`, `on_key_failure`,
+    /// `message_ttl`, `max_messages`, `max_bytes`, `overflow`, `messages_per_second`, `idle_expiry`, `deduplication_window`,
+    /// `keep_results` and `max_age`, as far as what it applies to has them. The dead-letter target need not exist, and is not created.
+    /// Unlike UpdateQueue, a policy may set a limit below what a queue holds.
+    #[prost(message, optional, tag = "5")]
+    pub settings: ::core::option::Option<QueueSettings>,
+    /// Up to 32, with 1 KiB of keys and values in total. Unlike other labels, they are replaced with the policy.
+    #[prost(btree_map = "string, string", tag = "6")]
+    pub labels: ::prost::alloc::collections::BTreeMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::string::String,
+    >,
+}
+/// The policy that a queue or a group follows.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AppliedPolicy {
+    /// The name of the policy.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The settings that the queue would have without the policy, defaults filled in.
+    #[prost(message, optional, tag = "2")]
+    pub own_settings: ::core::option::Option<QueueSettings>,
+    /// Each value that the policy has. Any other setting is the queue's own, or a default.
+    #[prost(message, repeated, tag = "3")]
+    pub values: ::prost::alloc::vec::Vec<PolicyValue>,
+}
+/// What has become of one value of a policy in one queue.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PolicyValue {
+    /// The name of the setting, as in QueueSettings.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The policy's value, as human-readable text.
+    #[prost(string, tag = "2")]
+    pub value: ::prost::alloc::string::String,
+    /// Whether it is in effect, or why not.
+    #[prost(enumeration = "PolicyValueStatus", tag = "3")]
+    pub status: i32,
+}
+/// What a change of a policy does to the existing queues, streams and groups, counted just before the change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PolicyEffect {
+    /// How many of them follow the policy afterwards.
+    #[prost(uint64, tag = "1")]
+    pub matched_queues: u64,
+    /// How many of them get other settings.
+    #[prost(uint64, tag = "2")]
+    pub changed_queues: u64,
+    /// The messages that a lower limit or retention deletes, and those that a shorter `idle_expiry` deletes with their queue unless
+    /// somebody uses it in time. For the `max_bytes` of a work queue it is an estimate. A `message_ttl` concerns only later messages.
+    #[prost(uint64, tag = "3")]
+    pub deleted_messages: u64,
+    /// The messages that a lower limit makes dead letters.
+    #[prost(uint64, tag = "4")]
+    pub dead_lettered_messages: u64,
+    /// Up to 1,000 of those that get other settings: first those that lose most messages, and then by name.
+    #[prost(message, repeated, tag = "5")]
+    pub queues: ::prost::alloc::vec::Vec<TopologyChange>,
+}
+/// Asks to create or replace a policy.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetPolicyRequest {
+    /// The namespace; it must exist.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Required.
+    #[prost(message, optional, tag = "2")]
+    pub policy: ::core::option::Option<Policy>,
+    /// Return the effect without changing anything.
+    #[prost(bool, tag = "3")]
+    pub validate_only: bool,
+}
+/// The policy is set.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetPolicyResponse {
+    /// A policy of that name existed before.
+    #[prost(bool, tag = "1")]
+    pub already_existed: bool,
+    /// What the call did, or would do.
+    #[prost(message, optional, tag = "2")]
+    pub effect: ::core::option::Option<PolicyEffect>,
+    /// The commit position of the change. Absent with `validate_only`.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// Asks for the policies of a namespace.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListPoliciesRequest {
+    /// The namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+}
+/// The policies of a namespace.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListPoliciesResponse {
+    /// In the order in which they are tried: the highest priority first, and then by name.
+    #[prost(message, repeated, tag = "1")]
+    pub policies: ::prost::alloc::vec::Vec<Policy>,
+}
+/// Asks to delete a policy.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DeletePolicyRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// Return the effect without changing anything.
+    #[prost(bool, tag = "3")]
+    pub validate_only: bool,
+}
+/// The policy does not exist any more.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DeletePolicyResponse {
+    /// It existed before the call.
+    #[prost(bool, tag = "1")]
+    pub existed: bool,
+    /// What the call did, or would do.
+    #[prost(message, optional, tag = "2")]
+    pub effect: ::core::option::Option<PolicyEffect>,
+    /// The commit position of the deletion. Absent with `validate_only`, and if the policy did not exist.
+    #[prost(message, optional, tag = "3")]
+    pub position: ::core::option::Option<CommitPosition>,
 }
 /// The kind of a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -8011,6 +8186,99 @@ impl ChangeKind {
         }
     }
 }
+/// What a policy applies to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum PolicyScope {
+    /// Means QUEUES.
+    Unspecified = 0,
+    /// Work queues, including Redis's lists. Not streams.
+    Queues = 1,
+    /// Work queues other than quorum queues.
+    ClassicQueues = 2,
+    /// Work queues that were declared over AMQP, or imported, with the type `quorum`.
+    QuorumQueues = 3,
+    /// Streams, including Kafka's topics.
+    Streams = 4,
+    /// Consumer groups. The pattern is matched against the name of the group's stream.
+    Groups = 5,
+}
+impl PolicyScope {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "POLICY_SCOPE_UNSPECIFIED",
+            Self::Queues => "POLICY_SCOPE_QUEUES",
+            Self::ClassicQueues => "POLICY_SCOPE_CLASSIC_QUEUES",
+            Self::QuorumQueues => "POLICY_SCOPE_QUORUM_QUEUES",
+            Self::Streams => "POLICY_SCOPE_STREAMS",
+            Self::Groups => "POLICY_SCOPE_GROUPS",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "POLICY_SCOPE_UNSPECIFIED" => Some(Self::Unspecified),
+            "POLICY_SCOPE_QUEUES" => Some(Self::Queues),
+            "POLICY_SCOPE_CLASSIC_QUEUES" => Some(Self::ClassicQueues),
+            "POLICY_SCOPE_QUORUM_QUEUES" => Some(Self::QuorumQueues),
+            "POLICY_SCOPE_STREAMS" => Some(Self::Streams),
+            "POLICY_SCOPE_GROUPS" => Some(Self::Groups),
+            _ => None,
+        }
+    }
+}
+/// Whether a value of a policy is in effect in a queue, or why not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum PolicyValueStatus {
+    /// Never sent.
+    Unspecified = 0,
+    /// It is in effect.
+    Applied = 1,
+    /// The queue's own value wins.
+    Overridden = 2,
+    /// The queue is the policy's dead-letter queue, or a group of that stream.
+    Exempt = 3,
+    /// The queue cannot have the value: a limit of 0 or a time beyond the usual bounds without `rabbitmq_rules`, DEAD_LETTER_HEAD
+    /// without a target, a `deduplication_window` with UNTIL_DONE, or an `idle_expiry` on a list of Redis.
+    Unsuitable = 4,
+    /// It is not in effect yet. Usually the policy has just changed. The status lasts, until a policy of the namespace is set again or
+    /// the queue is updated, if more than 100,000 messages were in flight or delayed when a queue with `rabbitmq_rules` was to get
+    /// `max_bytes`, or if a restore has kept a stream's overdue messages.
+    Pending = 5,
+}
+impl PolicyValueStatus {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "POLICY_VALUE_STATUS_UNSPECIFIED",
+            Self::Applied => "POLICY_VALUE_STATUS_APPLIED",
+            Self::Overridden => "POLICY_VALUE_STATUS_OVERRIDDEN",
+            Self::Exempt => "POLICY_VALUE_STATUS_EXEMPT",
+            Self::Unsuitable => "POLICY_VALUE_STATUS_UNSUITABLE",
+            Self::Pending => "POLICY_VALUE_STATUS_PENDING",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "POLICY_VALUE_STATUS_UNSPECIFIED" => Some(Self::Unspecified),
+            "POLICY_VALUE_STATUS_APPLIED" => Some(Self::Applied),
+            "POLICY_VALUE_STATUS_OVERRIDDEN" => Some(Self::Overridden),
+            "POLICY_VALUE_STATUS_EXEMPT" => Some(Self::Exempt),
+            "POLICY_VALUE_STATUS_UNSUITABLE" => Some(Self::Unsuitable),
+            "POLICY_VALUE_STATUS_PENDING" => Some(Self::Pending),
+            _ => None,
+        }
+    }
+}
 /// Generated client implementations.
 pub mod topology_service_client {
     #![allow(
@@ -8197,7 +8465,7 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
-        /// Deletes an empty namespace, together with its producer names and its dead-letter operations.
+        /// Deletes an empty namespace, together with its policies, its producer names and its dead-letter operations.
         ///
         /// Errors:
         ///
@@ -8260,7 +8528,8 @@ pub mod topology_service_client {
         }
         /// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
         /// Otherwise the call is refused. A value is compatible if it is the current one, the one before
-        /// the queue's first change, or one that an earlier call has declared successfully.
+        /// the queue's first change, or one that an earlier call has declared successfully. Under a policy,
+        /// both the queue's own value and the one in effect are compatible.
         ///
         /// Errors:
         ///
@@ -8344,6 +8613,8 @@ pub mod topology_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Changes settings of a queue. They apply from then on. Running leases and delays keep their end times.
+        ///
+        /// The call changes the queue's own settings. A value of its policy may still win: see `Queue.policy` in the response.
         ///
         /// Errors:
         ///
@@ -8718,6 +8989,93 @@ pub mod topology_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        /// Creates a policy, or replaces the one of that name. The call returns when every existing queue follows it, and may be repeated.
+        /// A lower limit can delete messages, so call it with `validate_only` first. Needs the permissions `configure`, `consume` and
+        /// `publish` on the whole namespace. Since release 0.5.0.
+        ///
+        /// Errors:
+        ///
+        /// * INVALID_ARGUMENT INVALID_FIELD, also if the namespace would have more than 1,000 policies, or more than 32 KiB of patterns.
+        /// * DEADLINE_EXCEEDED: the policy may be set, and then reaches the remaining queues without another call.
+        pub async fn set_policy(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetPolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetPolicyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.TopologyService/SetPolicy",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("ticketrail.v1.TopologyService", "SetPolicy"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Lists all policies of a namespace. Needs the permission `watch` on the whole namespace. Since release 0.5.0.
+        pub async fn list_policies(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListPoliciesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListPoliciesResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.TopologyService/ListPolicies",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.TopologyService", "ListPolicies"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Deletes a policy. Its queues go back to their own settings, or follow the next policy that matches, which can delete messages.
+        /// The call succeeds if there is no such policy. Otherwise it works like SetPolicy. Since release 0.5.0.
+        pub async fn delete_policy(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DeletePolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeletePolicyResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.TopologyService/DeletePolicy",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.TopologyService", "DeletePolicy"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         /// Makes a namespace match a declaration. The call creates missing objects and changes those that differ, one after the other,
         /// in the order of their dependencies. Objects that are not declared are kept, unless `delete_others` is set. After an error,
         /// repeat the call to make the remaining changes.
@@ -8763,7 +9121,8 @@ pub mod topology_service_client {
             self.inner.unary(req, path, codec).await
         }
         /// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
-        /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
+        /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted. Queues and groups have their own
+        /// settings, without the values of policies. The policies are included if the caller may list them.
         ///
         /// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
         /// then.
@@ -8834,7 +9193,7 @@ pub mod topology_service_server {
             tonic::Response<super::ListNamespacesResponse>,
             tonic::Status,
         >;
-        /// Deletes an empty namespace, together with its producer names and its dead-letter operations.
+        /// Deletes an empty namespace, together with its policies, its producer names and its dead-letter operations.
         ///
         /// Errors:
         ///
@@ -8861,7 +9220,8 @@ pub mod topology_service_server {
         >;
         /// Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
         /// Otherwise the call is refused. A value is compatible if it is the current one, the one before
-        /// the queue's first change, or one that an earlier call has declared successfully.
+        /// the queue's first change, or one that an earlier call has declared successfully. Under a policy,
+        /// both the queue's own value and the one in effect are compatible.
         ///
         /// Errors:
         ///
@@ -8894,6 +9254,8 @@ pub mod topology_service_server {
             tonic::Status,
         >;
         /// Changes settings of a queue. They apply from then on. Running leases and delays keep their end times.
+        ///
+        /// The call changes the queue's own settings. A value of its policy may still win: see `Queue.policy` in the response.
         ///
         /// Errors:
         ///
@@ -9046,6 +9408,38 @@ pub mod topology_service_server {
             tonic::Response<super::ExplainRouteResponse>,
             tonic::Status,
         >;
+        /// Creates a policy, or replaces the one of that name. The call returns when every existing queue follows it, and may be repeated.
+        /// A lower limit can delete messages, so call it with `validate_only` first. Needs the permissions `configure`, `consume` and
+        /// `publish` on the whole namespace. Since release 0.5.0.
+        ///
+        /// Errors:
+        ///
+        /// * INVALID_ARGUMENT INVALID_FIELD, also if the namespace would have more than 1,000 policies, or more than 32 KiB of patterns.
+        /// * DEADLINE_EXCEEDED: the policy may be set, and then reaches the remaining queues without another call.
+        async fn set_policy(
+            &self,
+            request: tonic::Request<super::SetPolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetPolicyResponse>,
+            tonic::Status,
+        >;
+        /// Lists all policies of a namespace. Needs the permission `watch` on the whole namespace. Since release 0.5.0.
+        async fn list_policies(
+            &self,
+            request: tonic::Request<super::ListPoliciesRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListPoliciesResponse>,
+            tonic::Status,
+        >;
+        /// Deletes a policy. Its queues go back to their own settings, or follow the next policy that matches, which can delete messages.
+        /// The call succeeds if there is no such policy. Otherwise it works like SetPolicy. Since release 0.5.0.
+        async fn delete_policy(
+            &self,
+            request: tonic::Request<super::DeletePolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DeletePolicyResponse>,
+            tonic::Status,
+        >;
         /// Makes a namespace match a declaration. The call creates missing objects and changes those that differ, one after the other,
         /// in the order of their dependencies. Objects that are not declared are kept, unless `delete_others` is set. After an error,
         /// repeat the call to make the remaining changes.
@@ -9072,7 +9466,8 @@ pub mod topology_service_server {
             tonic::Status,
         >;
         /// Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
-        /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
+        /// accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted. Queues and groups have their own
+        /// settings, without the values of policies. The policies are included if the caller may list them.
         ///
         /// Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
         /// then.
@@ -10066,6 +10461,141 @@ pub mod topology_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ExplainRouteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.TopologyService/SetPolicy" => {
+                    #[allow(non_camel_case_types)]
+                    struct SetPolicySvc<T: TopologyService>(pub Arc<T>);
+                    impl<
+                        T: TopologyService,
+                    > tonic::server::UnaryService<super::SetPolicyRequest>
+                    for SetPolicySvc<T> {
+                        type Response = super::SetPolicyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetPolicyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as TopologyService>::set_policy(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetPolicySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.TopologyService/ListPolicies" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListPoliciesSvc<T: TopologyService>(pub Arc<T>);
+                    impl<
+                        T: TopologyService,
+                    > tonic::server::UnaryService<super::ListPoliciesRequest>
+                    for ListPoliciesSvc<T> {
+                        type Response = super::ListPoliciesResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListPoliciesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as TopologyService>::list_policies(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListPoliciesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.TopologyService/DeletePolicy" => {
+                    #[allow(non_camel_case_types)]
+                    struct DeletePolicySvc<T: TopologyService>(pub Arc<T>);
+                    impl<
+                        T: TopologyService,
+                    > tonic::server::UnaryService<super::DeletePolicyRequest>
+                    for DeletePolicySvc<T> {
+                        type Response = super::DeletePolicyResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DeletePolicyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as TopologyService>::delete_policy(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DeletePolicySvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -15153,6 +15683,9 @@ pub struct Group {
     /// A queue or stream has that name, so these clients do not reach the group. Since release 0.5.0.
     #[prost(bool, tag = "21")]
     pub queue_name_is_taken: bool,
+    /// As in Queue. Since release 0.5.0.
+    #[prost(message, optional, tag = "22")]
+    pub policy: ::core::option::Option<AppliedPolicy>,
 }
 /// The position of a group of Kafka's consumers in one partition. The offsets are those of the partition, not of the stream.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -18560,6 +19093,9 @@ crate::unary::call!("/ticketrail.v1.TopologyService/ListBindings", ListBindingsR
 crate::unary::call!("/ticketrail.v1.TopologyService/DeleteBinding", DeleteBindingRequest, DeleteBindingResponse);
 crate::unary::call!("/ticketrail.v1.TopologyService/UpdateLabels", UpdateLabelsRequest, UpdateLabelsResponse);
 crate::unary::call!("/ticketrail.v1.TopologyService/ExplainRoute", ExplainRouteRequest, ExplainRouteResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/SetPolicy", SetPolicyRequest, SetPolicyResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/ListPolicies", ListPoliciesRequest, ListPoliciesResponse);
+crate::unary::call!("/ticketrail.v1.TopologyService/DeletePolicy", DeletePolicyRequest, DeletePolicyResponse);
 crate::unary::call!("/ticketrail.v1.TopologyService/ApplyTopology", ApplyTopologyRequest, ApplyTopologyResponse);
 crate::unary::call!("/ticketrail.v1.TopologyService/ExportTopology", ExportTopologyRequest, ExportTopologyResponse);
 crate::unary::methods!(
@@ -18584,6 +19120,9 @@ crate::unary::methods!(
     delete_binding(DeleteBindingRequest),
     update_labels(UpdateLabelsRequest),
     explain_route(ExplainRouteRequest),
+    set_policy(SetPolicyRequest),
+    list_policies(ListPoliciesRequest),
+    delete_policy(DeletePolicyRequest),
     apply_topology(ApplyTopologyRequest),
     export_topology(ExportTopologyRequest),
 );

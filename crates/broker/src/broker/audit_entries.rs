@@ -3,8 +3,8 @@
 //! An entry contains names and numbers, but never content: no filter text, and no header or label values.
 
 use ticketrail_core::command::{
-    ConsumerAction, CreateLabelled, Declare, Holder, RemoveMessages, SetQuota, StartJob,
-    UpdateLabels, UpdateQueue,
+    ChangePolicies, ConsumerAction, CreateLabelled, Declare, Holder, RemoveMessages, SetQuota,
+    StartJob, UpdateLabels, UpdateQueue,
 };
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{
@@ -133,6 +133,7 @@ fn description(command: &Command) -> Option<Description> {
             return description(&creation.clone().into());
         }
         Command::UpdateLabels(c) => labels(c),
+        Command::ChangePolicies(c) => policies(c),
         Command::EndLeases(c) => {
             let of = match c.holder {
                 Some(Holder::Session(_)) => "of one consumer",
@@ -229,6 +230,23 @@ fn labels(update: &UpdateLabels) -> Description {
     let removed = update.remove.iter().map(|key| format!("removed `{key}`"));
     let words = of.into_iter().chain(set).chain(removed);
     Description::new("UpdateLabels", &update.namespace, name).with(words)
+}
+
+fn policies(change: &ChangePolicies) -> Description {
+    let description = |action, name: &str| Description::new(action, &change.namespace, name);
+    match (&change.set[..], &change.remove[..]) {
+        ([one], []) => {
+            let pattern = format!("pattern `{}`", one.pattern);
+            let words = settings(&one.settings).into_iter().chain([pattern]);
+            description("SetPolicy", &one.name).with(words)
+        }
+        ([], [name]) => description("DeletePolicy", name),
+        (set, remove) => {
+            let set = set.iter().map(|policy| format!("set `{}`", policy.name));
+            let removed = remove.iter().map(|name| format!("deleted `{name}`"));
+            description("SetPolicy", "").with(set.chain(removed))
+        }
+    }
 }
 
 fn removal(remove: &RemoveMessages) -> Description {

@@ -153,6 +153,15 @@ impl RequiredRights {
         }
     }
 
+    /// The rights to change policies. One may reconfigure any queue, and send its messages anywhere as dead letters.
+    fn to_change_policies(namespace: &str) -> Self {
+        let rights = [Right::Configure, Right::Consume, Right::Publish];
+        Self {
+            namespace: namespace.to_owned(),
+            all: rights.map(Requirement::Everywhere).into(),
+        }
+    }
+
     /// The rights to change the labels of something that exists.
     pub(crate) fn to_label(namespace: &str, subject: &Labelled) -> Self {
         match subject {
@@ -221,6 +230,7 @@ impl AuthorizedBroker {
                 self.rights_for(&creation.clone().into())
             }
             Command::UpdateLabels(c) => RequiredRights::to_label(&c.namespace, &c.subject),
+            Command::ChangePolicies(c) => RequiredRights::to_change_policies(&c.namespace),
             Command::PurgeQueue(c) => operate(&c.namespace, &c.queue),
             Command::SeekGroup(c) => operate(&c.namespace, &c.name),
             Command::EndLeases(c) => RequiredRights::on(Right::Pause, &c.namespace, &c.queue),

@@ -1,7 +1,8 @@
 //! Checks a program's declaration against an existing queue or group whose settings an operator may have changed.
 //!
 //! Such a change must not stop the program from starting. So each declared value may be the current value, the original value, or a value
-//! that a program has successfully declared since. The queue keeps its current values.
+//! that a program has successfully declared since. Under a policy, the current value is both the queue's own and the one in effect.
+//! The queue keeps its current values.
 
 use ticketrail_core::command::CreateQueue;
 use ticketrail_core::{Command, QueueSettings, QueueView};
@@ -12,7 +13,7 @@ use super::authorized::AuthorizedBroker;
 
 /// A declaration that is compatible with the existing queue.
 pub(crate) struct Fit {
-    /// The settings to declare to the state machine: the queue's current ones, since it compares only against those.
+    /// The settings to declare to the state machine: the queue's own ones, since it compares only against those.
     pub(crate) settings: QueueSettings,
     /// The declaration to record, if one of its values matches only the current setting and would conflict once that changes.
     to_note: Option<CreateQueue>,
@@ -32,8 +33,9 @@ impl Fit {
         };
         let earlier: Vec<_> = there.declarations.iter().map(differences).collect();
         let is_new = |name: &&'static str| earlier.iter().all(|names| names.contains(name));
-        let mut conflicts = differences(there.settings);
-        conflicts.retain(is_new);
+        let (mut conflicts, in_effect) =
+            (differences(there.own_settings), differences(there.settings));
+        conflicts.retain(|name| in_effect.contains(name) && is_new(name));
         conflicts.extend(there.exclusive.then_some("exclusive"));
         if !conflicts.is_empty() {
             return Err(conflicts);
@@ -43,7 +45,7 @@ impl Fit {
             queue: there.name.to_owned(),
             settings: declared.clone(),
         });
-        let settings = there.settings.clone();
+        let settings = there.own_settings.clone();
         Ok(Self { settings, to_note })
     }
 }

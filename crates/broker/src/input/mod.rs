@@ -13,6 +13,7 @@ pub(crate) mod message;
 pub(crate) mod names;
 pub(crate) mod namespace;
 pub(crate) mod output;
+pub(crate) mod policy;
 pub mod queue_settings;
 pub(crate) mod routing;
 pub(crate) mod schedule;

@@ -8,10 +8,10 @@ use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, CREDENTIAL_CHANGES, DEDUPLICATION,
     DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
     GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PARTITIONS, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES,
-    REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES,
-    SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS, USERS,
-    WRAPPING_RANGES,
+    LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
+    RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS,
+    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
+    USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -85,6 +85,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::CreateLabelled(CreateLabelled { creation, labels: _ }) => WITH_LABELS.and(of_command(&creation.clone().into())),
         Command::Declare(Declare { creation, labels: _ }) => since(RABBITMQ_RULES, "a declaration over AMQP").and(of_command(&creation.clone().into())),
         Command::UpdateLabels(UpdateLabels { namespace: _, subject, set: _, remove: _ }) => of_labelled(subject),
+        Command::ChangePolicies(ChangePolicies { namespace: _, set: _, remove: _ }) => since(POLICIES, "a policy"),
 
         // `may_take_over` needs no check: before version 3 all producers belong to `anonymous`, so it has no effect.
         Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected, user, may_take_over: _ }) => each(*expected, kinds::producer_past).and(of_user(*user)),

@@ -100,7 +100,7 @@ impl AuthorizedBroker {
                 Fit::of(&settings, &there).map_err(|names| Problem::group_exists(&names))?;
             settings.clone_from(&fit.insert(found).settings);
             // Redeclaring a group resets its idle timer, so a command is needed only if the group has an idle expiry.
-            if settings.idle_expiry_ms.is_none() {
+            if there.settings.idle_expiry_ms.is_none() {
                 return Ok(None);
             }
             // If `start` is invalid, use an impossible offset: a group deleted meanwhile must not be recreated at an arbitrary position.

@@ -112,7 +112,14 @@ impl AuthorizedBroker {
         self.require_for_plan(&changes).await?;
         self.check_schedules(&changes)?;
         dry_run::check(namespace, &known, &changes)?;
-        check_answer(&changes)?;
+        let policies = self.plan_policies(
+            namespace,
+            &declared.policies,
+            options.delete_others,
+            deadline,
+        );
+        let policies = policies.await?;
+        check_answer(&changes, &policies.changes)?;
         if !options.validate_only {
             check_empty(&changes)?;
         }
@@ -125,8 +132,11 @@ impl AuthorizedBroker {
             again
                 .await
                 .map_err(|problem| in_part(problem, changes.len(), 1))?;
+            let last = self.apply_policies(namespace, &policies, deadline).await;
+            last.map_err(|problem| in_part(problem, changes.len(), 1))?;
         }
-        Ok(changes.into_iter().map(|planned| planned.change).collect())
+        let changes = changes.into_iter().map(|planned| planned.change);
+        Ok(changes.chain(policies.changes).collect())
     }
 
     /// Redeclares the existing queues and groups that expire when unused: a declaration counts as a use.
@@ -140,7 +150,8 @@ impl AuthorizedBroker {
         let queues = declared.queues.iter();
         let again: Vec<_> = queues
             .filter(|(name, settings)| {
-                settings.idle_expiry_ms.is_some() && known.queues.contains_key(name)
+                let there = known.queues.get(name);
+                there.is_some_and(|there| there.expires_with(settings))
             })
             .map(|(name, settings)| {
                 // Include the labels: if the queue has just expired, this command recreates it.
@@ -157,8 +168,8 @@ impl AuthorizedBroker {
         while again.try_next().await?.is_some() {}
         let again: Vec<_> = each_group(declared)
             .filter(|(_, stream, group)| {
-                group.settings.idle_expiry_ms.is_some()
-                    && known.groups.contains_key(&join_group(stream, &group.name))
+                let there = known.groups.get(&join_group(stream, &group.name));
+                there.is_some_and(|there| there.expires_with(&group.settings))
             })
             .map(|(_, stream, group)| {
                 self.declare_group(
@@ -230,11 +241,12 @@ impl AuthorizedBroker {
 }
 
 /// Checks that the changes fit into the answer: a client that cannot read it would not know that anything was done.
-fn check_answer(changes: &[PlannedChange]) -> Result<(), Problem> {
-    let bytes: usize = changes
+fn check_answer(changes: &[PlannedChange], policies: &[TopologyChange]) -> Result<(), Problem> {
+    let all = changes
         .iter()
-        .map(|planned| planned.change.answer_bytes())
-        .sum();
+        .map(|planned| &planned.change)
+        .chain(policies);
+    let bytes: usize = all.map(TopologyChange::answer_bytes).sum();
     if bytes <= ANSWER_BYTES_MAX {
         return Ok(());
     }
@@ -298,6 +310,7 @@ fn deleted(changes: &[TopologyChange]) -> Option<String> {
             Changed::Queue(name) => names.push(QueueName(name.clone()).to_string()),
             Changed::Exchange(name) => names.push(format!("exchange {name}")),
             Changed::Schedule(name) => names.push(format!("schedule {name}")),
+            Changed::Policy(name) => names.push(format!("policy {name}")),
         }
     }
     names.extend((others > 0).then(|| format!("other queues and exchanges: {others}")));
@@ -337,8 +350,11 @@ mod tests {
             });
             PlannedChange::delete(Subject::Binding(binding.clone()), command)
         };
-        assert_eq!(check_answer(&[planned(), planned(), planned()]), Ok(()));
-        let problem = check_answer(&[planned(), planned(), planned(), planned()]).unwrap_err();
+        assert_eq!(
+            check_answer(&[planned(), planned(), planned()], &[]),
+            Ok(())
+        );
+        let problem = check_answer(&[planned(), planned(), planned(), planned()], &[]).unwrap_err();
         assert_eq!(problem.reason(), Reason::TopologyTooLarge);
     }
 

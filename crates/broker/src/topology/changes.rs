@@ -17,14 +17,15 @@ pub(crate) struct TopologyChange {
     pub(crate) subject: Changed,
     /// For an update: what differs.
     pub(crate) settings: Vec<SettingChange>,
-    /// For a queue to be deleted: its message count. The deletion is allowed only if this is 0.
+    /// For a queue to be deleted: its message count. The deletion is allowed only if this is 0. For the change of a policy:
+    /// the messages that it deletes.
     pub(crate) messages: u64,
 }
 
 /// A resource in a topology. A consumer group is represented as a queue, under its combined stream and group name.
 pub(crate) type Subject = Labelled;
 
-/// What a change is about: a [`Subject`], or a schedule, which has no labels.
+/// What a change is about: a [`Subject`], a schedule or a policy.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Changed {
     Namespace,
@@ -32,6 +33,7 @@ pub(crate) enum Changed {
     Exchange(String),
     Binding(Binding),
     Schedule(String),
+    Policy(String),
 }
 
 impl From<Subject> for Changed {
@@ -51,7 +53,10 @@ impl TopologyChange {
     pub(crate) fn answer_bytes(&self) -> usize {
         let subject = match &self.subject {
             Changed::Namespace => 0,
-            Changed::Queue(name) | Changed::Exchange(name) | Changed::Schedule(name) => name.len(),
+            Changed::Queue(name)
+            | Changed::Exchange(name)
+            | Changed::Schedule(name)
+            | Changed::Policy(name) => name.len(),
             Changed::Binding(binding) => binding_bytes(binding),
         };
         let setting = |setting: &SettingChange| {

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
-    Binding, Destination, ExchangeId, ExchangeSettings, Labels, QueueSettings, QueueView, Right,
-    ScheduleSettings, State, StreamPosition, split_group,
+    Binding, Destination, ExchangeId, ExchangeSettings, Labels, Policy, QueueSettings, QueueView,
+    Right, ScheduleSettings, State, StreamPosition, split_group,
 };
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -22,7 +22,7 @@ use crate::streams::position::StartPosition;
 /// Queues, exchanges, bindings and schedules of a namespace. The headers of a binding come in the order of their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DeclaredTopology {
-    /// The queues by name, with their settings. Whether a queue is paused is not declared.
+    /// The queues by name, with their own settings. Whether a queue is paused is not declared.
     pub queues: Vec<(String, QueueSettings)>,
     /// The consumer groups, by stream name. Streams without groups have no entry.
     pub groups: BTreeMap<String, Vec<DeclaredGroup>>,
@@ -32,6 +32,8 @@ pub struct DeclaredTopology {
     pub bindings: Vec<Binding>,
     /// The schedules by name, with their settings. Whether a schedule is paused is not declared.
     pub schedules: Vec<(String, ScheduleSettings)>,
+    /// The policies.
+    pub policies: Vec<Policy>,
     /// The labels of the parts that have any, and of the namespace.
     pub labels: BTreeMap<Subject, Labels>,
 }
@@ -77,7 +79,7 @@ impl DeclaredTopology {
             .chain(bindings.enumerate())
     }
 
-    /// Reads the parts of a namespace that the caller may see, without labels. Fails if there are too many.
+    /// Reads the parts of a namespace that the caller may see, without labels and policies. Fails if there are too many.
     pub(super) fn of(
         state: &State,
         visibility: &Visibility,
@@ -111,7 +113,7 @@ impl DeclaredTopology {
         Ok(Self {
             groups: groups(state, visibility, namespace),
             queues: queues
-                .map(|queue| (queue.name.to_owned(), queue.settings.clone()))
+                .map(|queue| (queue.name.to_owned(), queue.own_settings.clone()))
                 .collect(),
             exchanges: exchanges
                 .map(|exchange| (exchange.name.to_owned(), exchange.settings()))
@@ -120,6 +122,7 @@ impl DeclaredTopology {
             schedules: (visibility.schedules(state, namespace, None))
                 .map(|(name, row)| (name.to_owned(), row.settings.clone()))
                 .collect(),
+            policies: Vec::new(),
             labels: BTreeMap::new(),
         })
     }
@@ -171,7 +174,7 @@ fn groups(
             .push(DeclaredGroup {
                 name: name.unwrap_or_default().to_owned(),
                 start: StartPosition::At(StreamPosition::Earliest),
-                settings: view.settings.clone(),
+                settings: view.own_settings.clone(),
             });
     }
     groups
@@ -230,7 +233,7 @@ fn has_few_parts(state: &State, visibility: &Visibility, namespace: &str) -> boo
 
 impl AuthorizedBroker {
     /// Exports all queues, exchanges, bindings and schedules of a namespace that the caller may watch, with their labels.
-    /// Exclusive queues are left out.
+    /// Exclusive queues are left out, and so are the policies unless the caller may watch everything.
     ///
     /// # Errors
     /// No such namespace; the caller may not peek at the message of a schedule; too many resources for one response; no leader in time.
@@ -241,7 +244,12 @@ impl AuthorizedBroker {
     ) -> Result<DeclaredTopology, Problem> {
         let look = |state: &State, visibility: &Visibility| {
             let all = DeclaredTopology::of(state, visibility, namespace)?;
-            let declared = all.without_exclusive(state, namespace);
+            let mut declared = all.without_exclusive(state, namespace);
+            if let Some(policies) = state.policies(namespace)
+                && visibility.sees_all(namespace)
+            {
+                declared.policies = policies.iter().cloned().collect();
+            }
             Ok::<_, Problem>(declared.with_labels(state, namespace))
         };
         let declared = self.read_namespace(namespace, deadline, look).await??;

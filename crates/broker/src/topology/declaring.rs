@@ -27,6 +27,9 @@ struct Existing {
     /// The outcome that the create command would return for this resource.
     outcome: Outcome,
     has_labels: bool,
+    /// A command must be written all the same: to reset a queue's idle timer, or because the response for a namespace always includes
+    /// a commit position.
+    is_written_again: bool,
 }
 
 impl AuthorizedBroker {
@@ -83,7 +86,7 @@ impl AuthorizedBroker {
             }
             Some(existing) if existing.has_labels => {
                 self.require_watch(namespace, &wanted.subject).await?;
-                if !(wanted.is_written_again() && self.has(&rights)) {
+                if !(existing.is_written_again && self.has(&rights)) {
                     let (position, value) = (None, existing.outcome);
                     return Ok(Committed { position, value });
                 }
@@ -215,20 +218,11 @@ impl Declaration {
         })
     }
 
-    /// Whether a command must be written even though the resource exists: to reset a queue's idle timer, or because the response
-    /// for a namespace always includes a commit position.
-    fn is_written_again(&self) -> bool {
-        match &self.creation {
-            Creation::Namespace(_) => true,
-            Creation::Queue(c) => c.settings.idle_expiry_ms.is_some(),
-            Creation::Exchange(_) | Creation::Binding(_) => false,
-        }
-    }
-
     /// Finds the declared resource; a queue matches whatever its settings are. A resource that is hidden from the caller counts as missing.
     fn find(&self, state: &State, visibility: &Visibility) -> Option<Existing> {
         let namespace = self.namespace.as_str();
         let was_there = Outcome::Declared { created: false };
+        let mut is_written_again = self.subject == Labelled::Namespace;
         let outcome = match &self.creation {
             Creation::Namespace(_) => {
                 let is_there =
@@ -237,6 +231,7 @@ impl Declaration {
             }
             Creation::Queue(c) => {
                 let existing = state.queue(namespace, &c.queue)?;
+                is_written_again = existing.settings.idle_expiry_ms.is_some();
                 visibility
                     .sees(namespace, &c.queue)
                     .then_some(Outcome::Queue {
@@ -262,6 +257,7 @@ impl Declaration {
         Some(Existing {
             outcome,
             has_labels,
+            is_written_again,
         })
     }
 }

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::ExchangeView;
-use ticketrail_core::{Position, QueueView, Right, State, WallTime};
+use ticketrail_core::{Position, QueueSettings, QueueView, Right, State, WallTime};
 use ticketrail_proto::settings::duration;
 use ticketrail_proto::{public, v1};
 
 use super::group_queues::queue_name_of;
 use super::pages::Found;
+use super::setting_changes::queue_setting;
 use crate::input::names::QueueName;
 use crate::log::visibility::Visibility;
 
@@ -56,6 +57,7 @@ pub(super) fn queue(state: &State, view: QueueView<'_>) -> Found<v1::Queue> {
         active_consumer: None,
         first_failing: None,
         expires_in: expires_in_ms.map(ticketrail_proto::settings::duration),
+        policy: policy(state, view, public::queue_settings),
         labels: BTreeMap::new(),
         stream: view.stream.map(|stream| v1::StreamState {
             first_offset: stream.first_offset.0,
@@ -110,6 +112,7 @@ pub(super) fn group(
         has_positions: group.has_positions,
         queue_name_is_taken: state.queue(view.namespace, &queue_name).is_some(),
         queue_name,
+        policy: policy(state, view, public::group_settings),
         ..v1::Group::default()
     }
 }
@@ -175,6 +178,30 @@ pub(super) fn exchange(
         labels: BTreeMap::new(),
     };
     Found(exchange, labels)
+}
+
+fn policy(
+    state: &State,
+    view: QueueView<'_>,
+    to_public: fn(&QueueSettings) -> v1::QueueSettings,
+) -> Option<v1::AppliedPolicy> {
+    let mut applied = v1::AppliedPolicy {
+        name: view.policy?.to_owned(),
+        own_settings: Some(to_public(view.own_settings)),
+        values: Vec::new(),
+    };
+    // A policy that was just deleted may not have left all its queues yet.
+    if let Some((policy, statuses)) = state.policy_of(view.id) {
+        let values = policy.values();
+        for (setting, status) in statuses {
+            applied.values.push(v1::PolicyValue {
+                name: setting.descriptor().public_name.to_owned(),
+                value: queue_setting(setting, &values).unwrap_or_default(),
+                status: public::policy_value_status(status).into(),
+            });
+        }
+    }
+    Some(applied)
 }
 
 fn active_consumer(state: &State, view: QueueView<'_>) -> Option<v1::ActiveConsumer> {

@@ -97,7 +97,9 @@ fn made_by(planned: &PlannedChange) -> Option<Name<'_>> {
     match &planned.change.subject {
         Changed::Queue(name) => Some((true, name.as_str())),
         Changed::Exchange(name) => Some((false, name.as_str())),
-        Changed::Namespace | Changed::Binding(_) | Changed::Schedule(_) => None,
+        Changed::Namespace | Changed::Binding(_) | Changed::Schedule(_) | Changed::Policy(_) => {
+            None
+        }
     }
 }
 

@@ -38,13 +38,23 @@ pub(super) struct Known {
 
 #[derive(Clone, Debug)]
 pub(super) struct KnownQueue {
+    /// Its own settings.
     pub(super) settings: QueueSettings,
+    /// Its policy gives it another idle expiry.
+    pub(super) expires_by_policy: bool,
     /// The number of its messages, in any state.
     pub(super) messages: u64,
     /// The total size of the queue's messages in bytes.
     pub(super) bytes: u64,
     /// The queue was made for one consumer: nobody declares it, and it ends with that consumer.
     pub(super) exclusive: bool,
+}
+
+impl KnownQueue {
+    /// Whether it is deleted when unused, once it has the `declared` settings.
+    pub(super) fn expires_with(&self, declared: &QueueSettings) -> bool {
+        self.expires_by_policy || declared.idle_expiry_ms.is_some()
+    }
 }
 
 impl Known {
@@ -188,7 +198,8 @@ impl Known {
 fn queue(view: QueueView<'_>) -> (String, KnownQueue) {
     let kept = view.stream.map_or(0, |stream| stream.kept());
     let there = KnownQueue {
-        settings: view.settings.clone(),
+        settings: view.own_settings.clone(),
+        expires_by_policy: view.settings.idle_expiry_ms != view.own_settings.idle_expiry_ms,
         messages: view.ready + view.delayed + view.in_flight + view.parked + kept,
         bytes: view.bytes,
         exclusive: view.exclusive,

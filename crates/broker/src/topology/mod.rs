@@ -1,8 +1,8 @@
-//! Namespaces, queues, exchanges, bindings and their labels.
+//! Namespaces, queues, exchanges, bindings, their labels, and policies.
 //!
-//! `namespaces`, `queues`, `exchanges` and `labelling` have the calls that change a single resource. Creation goes through `declaring`.
+//! `namespaces`, `queues`, `exchanges`, `policies` and `labelling` have the calls that change a single resource. Creation goes through `declaring`.
 //! `apply` makes a whole namespace match a topology file: it reads the existing resources (`known`), lists the changes (`plan`, `groups`,
-//! `schedules`), checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
+//! `schedules`, `declared_policies`), checks the caller's `rights`, tests the changes (`dry_run`), and then applies them.
 //! `reading` has the read-only calls, which use `describe`, `describe_positions` and `pages`.
 //! `explain_route` shows where a message would go. `protocols` has the calls for protocols that compare declarations themselves,
 //! and `outlines` those for a protocol that keeps its attributes in a queue's settings and labels.
@@ -14,6 +14,7 @@
 mod apply;
 mod changes;
 mod declared;
+mod declared_policies;
 mod declaring;
 mod deletion;
 mod describe;
@@ -33,6 +34,7 @@ mod pages;
 mod placeholders;
 mod plan;
 mod planned_change;
+mod policies;
 pub(crate) mod protocols;
 mod public_form;
 mod queues;
@@ -46,4 +48,5 @@ mod undeclared;
 pub use self::apply::ApplyOptions;
 pub use self::declared::{DeclaredGroup, DeclaredTopology};
 pub use self::pages::Page;
+pub use self::policies::ChangedPolicy;
 pub use self::queues::{DeletedQueue, QueueInfo};

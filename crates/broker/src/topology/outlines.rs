@@ -20,8 +20,10 @@ use crate::input::valid::Valid;
 /// A queue without its counts. Reading it copies no label.
 #[derive(Clone, Debug)]
 pub struct QueueOutline {
-    /// Its settings.
+    /// The settings in effect.
     pub settings: QueueSettings,
+    /// The settings that it would have without its policy, if it follows one.
+    pub own_settings: Option<QueueSettings>,
     /// Its labels.
     pub labels: Labels,
     /// When it was created, if that was recorded.
@@ -60,6 +62,7 @@ impl AuthorizedBroker {
             let view = state.queue(namespace, name)?;
             Some(QueueOutline {
                 settings: view.settings.clone(),
+                own_settings: view.policy.map(|_| view.own_settings.clone()),
                 labels: state.labels(&LabelsOf::Queue(view.id)),
                 created_at: view.created_at,
             })

@@ -42,6 +42,7 @@ pub(super) fn plan(
         bindings,
         groups: _,
         schedules: _,
+        policies,
         labels: _,
     } = declared;
     let mut problems = Problems::default();
@@ -52,6 +53,9 @@ pub(super) fn plan(
     let at = |place| format!("{}.name", exchange_at(place));
     check_once(names, at, &mut problems);
     check_once(bindings.iter().map(key), binding_at, &mut problems);
+    let names = policies.iter().map(|policy| &policy.name);
+    let at = |place| format!("topology.policies[{place}].name");
+    check_once(names, at, &mut problems);
     let mut changes = queue_changes(namespace, queues, known, &mut problems);
     changes.extend(group_changes(namespace, declared, known, &mut problems));
     changes.extend(exchange_changes(

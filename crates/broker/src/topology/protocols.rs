@@ -40,7 +40,7 @@ const RIGHTS_TO_RENEW: [Right; 6] = [
 pub struct FoundQueue {
     /// The consumer group, if the name stands for one.
     pub group: Option<QueueName>,
-    /// Its settings.
+    /// Its own settings, without the values of a policy.
     pub settings: v1::QueueSettings,
     /// The settings with which it was declared before an operator changed them.
     pub earlier_settings: Vec<v1::QueueSettings>,
@@ -75,6 +75,15 @@ impl AuthorizedBroker {
             Labels::default(),
         );
         self.log().await_version(&sample, deadline).await
+    }
+
+    /// A label of a namespace in this node's state. The caller must have [entered](Self::enter_namespace) the namespace.
+    #[must_use]
+    pub fn namespace_label(&self, namespace: &str, key: &str) -> Option<String> {
+        let of = LabelsOf::Namespace(namespace.to_owned());
+        let labels = self.replica().with_state(|state| state.labels(&of));
+        let found = labels.iter().find(|(there, _)| *there == key);
+        found.map(|(_, text)| text.to_owned())
     }
 
     /// Comes before a lookup, whose own refusal would ask for `watch` and leave the caller one step short. A caller without any right on
@@ -112,7 +121,7 @@ impl AuthorizedBroker {
             let connected = session.filter(|session| session.connected);
             Some(FoundQueue {
                 group: view.group.is_some().then(|| QueueName::of(&view)),
-                settings: public::queue_settings(view.settings),
+                settings: public::queue_settings(view.own_settings),
                 earlier_settings: view
                     .declarations
                     .iter()

@@ -9,6 +9,7 @@ use super::changes::{Changed, Subject, TopologyChange};
 use crate::input::check::{foreign_name, new_name};
 use crate::input::limits::TOPOLOGY_BYTES_MAX;
 use crate::input::names::QueueName;
+use crate::input::policy::policy;
 use crate::input::queue_settings;
 use crate::input::routing::binding;
 use crate::input::schedule::message_of;
@@ -90,6 +91,10 @@ impl Valid<DeclaredTopology> {
             if let Some(Valid(settings)) = problems.checked(checked) {
                 declared.schedules.push((schedule.name, settings));
             }
+        }
+        for (place, wire) in wire.policies.into_iter().enumerate() {
+            let checked = policy(wire).map_err(|problem| problem.inside(&at("policies", place)));
+            declared.policies.extend(problems.checked(checked));
         }
         problems.check()?;
         Ok(Self(declared))
@@ -196,6 +201,7 @@ impl DeclaredTopology {
                 .iter()
                 .map(schedule_to_proto)
                 .collect::<Result<_, _>>()?,
+            policies: self.policies.iter().map(public::policy).collect(),
             labels: labels(Subject::Namespace),
         };
         let bytes = wire.encoded_len();
@@ -251,6 +257,7 @@ pub(crate) fn topology_change(change: TopologyChange) -> v1::TopologyChange {
         }
         Changed::Exchange(name) => v1::topology_change::Subject::Exchange(name),
         Changed::Schedule(name) => v1::topology_change::Subject::Schedule(name),
+        Changed::Policy(name) => v1::topology_change::Subject::Policy(name),
         Changed::Binding(binding) => {
             v1::topology_change::Subject::Binding(public::binding(&binding))
         }

@@ -67,7 +67,7 @@ impl AuthorizedBroker {
                 .queue(namespace, name)
                 .filter(|_| visibility.sees(namespace, name));
             there.map_or_else(Vec::new, |there| {
-                setting_changes::tuned_settings(declared, there.settings)
+                setting_changes::tuned_settings(declared, &there)
             })
         })
     }
@@ -89,7 +89,7 @@ impl AuthorizedBroker {
             .await
     }
 
-    /// Changes a queue's settings based on their current values. If they change meanwhile, `change` is called again, unless the
+    /// Changes a queue's own settings based on their current values. If they change meanwhile, `change` is called again, unless the
     /// caller named a `revision`.
     ///
     /// # Errors
@@ -106,7 +106,7 @@ impl AuthorizedBroker {
             .await?;
         loop {
             let read = self.read_queue(Right::Watch, namespace, queue, deadline, |_, view| {
-                (view.settings.clone(), view.revision)
+                (view.own_settings.clone(), view.revision)
             });
             let (settings, current) = read.await?;
             if revision.is_some_and(|wanted| wanted != current) {

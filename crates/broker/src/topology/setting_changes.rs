@@ -2,8 +2,8 @@
 
 use ticketrail_core::settings::{Form, Setting};
 use ticketrail_core::{
-    DeadLetter, Deduplication, ExchangeType, OnKeyFailure, OnReject, Overflow, QueueChanges,
-    QueueKind, QueueSettings, RetryBackoff,
+    DeadLetter, Deduplication, ExchangeType, OnKeyFailure, OnReject, Overflow, Policy,
+    QueueChanges, QueueKind, QueueSettings, QueueView, RetryBackoff,
 };
 use ticketrail_proto::public;
 use ticketrail_proto::v1::SettingChange;
@@ -57,11 +57,61 @@ pub(super) fn queue_changes(
 }
 
 /// Lists the settings in which a queue differs from its declaration, each as a change from the declared value to the current one.
+/// A value that only the queue's policy replaces is not among them.
 pub(super) fn tuned_settings(
     declared: &QueueSettings,
-    there: &QueueSettings,
+    there: &QueueView<'_>,
 ) -> Vec<SettingChange> {
-    in_words(there.differing(declared), declared, there)
+    let own: Vec<_> = there.own_settings.differing(declared).collect();
+    let in_effect = there.settings.differing(declared);
+    in_words(
+        in_effect.filter(|one| own.contains(one)),
+        declared,
+        there.settings,
+    )
+}
+
+/// Lists the settings that have another value afterwards.
+pub(super) fn differences(before: &QueueSettings, after: &QueueSettings) -> Vec<SettingChange> {
+    let all = Setting::ALL.iter().copied();
+    in_words(
+        all.filter(|one| !before.has_same(*one, after)),
+        before,
+        after,
+    )
+}
+
+/// Lists the fields and the values in which two policies differ.
+pub(super) fn policy_changes(before: &Policy, after: &Policy) -> Vec<SettingChange> {
+    let fields = |policy: &Policy| {
+        let (scope, values) = (public::policy_scope(policy.applies_to), policy.values());
+        let scope = scope.as_str_name().trim_start_matches("POLICY_SCOPE_");
+        let labels = policy
+            .labels
+            .iter()
+            .map(|(key, text)| format!("{key}={text}"));
+        let mut all = vec![
+            ("pattern", policy.pattern.clone()),
+            ("priority", policy.priority.to_string()),
+            ("applies_to", scope.to_lowercase()),
+            ("labels", labels.collect::<Vec<_>>().join(", ")),
+        ];
+        for setting in Policy::SETTINGS {
+            let given =
+                queue_setting(setting, &values).filter(|_| policy.settings.contains(setting));
+            let words = given.unwrap_or_else(|| "not set".to_owned());
+            all.push((setting.descriptor().public_name, words));
+        }
+        all
+    };
+    let both = fields(before).into_iter().zip(fields(after));
+    let changed = both.filter(|(before, after)| before != after);
+    let told = changed.map(|((name, before), (_, after))| SettingChange {
+        name: name.to_owned(),
+        before,
+        after,
+    });
+    told.collect()
 }
 
 fn in_words(
@@ -80,7 +130,7 @@ fn in_words(
 }
 
 /// Formats the value of a setting. Returns `None` for the paused flag, which is not part of a declaration.
-fn queue_setting(setting: Setting, settings: &QueueSettings) -> Option<String> {
+pub(super) fn queue_setting(setting: Setting, settings: &QueueSettings) -> Option<String> {
     let number = settings.number(setting);
     Some(match setting {
         Setting::Paused => return None,

@@ -60,6 +60,9 @@ impl Client {
             if !topology.schedules.is_empty() {
                 self.check_field_of_0_4_0("topology.schedules").await?;
             }
+            if !topology.policies.is_empty() {
+                self.check_field_of_0_5_0("topology.policies").await?;
+            }
             let mut groups = topology.queues.iter().flat_map(|queue| &queue.groups);
             if let Some(group) = groups.next() {
                 self.check_group(&group.name).await?;
@@ -80,7 +83,7 @@ impl Client {
         Ok(response.changes)
     }
 
-    /// All queues, exchanges, bindings and schedules of the namespace, as [`apply_topology`](Client::apply_topology) takes them.
+    /// All queues, exchanges, bindings, schedules and policies of the namespace, as [`apply_topology`](Client::apply_topology) takes them.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The calls that manage namespaces, queues, exchanges, bindings and schedules, with a file for each kind of resource.
+//! The calls that manage namespaces, queues, exchanges, bindings, policies and schedules, with a file for each kind of resource.
 
 mod bindings;
 mod declared;
@@ -6,6 +6,7 @@ mod exchange_options;
 mod exchanges;
 mod labels;
 mod namespaces;
+mod policies;
 mod queue_options;
 mod queues;
 mod schedule_options;

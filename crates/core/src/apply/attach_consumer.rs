@@ -104,6 +104,7 @@ impl State {
         let queue = self.add_queue(&command.namespace, &command.queue, settings, owner);
         self.labels
             .set(&command.namespace, LabelsOf::Queue(queue), labels);
+        self.follow_policy(queue);
         self.add_session(queue, command)
     }
 

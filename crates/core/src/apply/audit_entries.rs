@@ -2,12 +2,14 @@
 
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 use crate::command::{Command, CreateLabelled, Declare, Entry};
 use crate::data::exchange::{Binding, Destination};
 use crate::data::job::JobState;
 use crate::data::labels::Labels;
 use crate::data::outcome::{Outcome, Removal};
+use crate::data::policy::{Policies, Policy};
 use crate::data::quota::Quota;
 use crate::data::settings::QueueSettings;
 use crate::data::version::{QUIET_AUDIT, USERS};
@@ -22,6 +24,7 @@ pub(super) enum Subject {
     Revision(u64),
     Alternate(Option<String>),
     Labels(Labels),
+    Policies(Vec<Policy>),
     Quota(Quota),
     Job(JobState),
     Permissions(usize),
@@ -44,6 +47,10 @@ impl State {
             }
             Command::UpdateLabels(c) => {
                 Subject::Labels(self.labels_by_name(&c.namespace, &c.subject).ok()?)
+            }
+            Command::ChangePolicies(c) => {
+                let all = self.policies(&c.namespace).into_iter();
+                Subject::Policies(all.flat_map(Policies::iter).cloned().collect())
             }
             Command::SetQuota(c) => Subject::Quota(self.namespaces.get(&c.namespace)?.row.quota),
             Command::ChangeJob(c) => Subject::Job(self.job(c.job)?.state),
@@ -68,7 +75,7 @@ impl State {
         match queue.exclusive {
             true => Some(Subject::Temporary),
             false if queue.entrance.is_some() => Some(Subject::ReplyQueue),
-            false => temporary_by(queue.settings),
+            false => temporary_by(queue.own_settings),
         }
     }
 

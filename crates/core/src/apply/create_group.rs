@@ -38,6 +38,7 @@ impl State {
             cursor,
             source,
         )?;
+        self.follow_policy(id);
         Ok(Outcome::Queue {
             id,
             revision: 1,

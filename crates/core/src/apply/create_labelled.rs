@@ -28,7 +28,7 @@ impl State {
             Creation::Binding(creation) => self.create_binding(creation, strictness),
         }?;
         match self.find_labelled(namespace, &subject) {
-            Ok(of) => self.labels.set(namespace, of, after),
+            Ok(of) => self.set_labels(namespace, of, after),
             Err(_) => self.context.halt("what was made with labels is not there"),
         }
         Ok(outcome)

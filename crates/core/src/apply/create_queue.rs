@@ -28,6 +28,7 @@ impl State {
         }
         self.check_queue_count(&command.namespace)?;
         let id = self.add_queue(&command.namespace, &command.queue, settings, None);
+        self.follow_policy(id);
         Ok(Outcome::Queue {
             id,
             revision: 1,
@@ -39,7 +40,7 @@ impl State {
         let Some(queue) = self.queues.get(&id) else {
             return Ok(Outcome::Done);
         };
-        let mut differs = queue.settings.differences(wanted);
+        let mut differs = queue.own_settings().differences(wanted);
         if queue.exclusive().is_some() {
             differs.push("exclusive");
         }

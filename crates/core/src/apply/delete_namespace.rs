@@ -7,6 +7,7 @@ use crate::command::DeleteNamespace;
 use crate::data::id::JobId;
 use crate::data::limits;
 use crate::data::outcome::{Outcome, Rejection};
+use crate::data::policy::Policies;
 use crate::data::row::LabelsOf;
 use crate::state::State;
 
@@ -41,6 +42,7 @@ impl State {
             self.forget_producer(producer);
         }
         self.labels.remove(name, &LabelsOf::Namespace(name.clone()));
+        self.policies.set(name, Policies::default(), None);
         let jobs = self.jobs.iter();
         let jobs = jobs.filter(|(_, job)| job.namespace == *name);
         for job in jobs.map(|(id, _)| *id).collect::<Vec<JobId>>() {

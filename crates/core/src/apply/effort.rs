@@ -10,6 +10,7 @@ use crate::command::{
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::group_name::join_group;
 use crate::data::id::{ExchangeId, LeaseTime, QueueId, SessionId};
+use crate::data::labels::Labelled;
 use crate::data::limits;
 use crate::data::limits::ENTRY_EFFORT_MAX;
 use crate::data::row::RouteTarget;
@@ -45,12 +46,20 @@ impl State {
                     + c.settle.ranges.len() as u64
                     + self.effort_to_publish(&c.publish, headers)
             }
-            Command::Push(c) => self.effort_to_publish(&c.publish, headers),
+            Command::Push(c) => {
+                self.effort_to_publish(&c.publish, headers)
+                    + self.effort_to_create(&c.publish.namespace, &c.queue)
+            }
             Command::SettleWithOutput(c) => self.effort_to_settle(&c.settle, now),
             Command::AdvanceSchedule(_) | Command::RunSchedule(_) => {
                 (command.publish()).map_or(0, |publish| self.effort_to_publish(publish, headers))
             }
-            Command::Pop(c) => c.queues.len() as u64 + u64::from(c.count),
+            Command::Pop(c) => {
+                let target = c.to.as_ref();
+                let to_create =
+                    target.map_or(0, |to| self.effort_to_create(&c.namespace, &to.queue));
+                c.queues.len() as u64 + u64::from(c.count) + to_create
+            }
             Command::TrimList(c) => named(&c.namespace, &c.queue).map_or(0, |queue| {
                 let length = queue.group.ready.len();
                 let kept = c.kept(length);
@@ -76,11 +85,17 @@ impl State {
             Command::Receive(c) => messages(&c.namespace, &c.queue).min(c.max_messages.into()),
             Command::AttachConsumer(c) => messages(&c.namespace, &c.queue)
                 .min(c.prefetch.into())
-                .max(self.held_count(c.session)),
+                .max(self.held_count(c.session))
+                .max(self.effort_to_create(&c.namespace, &c.queue)),
             Command::SetPrefetch(c) => self.held_count(c.session).max(c.prefetch.into()),
             Command::DetachConsumer(c) => self.held_count(c.session),
             Command::EndLeases(_) => limits::LEASES_ENDED_MAX as u64,
-            Command::UpdateQueue(c) => messages(&c.namespace, &c.queue),
+            Command::CreateQueue(c) => self.effort_to_create(&c.namespace, &c.queue),
+            Command::CreateGroup(c) => self.effort_to_match(&c.namespace, &c.stream),
+            Command::UpdateQueue(c) => {
+                messages(&c.namespace, &c.queue).max(self.effort_to_match(&c.namespace, &c.queue))
+            }
+            Command::ChangePolicies(_) => ENTRY_EFFORT_MAX,
             Command::PurgeQueue(c) => messages(&c.namespace, &c.queue),
             Command::DeleteQueue(c) => {
                 named(&c.namespace, &c.queue).map_or(0, |queue| self.effort_to_delete(queue))
@@ -125,7 +140,10 @@ impl State {
             Command::SyncGroup(c) => c.assignments.len() as u64,
             Command::CommitPositions(c) => c.positions.len() as u64,
             Command::DeletePositions(c) => c.partitions.len() as u64,
-            Command::UpdateLabels(_) => LABELS,
+            Command::UpdateLabels(c) => match &c.subject {
+                Labelled::Queue(name) => LABELS + self.effort_to_match(&c.namespace, name),
+                _ => LABELS,
+            },
             Command::CreateUser(c) => USER + c.permissions.len() as u64,
             Command::UpdateUser(c) => USER + (c.allow.len() + c.disallow.len()) as u64,
             Command::AddSecret(_) | Command::EndSecret(_) | Command::DeleteUser(_) => USER,
@@ -151,8 +169,6 @@ impl State {
             | Command::PauseSchedule(_)
             | Command::DeleteSchedule(_)
             | Command::CreateNamespace(_)
-            | Command::CreateQueue(_)
-            | Command::CreateGroup(_)
             | Command::NoteDeclaration(_)
             | Command::CreateExchange(_)
             | Command::DeleteBinding(_)

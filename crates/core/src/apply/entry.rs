@@ -103,6 +103,7 @@ impl State {
         }
         observer(saturating_u32(outcomes.len() as u64), self);
         self.record_acts(entry, &outcomes, &routine);
+        self.resume_policies();
         self.fire_due();
         self.forget_due();
         self.free_cut();

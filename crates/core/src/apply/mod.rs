@@ -35,6 +35,7 @@ mod note_declaration;
 mod occurrences;
 mod open_producer;
 mod partitions;
+pub(crate) mod policies;
 mod pop;
 mod positions;
 mod publish;
@@ -115,6 +116,7 @@ impl State {
             Command::CreateLabelled(command) => self.create_labelled(command),
             Command::Declare(command) => self.declare(command),
             Command::UpdateLabels(command) => self.update_labels(command),
+            Command::ChangePolicies(command) => self.change_policies(command),
             Command::OpenProducer(command) => self.open_producer(command),
             Command::DeleteProducer(command) => self.delete_producer(command),
             Command::Publish(command) => self.publish(at, command, headers),

@@ -91,6 +91,10 @@ impl State {
         if needs_room
             && !target.keeps_limits_with(store, target.load_from(&store[source.source], offset))
         {
+            // A policy may have given a new list a limit that is too low for this element.
+            if created {
+                self.remove_with_all(id);
+            }
             return Err(Rejection::QueueFull {
                 queue: to.queue.clone(),
                 never_fits: false,
@@ -100,6 +104,9 @@ impl State {
             && let Some((target, context)) = self.change(id)
         {
             target.begin_list(to.end, created, context);
+        }
+        if created {
+            self.follow_policy(id);
         }
         if let Some((source, context)) = self.change(from) {
             source.spend(1, context.lease_now);

@@ -60,6 +60,9 @@ impl State {
             }
             queue.place_at(end, first.offset, context);
             length = queue.group.ready.len();
+            if created {
+                self.follow_policy(id);
+            }
         }
         Ok(Outcome::Pushed {
             created,

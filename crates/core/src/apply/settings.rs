@@ -77,7 +77,7 @@ fn check_role(settings: &QueueSettings, setting: Setting, role: Role) -> Result<
 }
 
 /// Checks the bounds from the table, and then any rule that the table cannot express.
-fn check_value(settings: &QueueSettings, setting: Setting) -> Result<(), Rejection> {
+pub(super) fn check_value(settings: &QueueSettings, setting: Setting) -> Result<(), Rejection> {
     let path = setting.descriptor().path;
     if let Some(bounds) = setting.bounds(settings.rules().has_wide_bounds)
         && let Some(number) = settings.number(setting)

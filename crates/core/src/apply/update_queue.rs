@@ -3,7 +3,7 @@
 use super::{Answer, check};
 use crate::command::UpdateQueue;
 use crate::data::group_name::split_group;
-use crate::data::limits::WEIGHED_PER_COMMAND_MAX;
+use crate::data::id::QueueId;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::settings::QueueSettings;
 use crate::data::version::{CAREFUL_DELIVERY, EARLIER_DECLARATIONS};
@@ -19,7 +19,8 @@ impl State {
         if command.revision.is_some_and(|wanted| wanted != current) {
             return Err(Rejection::RevisionMismatch { current });
         }
-        let mut settings = queue.settings.changed(&command.changes);
+        let own = queue.own_settings();
+        let mut settings = own.changed(&command.changes);
         if !self.has(CAREFUL_DELIVERY) {
             settings.fill_in_version_1();
         }
@@ -34,12 +35,12 @@ impl State {
             (_, None) => self.check_queue_settings(&settings)?,
         }
         check(
-            settings.partition_count() >= queue.settings.partition_count(),
+            settings.partition_count() >= own.partition_count(),
             "settings.partitions",
             "not be lower than it is, since partitions cannot be removed",
         )?;
-        let idle_expiry_ms = queue.settings.idle_expiry_ms;
-        if *queue.settings
+        let idle_expiry_ms = own.idle_expiry_ms;
+        if *own
             != (QueueSettings {
                 idle_expiry_ms,
                 ..settings.clone()
@@ -47,7 +48,7 @@ impl State {
         {
             queue.check_group_type(false)?;
         }
-        if settings == *queue.settings {
+        if settings == *own {
             return Ok(Outcome::Queue {
                 id,
                 revision: current,
@@ -57,15 +58,33 @@ impl State {
         if let Some(rejection) = queue.limit_too_low(&self.context.messages, &settings) {
             return Err(rejection);
         }
-        let must_weigh = settings.limits_ready_bytes() && !queue.settings.limits_ready_bytes();
         check(
-            !must_weigh || queue.unready_count() <= WEIGHED_PER_COMMAND_MAX,
+            !queue.is_too_busy_for(&settings),
             "settings.max_bytes",
             "be set while at most 100,000 messages are in flight or delayed",
         )?;
-        let other_target = settings.dead_letter != queue.settings.dead_letter;
         let revision = current.saturating_add(1);
-        if let Some(namespace) = self.namespaces.get_unmarked(&*command.namespace) {
+        if let Some((queue, context)) = self.change(id) {
+            if queue.declarations.is_empty() && context.has(EARLIER_DECLARATIONS) {
+                queue.declarations = [queue.own_settings().clone()].into();
+            }
+            queue.revision = revision;
+        }
+        self.set_own_settings(id, settings);
+        Ok(Outcome::Queue {
+            id,
+            revision,
+            created: false,
+        })
+    }
+
+    /// Replaces the settings that are in effect in a queue.
+    pub(super) fn put_into_effect(&mut self, id: QueueId, settings: QueueSettings) {
+        let Some(queue) = self.queues.get(&id) else {
+            return;
+        };
+        let other_target = settings.dead_letter != queue.settings.dead_letter;
+        if let Some(namespace) = self.namespaces.get_unmarked(&*queue.namespace) {
             namespace.byte_limits += u64::from(settings.limits_ready_bytes());
             namespace.byte_limits -= u64::from(queue.settings.limits_ready_bytes());
         }
@@ -86,11 +105,7 @@ impl State {
             }
             let is_kept = before.auto_delete && !settings.auto_delete;
             let other_idle_expiry = before.idle_expiry_ms != settings.idle_expiry_ms;
-            if queue.declarations.is_empty() && context.has(EARLIER_DECLARATIONS) {
-                queue.declarations = [QueueSettings::clone(before)].into();
-            }
             queue.settings = settings.into();
-            queue.revision = revision;
             queue.retain(context);
             queue.weigh_unready(&context.messages);
             if is_kept && queue.is_abandoned() {
@@ -106,11 +121,6 @@ impl State {
         }
         // A raised limit may have made room for waiting dead letters.
         self.recheck_limit(id);
-        Ok(Outcome::Queue {
-            id,
-            revision,
-            created: false,
-        })
     }
 }
 

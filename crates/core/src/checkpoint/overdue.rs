@@ -46,6 +46,9 @@ impl State {
         for (id, queue) in &mut self.queues {
             if queue.past_age(&self.context.messages, now) > 0 {
                 Arc::make_mut(&mut queue.settings).max_age_ms = None;
+                if let Some(policy) = &mut queue.policy {
+                    Arc::make_mut(policy).own_settings.max_age_ms = None;
+                }
                 queue.revision = queue.revision.saturating_add(1);
                 queue.retain(&mut self.context);
                 self.context.dirty.insert(*id);

@@ -195,6 +195,9 @@ impl Restoring {
                 return true;
             }
             (RowKey::Labels(of), Row::Labels(row)) => return self.state.labels.load(of, row),
+            (RowKey::Policies(namespace), Row::Policies(row)) => {
+                return self.state.policies.load(namespace, row);
+            }
             (RowKey::Reason(id), Row::Reason(text)) => {
                 return self.state.context.reasons.load(id, text);
             }
@@ -335,6 +338,9 @@ impl Restoring {
         }
         if !state.context.memberships.is_whole() {
             return Err(error("a member has no group"));
+        }
+        if !(state.policies.namespaces()).all(|name| state.has_namespace(name)) {
+            return Err(error("policies have no namespace"));
         }
         if !state.weigh_labels() {
             return Err(error("labels belong to nothing"));

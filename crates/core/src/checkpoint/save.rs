@@ -75,6 +75,7 @@ impl State {
             rows.push((RowKey::Sequence(*key), Row::Sequence(row.clone())));
         }
         rows.extend(self.labels.rows());
+        rows.extend(self.policies.rows());
         rows.extend(self.context.reasons.rows());
         rows.sort_by(|a, b| a.0.cmp(&b.0));
         rows
@@ -120,6 +121,7 @@ impl State {
         self.drain_producers(rows_left, &mut tell_new);
         self.drain_exchanges(rows_left, &mut tell_new);
         self.labels.drain_changes(rows_left, &mut tell_new);
+        self.policies.drain_changes(rows_left, &mut tell_new);
         self.context.reasons.drain_changes(rows_left, &mut tell_new);
         self.context.sessions.drain_dirty(rows_left, |id, session| {
             let row = session.map(|session| Row::Session(session.row.clone()));

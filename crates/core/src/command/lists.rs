@@ -8,7 +8,7 @@
 //! that list. Such elements stand at the exit, the newest outermost. Consumers get them first, by offset.
 //! A *place* counts elements from the left, beginning with 0; a negative one counts from the right, beginning with -1.
 //!
-//! A list is *disposable* while it has no messages in any state and no sessions, and its settings are the defaults. At the end of each entry
+//! A list is *disposable* while it has no messages in any state and no sessions, and its own settings are the defaults. At the end of each entry
 //! that changed a list:
 //!
 //! * If it has no messages, it loses its [`Expire`].
@@ -76,7 +76,8 @@ pub struct Push {
 ///
 /// With `to`, the target is looked up once a queue can give a message. It is created and checked as in steps 2 to 4 and 6 of a [`Push`], and is
 /// `QueueFull` if [`super::RemoveMessages`] would find it full. The message then moves as in `RemoveMessages`, even if the target is its own
-/// queue. That is never full. A move spends the rate as a pop does. A rejected move leaves only the uses behind.
+/// queue. That is never full. A move spends the rate as a pop does. A rejected move leaves only the uses behind,
+/// and no new list.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pop {
     /// The namespace of all queues.

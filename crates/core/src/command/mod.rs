@@ -133,6 +133,7 @@ mod memberships;
 mod messages;
 mod named_consumers;
 mod partitions;
+mod policies;
 mod publishing;
 mod schedules;
 pub mod statuses;
@@ -156,6 +157,7 @@ pub use self::memberships::*;
 pub use self::messages::*;
 pub use self::named_consumers::*;
 pub use self::partitions::*;
+pub use self::policies::*;
 pub use self::publishing::*;
 pub use self::schedules::*;
 pub use self::statuses::*;
@@ -183,7 +185,7 @@ pub struct Entry {
     ///
     /// From version 4 on, the detail of a `Publish` with `takes` ends in `, replaced by message ID`, and the following are ignored, too:
     ///
-    /// * an `UpdateQueue`, `UpdateExchange`, `UpdateLabels`, `SetQuota`, `ChangeJob` or `DeleteUser` that changes nothing;
+    /// * an `UpdateQueue`, `UpdateExchange`, `UpdateLabels`, `ChangePolicies`, `SetQuota`, `ChangeJob` or `DeleteUser` that changes nothing;
     /// * the creation of a queue with `auto_delete`, or with an idle expiry of up to an hour and no dead-letter target, and its deletion
     ///   while it is empty;
     /// * the creation and deletion of an exchange with `auto_delete`, and the deletion of an exclusive queue;
@@ -191,6 +193,7 @@ pub struct Entry {
     /// * a `Push` that creates a list, and the deletion of an empty list.
     ///
     /// A creation may also be a `CreateLabelled` or a `Declare`. That of a queue or exchange is judged by the settings in the command.
+    /// An existing queue is judged by its own settings.
     pub acts: Vec<(u32, Act)>,
 }
 
@@ -278,6 +281,8 @@ pub enum Command {
     Declare(Declare),
     /// Sets and removes labels.
     UpdateLabels(UpdateLabels),
+    /// Sets and removes policies.
+    ChangePolicies(ChangePolicies),
     /// Opens or re-opens a producer.
     OpenProducer(OpenProducer),
     /// Forgets a producer's name.

@@ -16,7 +16,7 @@ pub struct CreateNamespace {
     pub namespace: String,
 }
 
-/// Removes a namespace and its producers. Fails with `NamespaceNotFound`, with `NamespaceNotEmpty` while it has queues, exchanges or schedules,
+/// Removes a namespace with its policies and producers. Fails with `NamespaceNotFound`, with `NamespaceNotEmpty` while it has queues, exchanges or schedules,
 /// or with `InvalidField` for the default namespace. From version 3 on, one command removes up to
 /// [`crate::data::limits::DELETED_PER_COMMAND_MAX`] producers, in id order, and answers `PartlyDeleted` if more remain.
 #[derive(Clone, Debug, PartialEq, Eq)]

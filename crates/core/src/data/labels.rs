@@ -1,4 +1,4 @@
-//! Labels: key-value metadata that the state machine stores but never interprets.
+//! Labels: key-value metadata that the state machine stores. It interprets none, except for one in `apply/policies/precedence.rs`.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;

@@ -336,6 +336,20 @@ pub const ALL_SCHEDULE_BYTES_MAX: usize = if cfg!(test) { 100 << 10 } else { 256
 pub const SCHEDULE_HISTORY_MAX: usize = 10;
 /// How many copies of a schedule's last message are watched for `skip_overlapping`.
 pub const SCHEDULE_COPIES_MAX: usize = 100;
+/// Policies of one namespace; lower in this crate's tests.
+pub const POLICIES_MAX: usize = if cfg!(test) { 20 } else { 1_000 };
+/// Largest [size](crate::Pattern::size) of a policy's pattern.
+pub const POLICY_PATTERN_BYTES_MAX: usize = 4 << 10;
+/// How deep the groups of a policy's pattern may be nested.
+pub const POLICY_PATTERN_DEPTH_MAX: usize = 32;
+/// Largest size of the patterns of one namespace together. It bounds the time to find the policy of a queue.
+pub const POLICY_PATTERNS_BYTES_MAX: usize = 32 << 10;
+/// Labels of one policy.
+pub const POLICY_LABELS_MAX: usize = 32;
+/// Maximum bytes of the keys and texts of a policy's labels.
+pub const POLICY_LABELS_BYTES_MAX: usize = 1 << 10;
+/// The effort after which one step of applying policies to existing queues ends; lower in this crate's tests.
+pub const POLICY_STEP_EFFORT_MAX: u64 = if cfg!(test) { 100 } else { 10_000 };
 /// Maximum number of partitions of a stream.
 pub const PARTITIONS_MAX: u32 = 10_000;
 /// Live bodies are counted in buckets of this many log indexes.

@@ -24,7 +24,7 @@ pub use self::publishers::{
     Copies, Landmark, ProducerRow, Remembered, Reprieve, RequestRow, TransactionRow, UntilDoneId,
     WindowId,
 };
-pub use self::queues::{Allowance, Counters, CursorRow, QueueRow, StreamRow};
+pub use self::queues::{Allowance, AppliedPolicy, Counters, CursorRow, QueueRow, StreamRow};
 use crate::data::ancestor::Ancestor;
 use crate::data::audit::AuditRow;
 use crate::data::exchange::{BindingRule, ExchangeType};
@@ -37,6 +37,7 @@ use crate::data::job::JobRow;
 use crate::data::labels::Labels;
 use crate::data::membership::{GroupName, MemberRow, MembershipRow};
 use crate::data::partitions::{Piece, PositionRow, SequenceKey, SequenceLosses, SequenceRow};
+use crate::data::policy::Policy;
 use crate::data::quota::Quota;
 use crate::data::schedule::{ScheduleName, ScheduleRow};
 use crate::data::status::StatusRecord;
@@ -164,6 +165,8 @@ pub enum RowKey {
     Member(alloc::boxed::Box<(GroupName, String)>),
     /// The [sizes of bodies](crate::command::RunOptions::body_bytes) that the queue's limits count, for messages in any state.
     BodySizeSpans(QueueId, Offset),
+    /// The policies of a namespace, by its name: [`PoliciesRow`].
+    Policies(String),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -248,6 +251,17 @@ pub enum Row {
     Membership(MembershipRow),
     /// A member.
     Member(MemberRow),
+    /// The policies of a namespace.
+    Policies(PoliciesRow),
+}
+
+/// The policies of a namespace. The row exists while there are any, or while queues still have to learn that the last one is gone.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PoliciesRow {
+    /// In the order in which they are tried.
+    pub policies: Vec<Policy>,
+    /// The queues and groups whose names sort after this one have not seen the last change yet.
+    pub pending_after: Option<String>,
 }
 
 /// An exchange.

@@ -260,3 +260,6 @@ pub const SHARED_POSITIONS: u32 = RELEASE_0_5_0;
 
 /// A quota can replace a namespace's limit on deduplication ids.
 pub const DEDUPLICATION_QUOTAS: u32 = RELEASE_0_5_0;
+
+/// Policies give settings to queues by a pattern.
+pub const POLICIES: u32 = RELEASE_0_5_0;

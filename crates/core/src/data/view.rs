@@ -35,14 +35,18 @@ pub enum MessageState {
 pub struct QueueView<'a> {
     /// The queue's id, which is never reused.
     pub id: QueueId,
-    /// The revision of the settings; starts at 1 and grows with each change.
+    /// The revision of its own settings; starts at 1 and grows with each change.
     pub revision: u64,
     /// Its namespace.
     pub namespace: &'a str,
     /// The queue's name; for a consumer group, the stream and group names joined by `join_group`.
     pub name: &'a str,
-    /// Its settings.
+    /// The settings in effect.
     pub settings: &'a QueueSettings,
+    /// The settings that were declared or updated. Without a policy they are those in effect.
+    pub own_settings: &'a QueueSettings,
+    /// The name of the policy that it follows.
+    pub policy: Option<&'a str>,
     /// The queue's original settings, once they have been changed, and those of later declarations: see [`crate::Command::NoteDeclaration`].
     pub declarations: &'a [QueueSettings],
     /// Counts of the messages that entered and left.

@@ -240,7 +240,22 @@ impl Queue {
         }
     }
 
-    /// Returns a `LimitTooLow` rejection if `wanted` lowers a limit below what the queue currently holds.
+    /// How many messages the queue would evict with these settings. It takes all messages to be of the same size.
+    pub(crate) fn excess_with(&self, store: &MessageStore, settings: &QueueSettings) -> u64 {
+        if !settings.has_limit() || settings.overflow == Overflow::RejectPublish {
+            return 0;
+        }
+        let held = self.held(store);
+        let Load { messages, bytes } = held.unparked();
+        let by_bytes = settings.max_bytes.filter(|max| u128::from(*max) < bytes);
+        let by_bytes = by_bytes.map(|max| (u128::from(messages) * u128::from(max) / bytes) as u64);
+        let staying = by_bytes.into_iter().chain(settings.max_messages).min();
+        let excess = messages.saturating_sub(staying.unwrap_or(messages));
+        let last = u64::from(!settings.rules().limits_count_only_ready);
+        excess.min(held.ready.saturating_sub(last))
+    }
+
+    /// Returns a `LimitTooLow` rejection if `wanted` lowers one of the queue's own limits below what the queue currently holds.
     pub(crate) fn limit_too_low(
         &self,
         store: &MessageStore,
@@ -249,7 +264,7 @@ impl Queue {
         if self.is_stream() {
             return None;
         }
-        let (holds, before) = (self.load(store), &self.settings);
+        let (holds, before) = (self.load(store), self.own_settings());
         let bytes = u64::try_from(holds.bytes).unwrap_or(u64::MAX);
         let too_low = |field, max_of: fn(&QueueSettings) -> Option<u64>, there| {
             let max = max_of(wanted)?;

@@ -83,7 +83,7 @@ impl Queue {
         self.entrance().is_some()
             && self.group.messages() == 0
             && self.group.sessions.is_empty()
-            && *self.settings == QueueSettings::default()
+            && *self.own_settings() == QueueSettings::default()
     }
 
     /// Whether the deletion time of a list, if it has one, comes only from its being empty.

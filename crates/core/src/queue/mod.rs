@@ -40,7 +40,7 @@ use alloc::sync::Arc;
 
 use crate::context::ApplyContext;
 use crate::data::id::{KeyHash, Offset, QueueId, WallTime};
-use crate::data::row::{Counters, LeaseRow, ParkedRow, QueueRow, RowKey, Run};
+use crate::data::row::{AppliedPolicy, Counters, LeaseRow, ParkedRow, QueueRow, RowKey, Run};
 use crate::data::settings::QueueSettings;
 use crate::data::trace::Happened;
 use crate::data::version::PRIORITIES;
@@ -69,8 +69,10 @@ pub(crate) struct Queue {
     pub(crate) namespace: Box<str>,
     pub(crate) name: Box<str>,
     pub(crate) revision: u64,
-    /// The queue's settings. Shared with the previously created queue if they are equal: see `State::insert_queue`.
+    /// The settings in effect. Shared with the previously created queue if they are equal: see `State::share_settings`.
     pub(crate) settings: Arc<QueueSettings>,
+    /// The policy that it follows. Shared likewise.
+    pub(crate) policy: Option<Arc<AppliedPolicy>>,
     /// See [`QueueRow::declarations`].
     pub(crate) declarations: Box<[QueueSettings]>,
     pub(crate) counters: Counters,
@@ -104,10 +106,19 @@ impl Queue {
             name: row.name.into(),
             revision: row.revision,
             settings: Arc::new(row.settings),
+            policy: row.policy.map(Arc::new),
             declarations: row.declarations.into(),
             counters: row.counters,
             created_at: row.created_at,
             stored: false,
+        }
+    }
+
+    /// The settings that were declared or updated, without the values of a policy.
+    pub(crate) fn own_settings(&self) -> &QueueSettings {
+        match &self.policy {
+            Some(policy) => &policy.own_settings,
+            None => &self.settings,
         }
     }
 
@@ -121,6 +132,8 @@ impl Queue {
             namespace: &self.namespace,
             name: &self.name,
             settings: &self.settings,
+            own_settings: self.own_settings(),
+            policy: self.policy.as_deref().map(|policy| policy.name.as_str()),
             declarations: &self.declarations,
             counters: self.counters_now(&context.messages),
             ready: self.ready_count(&context.messages),

@@ -17,6 +17,7 @@ impl Queue {
             name: self.name.clone().into(),
             revision: self.revision,
             settings: (*self.settings).clone(),
+            policy: self.policy.as_deref().cloned(),
             declarations: self.declarations.to_vec(),
             counters: self.counters,
             next_offset: match self.is_group() {

@@ -7,6 +7,7 @@ mod batch_keys;
 pub(crate) mod caps;
 pub(crate) mod label_rows;
 pub(crate) mod namespace;
+mod policies;
 pub(crate) mod producer;
 mod quota;
 pub(crate) mod readers;
@@ -75,6 +76,7 @@ pub struct State {
     /// Bindings of all exchanges.
     pub(crate) binding_count: u64,
     pub(crate) labels: LabelRows,
+    pub(crate) policies: policies::PolicyRows,
     /// Every node id that is or was in use.
     pub(crate) nodes: Tracked<NodeId, NodeRow>,
     /// Empty until a policy is set.
@@ -132,15 +134,25 @@ impl State {
         Some((queue, &mut self.context))
     }
 
-    /// Adds a queue. Returns false if its id was taken. Queues that are created in bulk mostly have equal settings, so a queue shares
-    /// them with the one before it where it can.
-    pub(crate) fn insert_queue(&mut self, mut queue: Box<Queue>) -> bool {
-        if let Some((_, before)) = self.queues.range(..queue.id).next_back()
-            && before.settings == queue.settings
-        {
-            queue.settings = Arc::clone(&before.settings);
+    /// Adds a queue. Returns false if its id was taken.
+    pub(crate) fn insert_queue(&mut self, queue: Box<Queue>) -> bool {
+        let id = queue.id;
+        let is_new = self.queues.insert(id, queue).is_none();
+        self.share_settings(id);
+        is_new
+    }
+
+    /// Queues that are created in bulk mostly have equal settings, so a queue shares them with the one before it where it can.
+    pub(crate) fn share_settings(&mut self, id: QueueId) {
+        let mut last = self.queues.range_mut(..=id).rev();
+        if let (Some((_, queue)), Some((_, before))) = (last.next(), last.next()) {
+            if queue.settings == before.settings {
+                queue.settings = Arc::clone(&before.settings);
+            }
+            if queue.policy == before.policy {
+                queue.policy.clone_from(&before.policy);
+            }
         }
-        self.queues.insert(queue.id, queue).is_none()
     }
 
     /// The creation time to record for an object that is created now.

@@ -227,6 +227,13 @@ impl Namespace {
             .copied()
     }
 
+    /// The queue, stream or group whose name comes next after `name`.
+    pub(crate) fn next_after(&self, name: &str) -> Option<QueueId> {
+        let rest = (Excluded(name), Unbounded);
+        let firsts = [&self.queues, &self.groups].map(|all| all.range::<str, _>(rest).next());
+        firsts.into_iter().flatten().min().map(|(_, id)| *id)
+    }
+
     /// Where the default exchange puts messages with this key: in the queue of that name, if it is there.
     pub(crate) fn route(&self, routing_key: &str) -> Option<QueueId> {
         self.queues.get(routing_key).copied()

@@ -25,6 +25,7 @@ mod memberships;
 mod named_consumers;
 mod owners;
 mod partitions;
+mod policies;
 mod positions;
 mod priorities;
 mod programs;

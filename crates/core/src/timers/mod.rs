@@ -33,7 +33,10 @@ impl State {
             &self.context.changed_streams,
             &self.context.messages.freeing,
         ];
-        if left_over.iter().any(|queues| !queues.is_empty()) || !self.unbound.is_empty() {
+        if left_over.iter().any(|queues| !queues.is_empty())
+            || !self.unbound.is_empty()
+            || !self.policies.pending.is_empty()
+        {
             return Some(now);
         }
         let timer = self.context.timers.first().map(|(due, _)| *due);

@@ -15,5 +15,6 @@ mod leases;
 mod messages;
 mod partitions;
 mod places;
+mod policies;
 mod statuses;
 mod streams;

@@ -3,6 +3,7 @@
 mod kafka;
 mod labels;
 mod letters;
+mod policies;
 mod programs;
 mod rabbitmq;
 mod redis;
@@ -62,6 +63,8 @@ pub(crate) struct Generator {
     has_kafka: bool,
     /// The same for results, progress, cancellations and schedules.
     has_statuses: bool,
+    /// The same for policies.
+    has_policies: bool,
     grants: Vec<Grant>,
     fresh: u128,
 }
@@ -79,6 +82,7 @@ impl Generator {
             has_redis: seed % 11 < 4,
             has_kafka: false,
             has_statuses: seed % 13 < 6,
+            has_policies: seed >= 60 && seed.is_multiple_of(2),
             grants: Vec::new(),
             fresh: 100,
         }
@@ -123,6 +127,9 @@ impl Generator {
         }
         if self.has_statuses && state.version() >= version::STATUSES {
             self.add_statuses(state, &mut entry);
+        }
+        if self.has_policies && state.version() >= version::POLICIES && self.random.one_in(8) {
+            entry.commands.push(self.policies());
         }
         if self.has_users && state.version() >= version::USERS {
             self.add_users(&mut entry);

@@ -185,7 +185,7 @@ const WANTED: &str = "
     outcome Transacted, outcome TransactionRefused, transaction repeated, row Transactions, count deduplicated, row WindowIds,
     row UntilDoneIds, row KeySpans, row AsideSpans, row FollowerSpans, row Held, outcome TlsPolicySet, row TlsRule,
     outcome UserChanged, rejected LastAdmin, row User, row Audit, outcome Fetched, rejected QueueInUse,
-    outcome Pushed, outcome Popped, outcome ExpirySet,
+    outcome Pushed, outcome Popped, outcome ExpirySet, row Policies,
     outcome ProgressReported, outcome Schedule, outcome Advanced, event CancelRequested, row Statuses, row Schedule, kept output,
     dead by expiry, dead by length, sent by a job, waits for its rate,
     active consumer, bound in bytes, consumer priority, ends with its consumer, ends unless it is used, left in order, producer that rests,
@@ -430,7 +430,7 @@ fn the_counts_of_each_group_add_up_at_every_index_and_after_a_restore() {
 
 fn restore_at_random_points(has_streams: bool, wanted: &str) {
     let mut reached = Reached::default();
-    for seed in seeds(60) {
+    for seed in seeds(66) {
         let mut generator = generator(seed, seed % 3 == 0, has_streams);
         let mut state = bootstrapped(if has_streams { 0 } else { seed });
         let mut ledger = groups::Ledger::default();

@@ -25,6 +25,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "TopologyService/ListExchanges"
         | "TopologyService/ListBindings"
         | "TopologyService/ExplainRoute"
+        | "TopologyService/ListPolicies"
         | "TopologyService/ExportTopology"
         | "QueueAdminService/GetQueueStats"
         | "QueueAdminService/ListLeases"

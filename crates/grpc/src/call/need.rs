@@ -90,6 +90,9 @@ fn line(call: &str) -> Option<Need> {
         | "TopologyService/DeleteBinding"
         | "TopologyService/UpdateLabels"
         | "TopologyService/ExplainRoute"
+        | "TopologyService/SetPolicy"
+        | "TopologyService/ListPolicies"
+        | "TopologyService/DeletePolicy"
         | "TopologyService/ApplyTopology"
         | "TopologyService/ExportTopology"
         // A user may change some of its own secrets.

@@ -81,6 +81,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Position(row) => Kind::Position(row.to_stored()),
         Row::Membership(row) => Kind::Membership(row.to_stored()),
         Row::Member(row) => Kind::Member(row.to_stored()),
+        Row::Policies(row) => Kind::Policies(row.to_stored()),
         Row::Node(row) => Kind::Node(row.to_stored()),
     };
     store::Row { kind: Some(kind) }.encode_to_vec()
@@ -178,6 +179,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Position(row) => Row::Position(from_message(row)?),
         Kind::Membership(row) => Row::Membership(from_message(row)?),
         Kind::Member(row) => Row::Member(from_message(row)?),
+        Kind::Policies(row) => Row::Policies(from_message(row)?),
         Kind::Node(row) => Row::Node(from_message(row)?),
     })
 }
@@ -218,7 +220,7 @@ convert! {
     struct QueueRow => store::QueueRow {
         namespace, name, revision, settings, declarations, counters, next_offset, next_fence,
         next_turn, next_attempt, alone_next, is_handing_out, allowance, entrance, expires,
-        last_delayed_with_key, stream, cursor,
+        last_delayed_with_key, stream, cursor, policy,
         active => active_session,
         exclusive => exclusive_session,
         created_at => created_at_ms,

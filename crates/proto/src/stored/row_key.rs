@@ -63,6 +63,7 @@ const POSITION: u8 = 56;
 const MEMBERSHIP: u8 = 57;
 const MEMBER: u8 = 58;
 const BODY_SIZE_SPANS: u8 = 59;
+const POLICIES: u8 = 60;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -146,6 +147,7 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::Position(group, partition) => of_partition(POSITION, *group, *partition, &[]),
         RowKey::Membership(group) => named(MEMBERSHIP, &[&group.namespace, &group.name]),
         RowKey::Member(it) => named(MEMBER, &[&it.0.namespace, &it.0.name, &it.1]),
+        RowKey::Policies(namespace) => named(POLICIES, &[namespace]),
     }
 }
 
@@ -163,6 +165,10 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
         NAMESPACE => {
             let name = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
             RowKey::Namespace(name.to_owned())
+        }
+        POLICIES => {
+            let [namespace] = names(rest).ok_or(BAD)?;
+            RowKey::Policies(namespace.to_owned())
         }
         SCHEDULE => {
             let [namespace, name] = names(rest).ok_or(BAD)?;

@@ -3,6 +3,7 @@
 mod kafka;
 mod labels;
 mod letters;
+mod policies;
 mod redis;
 mod repeats;
 mod rows;
@@ -190,6 +191,7 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         routing().boxed(),
         letters::command().boxed(),
         labels::command().boxed(),
+        policies::command(),
         streams::command().boxed(),
         redis::command().boxed(),
         kafka::command(),

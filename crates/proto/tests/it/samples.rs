@@ -6,6 +6,7 @@ mod keys;
 mod labels;
 mod letters;
 mod messages;
+mod policies;
 mod producers;
 mod rabbitmq;
 mod redis;
@@ -165,6 +166,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(holders::commands());
     all.extend(producers::commands());
     all.extend(labels::commands());
+    all.extend(policies::commands());
     all.extend(messages::commands());
     all.extend(streams::commands());
     all.extend(keys::commands());

@@ -26,11 +26,16 @@ pub(crate) fn line(change: &TopologyChange) -> String {
         Some(Subject::Exchange(exchange)) => format!("exchange {}", name(exchange)),
         Some(Subject::Binding(binding)) => format!("binding {}", binding::text(binding)),
         Some(Subject::Schedule(schedule)) => format!("schedule {}", name(schedule)),
+        Some(Subject::Policy(policy)) => format!("policy {}", name(policy)),
         None => "something that this program does not know".to_owned(),
     };
     let mut told: Vec<String> = change.settings.iter().map(setting).collect();
     if change.messages > 0 {
-        told.push(format!("has {}", count_of(change.messages, "message")));
+        let verb = match change.subject {
+            Some(Subject::Policy(_)) => "deletes",
+            _ => "has",
+        };
+        told.push(format!("{verb} {}", count_of(change.messages, "message")));
     }
     match told.is_empty() {
         true => format!("{sign} {subject}"),
@@ -66,8 +71,9 @@ pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
         "binding",
         "schedule",
         "namespace",
+        "policy",
     ];
-    let mut counts = [0_u64; 6];
+    let mut counts = [0_u64; 7];
     for change in changes.iter().filter(|change| change.kind() == kind) {
         match change.subject {
             Some(Subject::Queue(_)) if change.group.is_empty() => counts[0] += 1,
@@ -76,6 +82,7 @@ pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
             Some(Subject::Binding(_)) => counts[3] += 1,
             Some(Subject::Schedule(_)) => counts[4] += 1,
             Some(Subject::NamespaceItself(_)) => counts[5] += 1,
+            Some(Subject::Policy(_)) => counts[6] += 1,
             None => {}
         }
     }
@@ -83,7 +90,7 @@ pub(crate) fn counted(changes: &[TopologyChange], kind: ChangeKind) -> String {
         .into_iter()
         .zip(counts)
         .filter(|(_, count)| *count > 0);
-    let counted = counted.map(|(word, count)| count_of(count, word));
+    let counted = counted.map(|(word, count)| count_of(count, word).replace("policys", "policies"));
     counted.collect::<Vec<_>>().join(", ")
 }
 

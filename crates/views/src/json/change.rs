@@ -20,6 +20,7 @@ pub fn json(change: &TopologyChange) -> Value {
         Some(Subject::Exchange(exchange)) => ("exchange", exchange.as_str().into()),
         Some(Subject::Binding(binding)) => ("binding", binding::json(binding)),
         Some(Subject::Schedule(schedule)) => ("schedule", schedule.as_str().into()),
+        Some(Subject::Policy(policy)) => ("policy", policy.as_str().into()),
         None => ("unknown", Value::Null),
     };
     json!({

@@ -128,6 +128,9 @@ impl Pair {
             &view.receivable,
         )?;
         equal_in(|| of("settings"), &queue.settings, view.settings)?;
+        equal_in(|| of("own settings"), queue.own(), view.own_settings)?;
+        let policy = queue.policy.as_ref().map(|(name, _)| name.as_str());
+        equal_in(|| of("policy"), &policy, &view.policy)?;
         equal_in(
             || of("declarations"),
             &queue.declarations,

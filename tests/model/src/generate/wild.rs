@@ -1,11 +1,11 @@
 //! Commands with any values in any field: no sense, but no panic either.
 
 use ticketrail_core::command::{
-    AdmitNode, AttachConsumer, Bootstrap, Command, CreateNamespace, CreateQueue, DeleteNamespace,
-    DeleteProducer, DeleteQueue, DetachConsumer, Entry, NodeBooted, OpenProducer, ProducerPast,
-    ProducerSequence, Publish, PublishRequest, PublishRun, PurgeQueue, PurgeRest, Receive,
-    RetimeMessages, RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy, SetVersion, Settle,
-    SettleKind, SettleRange, Stamps, UpdateQueue,
+    AdmitNode, AttachConsumer, Bootstrap, ChangePolicies, Command, CreateNamespace, CreateQueue,
+    DeleteNamespace, DeleteProducer, DeleteQueue, DetachConsumer, Entry, NodeBooted, OpenProducer,
+    ProducerPast, ProducerSequence, Publish, PublishRequest, PublishRun, PurgeQueue, PurgeRest,
+    Receive, RetimeMessages, RetireNode, SessionsLost, SetPrefetch, SetTlsPolicy, SetVersion,
+    Settle, SettleKind, SettleRange, Stamps, UpdateQueue,
 };
 use ticketrail_core::{
     BootId, DiskId, Fence, LeaseTime, NodeId, Offset, OnReject, Owner, ProducerId, QueueChanges,
@@ -15,8 +15,8 @@ use ticketrail_core::{
 
 use super::super::dice::Dice;
 use super::{
-    tls, wild_kafka, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis, wild_routing,
-    wild_statuses, wild_streams, wild_users,
+    policies, tls, wild_kafka, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis,
+    wild_routing, wild_statuses, wild_streams, wild_users,
 };
 
 /// An entry in which every field is drawn for itself.
@@ -60,6 +60,9 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
             })
         }));
     }
+    if version >= ticketrail_core::version::POLICIES {
+        commands.extend(dice.maybe(16, change_policies));
+    }
     if version >= ticketrail_core::version::LABELS {
         let labelled = commands.into_iter().map(|c| wild_labels::perhaps(dice, c));
         commands = labelled.collect();
@@ -74,6 +77,23 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
         wild_users::add_to(dice, &mut entry);
     }
     entry
+}
+
+/// Policies have few names and short patterns, so that they stay below their caps.
+fn change_policies(dice: &mut Dice) -> Command {
+    let values = settings(dice);
+    let mut policy = policies::policy(dice, &values);
+    match dice.below(8) {
+        0 => policy.name = dice.pick(&["", "\u{0}", "tr."]).to_string(),
+        1 => policy.settings = changes(dice),
+        2 => policy.labels = wild_labels::labels(dice),
+        _ => {}
+    }
+    Command::ChangePolicies(ChangePolicies {
+        namespace: name(dice),
+        set: vec![policy],
+        remove: vec![policies::name(dice)],
+    })
 }
 
 /// Mostly tiny, so that things meet; otherwise on an edge, or anything.

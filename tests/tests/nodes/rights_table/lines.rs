@@ -217,6 +217,9 @@ fn topology() -> Vec<Line> {
         call!(Names.apply_topology, ApplyTopologyRequest { topology: with_a_queue("new") }).needs(&[Configure]),
         call!(Names.apply_topology, ApplyTopologyRequest { topology: with_a_queue("archive") }).needs(&[Watch]),
         call!(Names.export_topology, ExportTopologyRequest {}).needs(&[Watch]).or_hides("orders"),
+        call!(Names.set_policy, SetPolicyRequest { policy: with!(Policy { name: "all", settings: long_lease() }) }).needs(&[Publish, Consume, Configure]),
+        call!(Names.list_policies, ListPoliciesRequest {}).needs(&[Watch]),
+        call!(Names.delete_policy, DeletePolicyRequest { name: "all" }).needs(&[Publish, Consume, Configure]),
     ]
 }
 

@@ -37,6 +37,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.quotas().await;
     asking.statuses().await;
     asking.schedules().await;
+    asking.policies().await;
 }
 
 struct Asking {
@@ -57,6 +58,7 @@ macro_rules! with {
 
 // After the macro, which they use.
 mod keys;
+mod policies;
 mod statuses;
 mod streams;
 mod users;

@@ -20,7 +20,7 @@ from ticketrail.v1 import queue_admin_service_pb2 as ticketrail_dot_v1_dot_queue
 from ticketrail.v1 import topology_service_pb2 as ticketrail_dot_v1_dot_topology__service__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\"ticketrail/v1/stream_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\x1a\'ticketrail/v1/queue_admin_service.proto\x1a$ticketrail/v1/topology_service.proto\"\x90\x05\n\x05Group\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12.\n\x08settings\x18\x04 \x01(\x0b\x32\x1c.ticketrail.v1.QueueSettings\x12\x13\n\x0bincarnation\x18\x05 \x01(\x04\x12\x0c\n\x04\x65tag\x18\x06 \x01(\t\x12.\n\ncreated_at\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06paused\x18\x08 \x01(\x08\x12\x13\n\x0bnext_offset\x18\t \x01(\x04\x12\x1d\n\x15oldest_pending_offset\x18\n \x01(\x04\x12\x0b\n\x03lag\x18\x0b \x01(\x04\x12+\n\x08lag_time\x18\x0c \x01(\x0b\x32\x19.google.protobuf.Duration\x12(\n\x05stats\x18\r \x01(\x0b\x32\x19.ticketrail.v1.QueueStats\x12\x36\n\x0f\x61\x63tive_consumer\x18\x0e \x01(\x0b\x32\x1d.ticketrail.v1.ActiveConsumer\x12\x34\n\rfirst_failing\x18\x0f \x01(\x0b\x32\x1d.ticketrail.v1.FailingMessage\x12\x15\n\rhas_positions\x18\x10 \x01(\x08\x12\x33\n\tpositions\x18\x11 \x03(\x0b\x32 .ticketrail.v1.PartitionPosition\x12+\n\x07members\x18\x12 \x03(\x0b\x32\x1a.ticketrail.v1.GroupMember\x12\x13\n\x0brebalancing\x18\x13 \x01(\x08\x12\x12\n\nqueue_name\x18\x14 \x01(\t\x12\x1b\n\x13queue_name_is_taken\x18\x15 \x01(\x08\"m\n\x11PartitionPosition\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x0e\n\x06offset\x18\x02 \x01(\x03\x12\x14\n\x0c\x66irst_offset\x18\x03 \x01(\x04\x12\x12\n\nend_offset\x18\x04 \x01(\x04\x12\x0b\n\x03lag\x18\x05 \x01(\x04\"q\n\x0bGroupMember\x12\x11\n\tmember_id\x18\x01 \x01(\t\x12\x13\n\x0binstance_id\x18\x02 \x01(\t\x12\x11\n\tclient_id\x18\x03 \x01(\t\x12\x13\n\x0b\x63lient_host\x18\x04 \x01(\t\x12\x12\n\npartitions\x18\x05 \x03(\r\"\xa3\x01\n\x12\x43reateGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12,\n\x05start\x18\x04 \x01(\x0b\x32\x1d.ticketrail.v1.StreamPosition\x12.\n\x08settings\x18\x05 \x01(\x0b\x32\x1c.ticketrail.v1.QueueSettings\"\xb1\x01\n\x13\x43reateGroupResponse\x12#\n\x05group\x18\x01 \x01(\x0b\x32\x14.ticketrail.v1.Group\x12\x17\n\x0f\x61lready_existed\x18\x02 \x01(\x08\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12+\n\x05tuned\x18\x04 \x03(\x0b\x32\x1c.ticketrail.v1.SettingChange\"B\n\x0fGetGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\"7\n\x10GetGroupResponse\x12#\n\x05group\x18\x01 \x01(\x0b\x32\x14.ticketrail.v1.Group\"p\n\x11ListGroupsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x16\n\tpage_size\x18\x03 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x04 \x01(\tB\x0c\n\n_page_size\"S\n\x12ListGroupsResponse\x12$\n\x06groups\x18\x01 \x03(\x0b\x32\x14.ticketrail.v1.Group\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\xb4\x01\n\x12UpdateGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12.\n\x08settings\x18\x04 \x01(\x0b\x32\x1c.ticketrail.v1.QueueSettings\x12/\n\x0bupdate_mask\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.FieldMask\x12\x0c\n\x04\x65tag\x18\x06 \x01(\t\"k\n\x13UpdateGroupResponse\x12#\n\x05group\x18\x01 \x01(\x0b\x32\x14.ticketrail.v1.Group\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xbe\x01\n\x10SeekGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12)\n\x02to\x18\x04 \x01(\x0b\x32\x1d.ticketrail.v1.StreamPosition\x12\x15\n\rvalidate_only\x18\x05 \x01(\x08\x12\x37\n\x0fto_in_partition\x18\x06 \x01(\x0b\x32\x1e.ticketrail.v1.PartitionOffset\"\xba\x01\n\x11SeekGroupResponse\x12\x0e\n\x06offset\x18\x01 \x01(\x04\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08replayed\x18\x03 \x01(\x04\x12\x0f\n\x07skipped\x18\x04 \x01(\x04\x12\x17\n\x0fprevious_offset\x18\x05 \x01(\x04\x12/\n\x08position\x18\x06 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"E\n\x12\x44\x65leteGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\"F\n\x13\x44\x65leteGroupResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xce\x02\n\x11ReadStreamRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12,\n\x05start\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.StreamPosition\x12\x19\n\x0cmax_messages\x18\x04 \x01(\rH\x00\x88\x01\x01\x12\'\n\x04wait\x18\x05 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x16\n\x0ewithout_bodies\x18\x06 \x01(\x08\x12\x13\n\x0bincarnation\x18\x07 \x01(\x04\x12\x11\n\tstream_id\x18\x08 \x01(\t\x12:\n\x12start_in_partition\x18\t \x01(\x0b\x32\x1e.ticketrail.v1.PartitionOffset\x12\x17\n\x0fwith_partitions\x18\n \x01(\x08\x42\x0f\n\r_max_messages\"\xab\x01\n\x12ReadStreamResponse\x12.\n\x08messages\x18\x01 \x03(\x0b\x32\x1c.ticketrail.v1.PeekedMessage\x12\x13\n\x0bnext_offset\x18\x02 \x01(\x04\x12\x14\n\x0c\x66irst_offset\x18\x03 \x01(\x04\x12\x12\n\nend_offset\x18\x04 \x01(\x04\x12\x13\n\x0bincarnation\x18\x05 \x01(\x04\x12\x11\n\tstream_id\x18\x06 \x01(\t2\xd4\x04\n\rStreamService\x12T\n\x0b\x43reateGroup\x12!.ticketrail.v1.CreateGroupRequest\x1a\".ticketrail.v1.CreateGroupResponse\x12K\n\x08GetGroup\x12\x1e.ticketrail.v1.GetGroupRequest\x1a\x1f.ticketrail.v1.GetGroupResponse\x12Q\n\nListGroups\x12 .ticketrail.v1.ListGroupsRequest\x1a!.ticketrail.v1.ListGroupsResponse\x12T\n\x0bUpdateGroup\x12!.ticketrail.v1.UpdateGroupRequest\x1a\".ticketrail.v1.UpdateGroupResponse\x12N\n\tSeekGroup\x12\x1f.ticketrail.v1.SeekGroupRequest\x1a .ticketrail.v1.SeekGroupResponse\x12T\n\x0b\x44\x65leteGroup\x12!.ticketrail.v1.DeleteGroupRequest\x1a\".ticketrail.v1.DeleteGroupResponse\x12Q\n\nReadStream\x12 .ticketrail.v1.ReadStreamRequest\x1a!.ticketrail.v1.ReadStreamResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\"ticketrail/v1/stream_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\x1a\'ticketrail/v1/queue_admin_service.proto\x1a$ticketrail/v1/topology_service.proto\"\xbe\x05\n\x05Group\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12.\n\x08settings\x18\x04 \x01(\x0b\x32\x1c.ticketrail.v1.QueueSettings\x12\x13\n\x0bincarnation\x18\x05 \x01(\x04\x12\x0c\n\x04\x65tag\x18\x06 \x01(\t\x12.\n\ncreated_at\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x0e\n\x06paused\x18\x08 \x01(\x08\x12\x13\n\x0bnext_offset\x18\t \x01(\x04\x12\x1d\n\x15oldest_pending_offset\x18\n \x01(\x04\x12\x0b\n\x03lag\x18\x0b \x01(\x04\x12+\n\x08lag_time\x18\x0c \x01(\x0b\x32\x19.google.protobuf.Duration\x12(\n\x05stats\x18\r \x01(\x0b\x32\x19.ticketrail.v1.QueueStats\x12\x36\n\x0f\x61\x63tive_consumer\x18\x0e \x01(\x0b\x32\x1d.ticketrail.v1.ActiveConsumer\x12\x34\n\rfirst_failing\x18\x0f \x01(\x0b\x32\x1d.ticketrail.v1.FailingMessage\x12\x15\n\rhas_positions\x18\x10 \x01(\x08\x12\x33\n\tpositions\x18\x11 \x03(\x0b\x32 .ticketrail.v1.PartitionPosition\x12+\n\x07members\x18\x12 \x03(\x0b\x32\x1a.ticketrail.v1.GroupMember\x12\x13\n\x0brebalancing\x18\x13 \x01(\x08\x12\x12\n\nqueue_name\x18\x14 \x01(\t\x12\x1b\n\x13queue_name_is_taken\x18\x15 \x01(\x08\x12,\n\x06policy\x18\x16 \x01(\x0b\x32\x1c.ticketrail.v1.AppliedPolicy\"m\n\x11PartitionPosition\x12\x11\n\tpartition\x18\x01 \x01(\r\x12\x0e\n\x06offset\x18\x02 \x01(\x03\x12\x14\n\x0c\x66irst_offset\x18\x03 \x01(\x04\x12\x12\n\nend_offset\x18\x04 \x01(\x04\x12\x0b\n\x03lag\x18\x05 \x01(\x04\"q\n\x0bGroupMember\x12\x11\n\tmember_id\x18\x01 \x01(\t\x12\x13\n\x0binstance_id\x18\x02 \x01(\t\x12\x11\n\tclient_id\x18\x03 \x01(\t\x12\x13\n\x0b\x63lient_host\x18\x04 \x01(\t\x12\x12\n\npartitions\x18\x05 \x03(\r\"\xa3\x01\n\x12\x43reateGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12,\n\x05start\x18\x04 \x01(\x0b\x32\x1d.ticketrail.v1.StreamPosition\x12.\n\x08settings\x18\x05 \x01(\x0b\x32\x1c.ticketrail.v1.QueueSettings\"\xb1\x01\n\x13\x43reateGroupResponse\x12#\n\x05group\x18\x01 \x01(\x0b\x32\x14.ticketrail.v1.Group\x12\x17\n\x0f\x61lready_existed\x18\x02 \x01(\x08\x12/\n\x08position\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12+\n\x05tuned\x18\x04 \x03(\x0b\x32\x1c.ticketrail.v1.SettingChange\"B\n\x0fGetGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\"7\n\x10GetGroupResponse\x12#\n\x05group\x18\x01 \x01(\x0b\x32\x14.ticketrail.v1.Group\"p\n\x11ListGroupsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x16\n\tpage_size\x18\x03 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x04 \x01(\tB\x0c\n\n_page_size\"S\n\x12ListGroupsResponse\x12$\n\x06groups\x18\x01 \x03(\x0b\x32\x14.ticketrail.v1.Group\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\xb4\x01\n\x12UpdateGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12.\n\x08settings\x18\x04 \x01(\x0b\x32\x1c.ticketrail.v1.QueueSettings\x12/\n\x0bupdate_mask\x18\x05 \x01(\x0b\x32\x1a.google.protobuf.FieldMask\x12\x0c\n\x04\x65tag\x18\x06 \x01(\t\"k\n\x13UpdateGroupResponse\x12#\n\x05group\x18\x01 \x01(\x0b\x32\x14.ticketrail.v1.Group\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xbe\x01\n\x10SeekGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\x12)\n\x02to\x18\x04 \x01(\x0b\x32\x1d.ticketrail.v1.StreamPosition\x12\x15\n\rvalidate_only\x18\x05 \x01(\x08\x12\x37\n\x0fto_in_partition\x18\x06 \x01(\x0b\x32\x1e.ticketrail.v1.PartitionOffset\"\xba\x01\n\x11SeekGroupResponse\x12\x0e\n\x06offset\x18\x01 \x01(\x04\x12(\n\x04time\x18\x02 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x10\n\x08replayed\x18\x03 \x01(\x04\x12\x0f\n\x07skipped\x18\x04 \x01(\x04\x12\x17\n\x0fprevious_offset\x18\x05 \x01(\x04\x12/\n\x08position\x18\x06 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"E\n\x12\x44\x65leteGroupRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x0c\n\x04name\x18\x03 \x01(\t\"F\n\x13\x44\x65leteGroupResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"\xce\x02\n\x11ReadStreamRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12,\n\x05start\x18\x03 \x01(\x0b\x32\x1d.ticketrail.v1.StreamPosition\x12\x19\n\x0cmax_messages\x18\x04 \x01(\rH\x00\x88\x01\x01\x12\'\n\x04wait\x18\x05 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x16\n\x0ewithout_bodies\x18\x06 \x01(\x08\x12\x13\n\x0bincarnation\x18\x07 \x01(\x04\x12\x11\n\tstream_id\x18\x08 \x01(\t\x12:\n\x12start_in_partition\x18\t \x01(\x0b\x32\x1e.ticketrail.v1.PartitionOffset\x12\x17\n\x0fwith_partitions\x18\n \x01(\x08\x42\x0f\n\r_max_messages\"\xab\x01\n\x12ReadStreamResponse\x12.\n\x08messages\x18\x01 \x03(\x0b\x32\x1c.ticketrail.v1.PeekedMessage\x12\x13\n\x0bnext_offset\x18\x02 \x01(\x04\x12\x14\n\x0c\x66irst_offset\x18\x03 \x01(\x04\x12\x12\n\nend_offset\x18\x04 \x01(\x04\x12\x13\n\x0bincarnation\x18\x05 \x01(\x04\x12\x11\n\tstream_id\x18\x06 \x01(\t2\xd4\x04\n\rStreamService\x12T\n\x0b\x43reateGroup\x12!.ticketrail.v1.CreateGroupRequest\x1a\".ticketrail.v1.CreateGroupResponse\x12K\n\x08GetGroup\x12\x1e.ticketrail.v1.GetGroupRequest\x1a\x1f.ticketrail.v1.GetGroupResponse\x12Q\n\nListGroups\x12 .ticketrail.v1.ListGroupsRequest\x1a!.ticketrail.v1.ListGroupsResponse\x12T\n\x0bUpdateGroup\x12!.ticketrail.v1.UpdateGroupRequest\x1a\".ticketrail.v1.UpdateGroupResponse\x12N\n\tSeekGroup\x12\x1f.ticketrail.v1.SeekGroupRequest\x1a .ticketrail.v1.SeekGroupResponse\x12T\n\x0b\x44\x65leteGroup\x12!.ticketrail.v1.DeleteGroupRequest\x1a\".ticketrail.v1.DeleteGroupResponse\x12Q\n\nReadStream\x12 .ticketrail.v1.ReadStreamRequest\x1a!.ticketrail.v1.ReadStreamResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'ticketrail.v1.stream_service_pb2', globals())
@@ -28,39 +28,39 @@ if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
   _GROUP._serialized_start=299
-  _GROUP._serialized_end=955
-  _PARTITIONPOSITION._serialized_start=957
-  _PARTITIONPOSITION._serialized_end=1066
-  _GROUPMEMBER._serialized_start=1068
-  _GROUPMEMBER._serialized_end=1181
-  _CREATEGROUPREQUEST._serialized_start=1184
-  _CREATEGROUPREQUEST._serialized_end=1347
-  _CREATEGROUPRESPONSE._serialized_start=1350
-  _CREATEGROUPRESPONSE._serialized_end=1527
-  _GETGROUPREQUEST._serialized_start=1529
-  _GETGROUPREQUEST._serialized_end=1595
-  _GETGROUPRESPONSE._serialized_start=1597
-  _GETGROUPRESPONSE._serialized_end=1652
-  _LISTGROUPSREQUEST._serialized_start=1654
-  _LISTGROUPSREQUEST._serialized_end=1766
-  _LISTGROUPSRESPONSE._serialized_start=1768
-  _LISTGROUPSRESPONSE._serialized_end=1851
-  _UPDATEGROUPREQUEST._serialized_start=1854
-  _UPDATEGROUPREQUEST._serialized_end=2034
-  _UPDATEGROUPRESPONSE._serialized_start=2036
-  _UPDATEGROUPRESPONSE._serialized_end=2143
-  _SEEKGROUPREQUEST._serialized_start=2146
-  _SEEKGROUPREQUEST._serialized_end=2336
-  _SEEKGROUPRESPONSE._serialized_start=2339
-  _SEEKGROUPRESPONSE._serialized_end=2525
-  _DELETEGROUPREQUEST._serialized_start=2527
-  _DELETEGROUPREQUEST._serialized_end=2596
-  _DELETEGROUPRESPONSE._serialized_start=2598
-  _DELETEGROUPRESPONSE._serialized_end=2668
-  _READSTREAMREQUEST._serialized_start=2671
-  _READSTREAMREQUEST._serialized_end=3005
-  _READSTREAMRESPONSE._serialized_start=3008
-  _READSTREAMRESPONSE._serialized_end=3179
-  _STREAMSERVICE._serialized_start=3182
-  _STREAMSERVICE._serialized_end=3778
+  _GROUP._serialized_end=1001
+  _PARTITIONPOSITION._serialized_start=1003
+  _PARTITIONPOSITION._serialized_end=1112
+  _GROUPMEMBER._serialized_start=1114
+  _GROUPMEMBER._serialized_end=1227
+  _CREATEGROUPREQUEST._serialized_start=1230
+  _CREATEGROUPREQUEST._serialized_end=1393
+  _CREATEGROUPRESPONSE._serialized_start=1396
+  _CREATEGROUPRESPONSE._serialized_end=1573
+  _GETGROUPREQUEST._serialized_start=1575
+  _GETGROUPREQUEST._serialized_end=1641
+  _GETGROUPRESPONSE._serialized_start=1643
+  _GETGROUPRESPONSE._serialized_end=1698
+  _LISTGROUPSREQUEST._serialized_start=1700
+  _LISTGROUPSREQUEST._serialized_end=1812
+  _LISTGROUPSRESPONSE._serialized_start=1814
+  _LISTGROUPSRESPONSE._serialized_end=1897
+  _UPDATEGROUPREQUEST._serialized_start=1900
+  _UPDATEGROUPREQUEST._serialized_end=2080
+  _UPDATEGROUPRESPONSE._serialized_start=2082
+  _UPDATEGROUPRESPONSE._serialized_end=2189
+  _SEEKGROUPREQUEST._serialized_start=2192
+  _SEEKGROUPREQUEST._serialized_end=2382
+  _SEEKGROUPRESPONSE._serialized_start=2385
+  _SEEKGROUPRESPONSE._serialized_end=2571
+  _DELETEGROUPREQUEST._serialized_start=2573
+  _DELETEGROUPREQUEST._serialized_end=2642
+  _DELETEGROUPRESPONSE._serialized_start=2644
+  _DELETEGROUPRESPONSE._serialized_end=2714
+  _READSTREAMREQUEST._serialized_start=2717
+  _READSTREAMREQUEST._serialized_end=3051
+  _READSTREAMRESPONSE._serialized_start=3054
+  _READSTREAMRESPONSE._serialized_end=3225
+  _STREAMSERVICE._serialized_start=3228
+  _STREAMSERVICE._serialized_end=3824
 # @@protoc_insertion_point(module_scope)

@@ -60,6 +60,7 @@ class Group(google.protobuf.message.Message):
     REBALANCING_FIELD_NUMBER: builtins.int
     QUEUE_NAME_FIELD_NUMBER: builtins.int
     QUEUE_NAME_IS_TAKEN_FIELD_NUMBER: builtins.int
+    POLICY_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The stream's namespace."""
     stream: builtins.str
@@ -122,6 +123,10 @@ class Group(google.protobuf.message.Message):
     def members(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___GroupMember]:
         """The first 1,000 of its members, including those that read only other streams. Only in responses of GetGroup."""
 
+    @property
+    def policy(self) -> ticketrail.v1.topology_service_pb2.AppliedPolicy:
+        """As in Queue. Since release 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -146,9 +151,10 @@ class Group(google.protobuf.message.Message):
         rebalancing: builtins.bool = ...,
         queue_name: builtins.str = ...,
         queue_name_is_taken: builtins.bool = ...,
+        policy: ticketrail.v1.topology_service_pb2.AppliedPolicy | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "first_failing", b"first_failing", "lag_time", b"lag_time", "settings", b"settings", "stats", b"stats"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "etag", b"etag", "first_failing", b"first_failing", "has_positions", b"has_positions", "incarnation", b"incarnation", "lag", b"lag", "lag_time", b"lag_time", "members", b"members", "name", b"name", "namespace", b"namespace", "next_offset", b"next_offset", "oldest_pending_offset", b"oldest_pending_offset", "paused", b"paused", "positions", b"positions", "queue_name", b"queue_name", "queue_name_is_taken", b"queue_name_is_taken", "rebalancing", b"rebalancing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "first_failing", b"first_failing", "lag_time", b"lag_time", "policy", b"policy", "settings", b"settings", "stats", b"stats"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["active_consumer", b"active_consumer", "created_at", b"created_at", "etag", b"etag", "first_failing", b"first_failing", "has_positions", b"has_positions", "incarnation", b"incarnation", "lag", b"lag", "lag_time", b"lag_time", "members", b"members", "name", b"name", "namespace", b"namespace", "next_offset", b"next_offset", "oldest_pending_offset", b"oldest_pending_offset", "paused", b"paused", "policy", b"policy", "positions", b"positions", "queue_name", b"queue_name", "queue_name_is_taken", b"queue_name_is_taken", "rebalancing", b"rebalancing", "settings", b"settings", "stats", b"stats", "stream", b"stream"]) -> None: ...
 
 global___Group = Group
 

@@ -126,6 +126,21 @@ class TopologyServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.ExplainRouteRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.ExplainRouteResponse.FromString,
                 )
+        self.SetPolicy = channel.unary_unary(
+                '/ticketrail.v1.TopologyService/SetPolicy',
+                request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.SetPolicyRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.SetPolicyResponse.FromString,
+                )
+        self.ListPolicies = channel.unary_unary(
+                '/ticketrail.v1.TopologyService/ListPolicies',
+                request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.ListPoliciesRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.ListPoliciesResponse.FromString,
+                )
+        self.DeletePolicy = channel.unary_unary(
+                '/ticketrail.v1.TopologyService/DeletePolicy',
+                request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.DeletePolicyRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.DeletePolicyResponse.FromString,
+                )
         self.ApplyTopology = channel.unary_unary(
                 '/ticketrail.v1.TopologyService/ApplyTopology',
                 request_serializer=ticketrail_dot_v1_dot_topology__service__pb2.ApplyTopologyRequest.SerializeToString,
@@ -177,7 +192,7 @@ class TopologyServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def DeleteNamespace(self, request, context):
-        """Deletes an empty namespace, together with its producer names and its dead-letter operations.
+        """Deletes an empty namespace, together with its policies, its producer names and its dead-letter operations.
 
         Errors:
 
@@ -202,7 +217,8 @@ class TopologyServiceServicer(object):
     def CreateQueue(self, request, context):
         """Creates a queue. If it exists and each setting is compatible, the call returns it unchanged.
         Otherwise the call is refused. A value is compatible if it is the current one, the one before
-        the queue's first change, or one that an earlier call has declared successfully.
+        the queue's first change, or one that an earlier call has declared successfully. Under a policy,
+        both the queue's own value and the one in effect are compatible.
 
         Errors:
 
@@ -232,6 +248,8 @@ class TopologyServiceServicer(object):
 
     def UpdateQueue(self, request, context):
         """Changes settings of a queue. They apply from then on. Running leases and delays keep their end times.
+
+        The call changes the queue's own settings. A value of its policy may still win: see `Queue.policy` in the response.
 
         Errors:
 
@@ -371,6 +389,35 @@ class TopologyServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SetPolicy(self, request, context):
+        """Creates a policy, or replaces the one of that name. The call returns when every existing queue follows it, and may be repeated.
+        A lower limit can delete messages, so call it with `validate_only` first. Needs the permissions `configure`, `consume` and
+        `publish` on the whole namespace. Since release 0.5.0.
+
+        Errors:
+
+        * INVALID_ARGUMENT INVALID_FIELD, also if the namespace would have more than 1,000 policies, or more than 32 KiB of patterns.
+        * DEADLINE_EXCEEDED: the policy may be set, and then reaches the remaining queues without another call.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListPolicies(self, request, context):
+        """Lists all policies of a namespace. Needs the permission `watch` on the whole namespace. Since release 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def DeletePolicy(self, request, context):
+        """Deletes a policy. Its queues go back to their own settings, or follow the next policy that matches, which can delete messages.
+        The call succeeds if there is no such policy. Otherwise it works like SetPolicy. Since release 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ApplyTopology(self, request, context):
         """Makes a namespace match a declaration. The call creates missing objects and changes those that differ, one after the other,
         in the order of their dependencies. Objects that are not declared are kept, unless `delete_others` is set. After an error,
@@ -397,7 +444,8 @@ class TopologyServiceServicer(object):
 
     def ExportTopology(self, request, context):
         """Returns all queues, exchanges, bindings and schedules of a namespace, in the form that ApplyTopology
-        accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted.
+        accepts. Exclusive queues (ConsumeOpen.exclusive) and the bindings to them are omitted. Queues and groups have their own
+        settings, without the values of policies. The policies are included if the caller may list them.
 
         Errors: FAILED_PRECONDITION TOPOLOGY_TOO_LARGE if there are more than 10,000 objects or 20,000 groups, or more than 3 MiB. Use the List calls
         then.
@@ -508,6 +556,21 @@ def add_TopologyServiceServicer_to_server(servicer, server):
                     servicer.ExplainRoute,
                     request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.ExplainRouteRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_topology__service__pb2.ExplainRouteResponse.SerializeToString,
+            ),
+            'SetPolicy': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetPolicy,
+                    request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.SetPolicyRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_topology__service__pb2.SetPolicyResponse.SerializeToString,
+            ),
+            'ListPolicies': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListPolicies,
+                    request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.ListPoliciesRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_topology__service__pb2.ListPoliciesResponse.SerializeToString,
+            ),
+            'DeletePolicy': grpc.unary_unary_rpc_method_handler(
+                    servicer.DeletePolicy,
+                    request_deserializer=ticketrail_dot_v1_dot_topology__service__pb2.DeletePolicyRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_topology__service__pb2.DeletePolicyResponse.SerializeToString,
             ),
             'ApplyTopology': grpc.unary_unary_rpc_method_handler(
                     servicer.ApplyTopology,
@@ -878,6 +941,57 @@ class TopologyService(object):
         return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TopologyService/ExplainRoute',
             ticketrail_dot_v1_dot_topology__service__pb2.ExplainRouteRequest.SerializeToString,
             ticketrail_dot_v1_dot_topology__service__pb2.ExplainRouteResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def SetPolicy(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TopologyService/SetPolicy',
+            ticketrail_dot_v1_dot_topology__service__pb2.SetPolicyRequest.SerializeToString,
+            ticketrail_dot_v1_dot_topology__service__pb2.SetPolicyResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListPolicies(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TopologyService/ListPolicies',
+            ticketrail_dot_v1_dot_topology__service__pb2.ListPoliciesRequest.SerializeToString,
+            ticketrail_dot_v1_dot_topology__service__pb2.ListPoliciesResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def DeletePolicy(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TopologyService/DeletePolicy',
+            ticketrail_dot_v1_dot_topology__service__pb2.DeletePolicyRequest.SerializeToString,
+            ticketrail_dot_v1_dot_topology__service__pb2.DeletePolicyResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

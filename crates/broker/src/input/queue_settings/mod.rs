@@ -11,7 +11,8 @@ mod target;
 mod update;
 mod values;
 
-use ticketrail_core::settings::{QueueKind, QueueSettings, Role, Setting};
+use ticketrail_core::Policy;
+use ticketrail_core::settings::{QueueChanges, QueueKind, QueueSettings, Role, Setting};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::settings::given;
 use ticketrail_proto::v1;
@@ -46,6 +47,31 @@ pub(crate) fn of_group(wire: Option<&v1::QueueSettings>) -> Checked<QueueSetting
     check_no_kind(kind(wire)?)?;
     check_role(Role::Group, given(wire))?;
     read_all(wire, QueueKind::Work)
+}
+
+/// The values that a policy gives to queues of this role.
+pub(super) fn of_policy(wire: &v1::QueueSettings, role: Role) -> Checked<QueueChanges> {
+    if kind(wire)?.is_some() {
+        let must = "absent: `applies_to` says what a policy applies to";
+        return Err(Problem::invalid_field("settings.kind", must));
+    }
+    let mut changes = QueueChanges::default();
+    for name in given(wire) {
+        let setting = Setting::from_public_name(name);
+        let Some(setting) = setting.filter(|one| Policy::SETTINGS.contains(one)) else {
+            let must = "absent in a policy: set it on each queue";
+            return Err(Problem::invalid_field(format!("settings.{name}"), must));
+        };
+        check_role(role, [name])?;
+        // Some of its queues may have the wide bounds of RabbitMQ's rules.
+        let mut values = QueueSettings {
+            rabbitmq_rules: role == Role::WorkQueue && setting != Setting::DeadLetter,
+            ..QueueSettings::default()
+        };
+        read(wire, setting, &mut values)?;
+        changes.insert(setting, &values);
+    }
+    Ok(changes)
 }
 
 fn read_all(wire: &v1::QueueSettings, kind: QueueKind) -> Checked<QueueSettings> {

@@ -56,6 +56,7 @@ fn known(there: &DeclaredTopology, messages: u64) -> Known {
         let bytes = 100 * messages;
         let there = KnownQueue {
             settings,
+            expires_by_policy: false,
             messages,
             bytes,
             exclusive: false,
@@ -95,6 +96,7 @@ fn told(changes: &[PlannedChange]) -> Vec<String> {
             Changed::Queue(name) => format!("{sign}queue {name}"),
             Changed::Exchange(name) => format!("{sign}exchange {name}"),
             Changed::Schedule(name) => format!("{sign}schedule {name}"),
+            Changed::Policy(name) => format!("{sign}policy {name}"),
             Changed::Binding(binding) => match &binding.to {
                 Destination::Queue(to) | Destination::Exchange(to) => {
                     format!("{sign}binding {} {to}", binding.exchange)

@@ -15,10 +15,12 @@ pub struct QueueRow {
     pub namespace: String,
     /// Its name; for a consumer group, the joined name.
     pub name: String,
-    /// The revision of the settings; starts at 1 and grows with each change.
+    /// The revision of its own settings; starts at 1 and grows with each change.
     pub revision: u64,
-    /// Its settings.
+    /// The settings in effect.
     pub settings: QueueSettings,
+    /// The policy that it follows.
+    pub policy: Option<AppliedPolicy>,
     /// The queue's original settings, once they have been changed, and those of later declarations: see [`crate::Command::NoteDeclaration`].
     pub declarations: Vec<QueueSettings>,
     /// Counts of the messages that entered and left.
@@ -62,6 +64,15 @@ pub struct QueueRow {
     pub cursor: Option<CursorRow>,
 }
 
+/// The policy that a queue follows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AppliedPolicy {
+    /// The policy's name.
+    pub name: String,
+    /// The settings that the queue would have without it.
+    pub own_settings: QueueSettings,
+}
+
 impl QueueRow {
     /// Creates the row of a new, empty queue.
     pub(crate) fn new(
@@ -76,6 +87,7 @@ impl QueueRow {
             revision: 1,
             stream: (settings.kind == QueueKind::Stream).then(StreamRow::default),
             settings,
+            policy: None,
             declarations: Vec::new(),
             counters: Counters::default(),
             next_offset: Offset(0),

@@ -231,7 +231,9 @@ macro_rules! queue_settings {
                 Self { kind: self.kind, $($field: changes.$field.as_ref().unwrap_or(&self.$field).clone(),)* }
             }
 
-            pub(super) fn has_same(&self, setting: Setting, other: &Self) -> bool {
+            /// Whether both have exactly the same value of the setting.
+            #[must_use]
+            pub fn has_same(&self, setting: Setting, other: &Self) -> bool {
                 match setting {
                     $(Setting::$setting => self.$field == other.$field,)*
                 }

@@ -327,6 +327,49 @@ impl TopologyService for Topology {
         Ok(Response::new(bindings::explain_route(self, request).await?))
     }
 
+    async fn set_policy(
+        &self,
+        request: Request<v1::SetPolicyRequest>,
+    ) -> Answer<v1::SetPolicyResponse> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let policy = Valid::policy(request.policy)?;
+        let committed = broker
+            .set_policy(namespace, policy, request.validate_only, deadline)
+            .await?;
+        Ok(Response::new(v1::SetPolicyResponse {
+            already_existed: committed.value.existed,
+            effect: Some(committed.value.effect),
+            position: committed.position.map(public::commit_position),
+        }))
+    }
+
+    async fn list_policies(
+        &self,
+        request: Request<v1::ListPoliciesRequest>,
+    ) -> Answer<v1::ListPoliciesResponse> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let policies = broker.policies(namespace, deadline).await?;
+        Ok(Response::new(v1::ListPoliciesResponse { policies }))
+    }
+
+    async fn delete_policy(
+        &self,
+        request: Request<v1::DeletePolicyRequest>,
+    ) -> Answer<v1::DeletePolicyResponse> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let namespace = Namespace::new(&request.namespace)?;
+        let committed = broker
+            .delete_policy(namespace, &request.name, request.validate_only, deadline)
+            .await?;
+        Ok(Response::new(v1::DeletePolicyResponse {
+            existed: committed.value.existed,
+            effect: Some(committed.value.effect),
+            position: committed.position.map(public::commit_position),
+        }))
+    }
+
     async fn apply_topology(
         &self,
         request: Request<v1::ApplyTopologyRequest>,

@@ -7,8 +7,8 @@ use ticketrail_core::row::*;
 use ticketrail_core::*;
 
 use super::{
-    client, exchange_settings, kafka, labels, letters, mode, name, owner, repeats, rule, schedules,
-    settings, statuses, streams, tls, users,
+    client, exchange_settings, kafka, labels, letters, mode, name, owner, policies, repeats, rule,
+    schedules, settings, statuses, streams, tls, users,
 };
 
 /// Any key of a row.
@@ -23,6 +23,7 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         number().prop_map(|id| RowKey::User(UserId(id))),
         number().prop_map(RowKey::Audit),
         name().prop_map(RowKey::Namespace),
+        name().prop_map(RowKey::Policies),
         id().prop_map(|id| RowKey::Producer(ProducerId(id))),
         (id(), number()).prop_map(|(id, chunk)| RowKey::ProducerChunk(ProducerId(id), chunk)),
         number().prop_map(|queue| RowKey::Queue(QueueId(queue))),
@@ -95,6 +96,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         labels::labels().prop_map(Row::Labels).boxed(),
         name().prop_map(Row::Reason).boxed(),
         tls::row().boxed(),
+        policies::row(),
         users::row().boxed(),
         statuses::row(),
         schedules::row(),
@@ -331,6 +333,10 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22])
         namespace,
         name,
         revision: n[11],
+        policy: n[7].is_multiple_of(2).then(|| AppliedPolicy {
+            name: n[8].to_string(),
+            own_settings: settings.clone(),
+        }),
         settings,
         counters,
         next_offset: Offset(n[12]),

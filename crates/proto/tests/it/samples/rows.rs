@@ -282,6 +282,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(super::kafka::group_rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
+    all.extend(super::policies::rows());
     all.extend(super::messages::rows());
     all.extend(super::streams::rows());
     all.extend(super::keys::rows());
@@ -341,6 +342,7 @@ pub(super) fn queue_row() -> QueueRow {
         name: "orders".to_owned(),
         revision: 4,
         settings: settings(),
+        policy: None,
         counters: Counters {
             published: 1,
             published_bytes: 2,
