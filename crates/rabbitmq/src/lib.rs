@@ -40,7 +40,7 @@ pub use import::{
     DeliveryLimitPolicy, Import, ImportError, ImportedHost, ImportedUser, LeftOut, Withheld,
 };
 pub use pattern::{BadPattern, Pattern};
-pub use queue::{ConsumerRules, Queue, QueueType, parse_age};
+pub use queue::{ConsumerRules, DEFAULT_TYPE_LABEL, Queue, QueueType, parse_age};
 pub use virtual_host::{namespace_of, virtual_host_of};
 
 /// The release of RabbitMQ whose behaviour is offered. Frameworks decide by it what they may use.

@@ -109,6 +109,28 @@ fn a_newer_export_has_default_types_and_policies_for_one_type() {
 }
 
 #[test]
+fn a_default_type_is_only_for_lasting_queues_that_name_none() {
+    let plain = queue(json!({ "x-message-ttl": 5 }));
+    let typed = queue(json!({ "x-message-ttl": 5, "x-queue-type": "quorum" }));
+    assert_eq!(plain.with_default_type("quorum"), Some(typed));
+    assert_eq!(plain.with_default_type("stream"), None);
+    let flags = |durable, exclusive, auto_delete| Queue {
+        durable,
+        exclusive,
+        auto_delete,
+        ..Queue::default()
+    };
+    for other in [
+        queue(json!({ "x-queue-type": "classic" })),
+        flags(false, false, false),
+        flags(true, true, false),
+        flags(true, false, true),
+    ] {
+        assert_eq!(other.with_default_type("quorum"), None);
+    }
+}
+
+#[test]
 fn only_the_route_that_closes_a_cycle_is_left_out() {
     let host = imported(json!({
         "exchanges": [{ "name": "events" }, { "name": "rest" }],

@@ -49,6 +49,8 @@ class Client(contextlib.AbstractContextManager["Client"]):
     """Patterns for the `repr` of those errors."""
 
     right_to_receive: ClassVar[str] = "consume"
+    creates_streams: ClassVar[bool] = False
+    """Its `declare` creates a stream, and fails if the name is taken."""
     stops_waiting_without_its_right: ClassVar[bool] = True
     may_hide_its_last_confirm: ClassVar[bool] = False
     may_pause_reading_for_ever: ClassVar[bool] = False

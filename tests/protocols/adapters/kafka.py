@@ -31,6 +31,7 @@ class RawKafka(Client):
     without_tls = "AUTHENTICATION_FAILED"
 
     right_to_receive = "peek"  # A fetch removes nothing.
+    creates_streams = True
     stops_waiting_without_its_right = False  # The right is checked when records arrive.
 
     def __init__(self, access, queue):

@@ -7,7 +7,7 @@ use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{Right, SessionId};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1::{QueueKind, QueueSettings, QueueStats};
-use ticketrail_rabbitmq::{ConsumerRules, Queue, Translation};
+use ticketrail_rabbitmq::{ConsumerRules, DEFAULT_TYPE_LABEL, Queue, Translation};
 
 use super::arguments::{arguments, note_ignored};
 use super::{Topology, check_unreserved, idempotently};
@@ -248,13 +248,23 @@ impl Topology {
         name: &str,
         request: &QueueDeclare,
     ) -> Result<QueueStats, Exception> {
-        let wanted = Queue {
+        let given = Queue {
             durable: request.durable,
             exclusive: request.exclusive,
             auto_delete: request.auto_delete,
             arguments: arguments(&request.arguments),
         };
+        let is_named = !request.queue.text()?.is_empty();
+        let default_type = broker.namespace_label(&self.namespace, DEFAULT_TYPE_LABEL);
+        let default_type = default_type.filter(|_| is_named);
+        let typed = (default_type.as_deref()).and_then(|word| given.with_default_type(word));
+        let wanted = typed.as_ref().unwrap_or(&given);
         let mut translation = wanted.translate()?;
+        if let Some(word) = default_type.filter(|_| typed.is_some()) {
+            translation
+                .labels
+                .insert(DEFAULT_TYPE_LABEL.to_owned(), word);
+        }
         if !broker.is_upgraded_to(RELEASE_0_5_0) {
             translation.settings.priority_threshold = None;
         }
@@ -281,7 +291,11 @@ impl Topology {
                     "the flag `exclusive` differs from its first declaration",
                 ));
             }
-            let fits = wanted.check_fits(&found.settings, &found.earlier_settings, &found.labels);
+            let check = |queue: &Queue| {
+                queue.check_fits(&found.settings, &found.earlier_settings, &found.labels)
+            };
+            // The queue may be older than its namespace's default type.
+            let fits = check(&given).or_else(|_| check(wanted));
             fits.map_err(|difference| self.inequivalent(&difference, QUEUE, name))?;
             let timeout = ConsumerRules::of(&translation.labels).timeout;
             if timeout.is_some() && timeout != ConsumerRules::of(&found.labels).timeout {

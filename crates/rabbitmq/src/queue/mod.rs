@@ -15,8 +15,9 @@ pub use self::arguments::{QueueType, parse_age};
 use crate::declaration::{self, Arguments, Labels, Translation, check_same};
 use crate::error::{Inequivalent, Refusal};
 
-/// The default queue type of the virtual host from which a queue was imported. Its programs may leave that type out.
-pub(crate) const DEFAULT_TYPE_LABEL: &str = "tr.amqp.default_queue_type";
+/// On a namespace, the type of the queues that are declared without one. On a queue, the default type under which it was declared
+/// or imported: its programs may leave that type out.
+pub const DEFAULT_TYPE_LABEL: &str = "tr.amqp.default_queue_type";
 /// The `x-consumer-timeout` of an imported queue, in ms, if a policy has set or lowered it.
 pub(crate) const CONSUMER_TIMEOUT_LABEL: &str = "tr.amqp.consumer_timeout_ms";
 
@@ -66,7 +67,7 @@ impl Queue {
     pub fn of(queue: &v1::Queue) -> Self {
         let (durable, auto_delete, arguments) = declaration::from_labels(&queue.labels)
             .unwrap_or_else(|| {
-                let settings = queue.settings.clone().unwrap_or_default();
+                let settings = own_settings(queue).cloned().unwrap_or_default();
                 let mut arguments = from_settings(&settings);
                 if settings.kind() == QueueKind::Stream {
                     arguments.insert(TYPE.to_owned(), QueueType::Stream.word().into());
@@ -85,6 +86,18 @@ impl Queue {
     #[must_use]
     pub fn queue_type(&self) -> QueueType {
         named_type(&self.arguments).unwrap_or_default()
+    }
+
+    /// This declaration with the default type of its namespace. `None` if it names a type, or does not suit that one.
+    #[must_use]
+    pub fn with_default_type(&self, word: &str) -> Option<Self> {
+        let kind = QueueType::from_word(word).filter(|kind| *kind != QueueType::Classic)?;
+        if self.arguments.contains_key(TYPE) || !self.is_durable() || self.auto_delete {
+            return None;
+        }
+        let mut typed = self.clone();
+        typed.arguments.insert(TYPE.to_owned(), kind.word().into());
+        typed.translate().is_ok().then_some(typed)
     }
 
     /// What to create for this declaration.
@@ -173,7 +186,7 @@ impl Queue {
             auto_delete,
             arguments,
         };
-        let settings = existing.settings.as_ref()?;
+        let settings = own_settings(existing)?;
         if let Err(inequivalent) = declared.check_fits(settings, &[], &existing.labels) {
             return Some(inequivalent.name);
         }
@@ -226,6 +239,14 @@ impl Queue {
     /// RabbitMQ overlooks `durable` on an exclusive queue.
     fn is_durable(&self) -> bool {
         self.durable && !self.exclusive
+    }
+}
+
+/// The settings of a queue without the values of its policy.
+fn own_settings(queue: &v1::Queue) -> Option<&QueueSettings> {
+    match &queue.policy {
+        Some(policy) => policy.own_settings.as_ref(),
+        None => queue.settings.as_ref(),
     }
 }
 

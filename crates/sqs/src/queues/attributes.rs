@@ -94,7 +94,7 @@ impl Attribute {
     }
 
     /// Whether a `CreateQueue` with this value fits a queue. An operator's change must not stop a program from starting, so the value that
-    /// a client has last set fits, too.
+    /// a client has last set fits, too, and so does the one that a policy replaces.
     pub(super) fn fits(&self, context: &Context<'_>, queue: &Queue, value: &str) -> bool {
         let json = |text: &str| serde_json::from_str::<serde_json::Value>(text).ok();
         let is_same = |there: &str| match self.name {
@@ -103,7 +103,9 @@ impl Attribute {
             "Policy" | "RedriveAllowPolicy" => json(there) == json(value),
             _ => false,
         };
-        is_same(&self.of(context, queue)) || is_same(queue.label(self.name).unwrap_or(self.default))
+        is_same(&self.of(context, queue))
+            || is_same(queue.label(self.name).unwrap_or(self.default))
+            || (queue.without_policy()).is_some_and(|own| is_same(&self.of(context, &own)))
     }
 
     fn checked(&self, text: &str) -> Result<String> {

@@ -27,6 +27,17 @@ pub(crate) fn is_fifo(name: &str) -> bool {
 }
 
 impl Queue {
+    /// The queue as it would be without its policy, if it follows one.
+    pub(super) fn without_policy(&self) -> Option<Self> {
+        let mut outline = self.outline.clone();
+        outline.settings = outline.own_settings.take()?;
+        Some(Self {
+            name: self.name.clone(),
+            outline,
+            group: self.group.clone(),
+        })
+    }
+
     /// Like [`Self::find_any`], for a request that a group cannot serve.
     pub(crate) async fn find(
         context: &Context<'_>,

@@ -32,6 +32,11 @@ impl Retiming {
         let new = text.parse::<u64>().ok()? * 1_000;
         let label = queue.number(ATTRIBUTE).map(|time| u64::from(time) * 1_000);
         let setting = queue.outline.settings.message_ttl_ms;
+        // A policy's shorter period stays in effect, and must not expire the backlog by way of this request.
+        let own = queue.outline.own_settings.as_ref();
+        if own.is_some_and(|own| own.message_ttl_ms != setting) && setting < Some(new) {
+            return None;
+        }
         // A queue without a retention shows the default. A tool that writes back what it has read must not expire the backlog.
         let is_as_shown = label.is_none() && text == RETENTION_DEFAULT;
         if is_as_shown && setting.is_none_or(|ms| ms == new)

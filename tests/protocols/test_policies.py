@@ -1,0 +1,74 @@
+"""A policy reaches the queues that a protocol creates later, and makes no declaration fail."""
+
+import grpc
+import pika
+import pytest
+import ticketrail
+from adapters import Access, new_name
+from adapters.amqp import Amqp
+from support import PATIENCE_S
+from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
+from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
+
+
+@pytest.fixture
+def channel(node):
+    with grpc.insecure_channel(node.endpoint) as channel:
+        yield channel
+
+
+@pytest.fixture
+def topology(channel):
+    return TopologyServiceStub(channel)
+
+
+@pytest.fixture
+def policy(topology):
+    """Sets a policy for this test."""
+    name = new_name("policy")
+
+    def set_policy(**fields):
+        topology.SetPolicy(ticketrail.SetPolicyRequest(policy={"name": name, **fields}), timeout=PATIENCE_S)
+
+    yield set_policy
+    topology.DeletePolicy(ticketrail.DeletePolicyRequest(name=name), timeout=PATIENCE_S)
+
+
+def test_a_new_queue_gets_the_limit_and_can_be_declared_again(protocol, node, channel, policy):
+    if protocol.creates_streams:
+        policy(pattern="^jobs-", applies_to="POLICY_SCOPE_STREAMS", settings={"max_messages": 2})
+    else:
+        policy(pattern="^jobs-", settings={"max_messages": 2, "overflow": "OVERFLOW_POLICY_DROP_HEAD"})
+    queue = protocol.create(Access(node))
+    with protocol(Access(node), queue) as client:
+        if not protocol.creates_streams:
+            client.declare()
+        for body in "abc":
+            client.publish(body)
+    request = ticketrail.GetQueueStatsRequest(queue=queue)
+    stats = QueueAdminServiceStub(channel).GetQueueStats(request, timeout=PATIENCE_S).stats
+    assert stats.ready + stats.kept == 2
+
+
+def test_amqp_declares_the_default_type_of_its_namespace(node, topology, policy):
+    def label(**change):
+        topology.UpdateLabels(ticketrail.UpdateLabelsRequest(namespace_itself=True, **change), timeout=PATIENCE_S)
+
+    def has_policy(queue):
+        return topology.GetQueue(ticketrail.GetQueueRequest(name=queue), timeout=PATIENCE_S).queue.HasField("policy")
+
+    policy(pattern="^jobs-", applies_to="POLICY_SCOPE_QUORUM_QUEUES", settings={"max_deliveries": 51})
+    older = Amqp.create(Access(node))
+    label(set={"tr.amqp.default_queue_type": "quorum"})
+    try:
+        newer = Amqp.create(Access(node))
+        with Amqp(Access(node), older) as client:
+            client.declare()
+    finally:
+        label(remove=["tr.amqp.default_queue_type"])
+    assert (has_policy(older), has_policy(newer)) == (False, True)
+    with Amqp(Access(node), newer) as client:
+        client.declare()
+        client.channel.queue_declare(newer, durable=True, arguments={"x-queue-type": "quorum"})
+        with pytest.raises(pika.exceptions.ChannelClosedByBroker, match="x-queue-type"):
+            client.channel.queue_declare(newer, durable=True, arguments={"x-queue-type": "classic"})
