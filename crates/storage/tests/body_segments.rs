@@ -143,6 +143,55 @@ fn bodies_survive_a_purge_that_empties_the_log() {
     }
 }
 
+/// Entries 1 to 50 are committed. The others never were, and must not hide what came with the snapshot.
+#[test]
+fn a_log_that_is_emptied_keeps_its_committed_bodies_and_no_others() {
+    // The log ends before the snapshot, or has another entry at the snapshot's end.
+    for last in [50, 90, 130] {
+        let disk = SimDisk::new(1);
+        let (log, mut writer) = open(&disk).unwrap();
+        append(&log, &mut writer, 1..=last);
+        let fetched = [51, 70, 100];
+        let ids = store(&log, fetched).unwrap();
+        log.purge_keeping(100, 2, Some(50), Box::new(|_| {}));
+        let next = Record {
+            group: 0,
+            term: 2,
+            index: 101,
+            payload: Bytes::from_static(b"next"),
+        };
+        let mut expected: BTreeMap<_, _> = (1..=50).map(|index| (index, body(index))).collect();
+        expected.extend(fetched.map(|index| (index, thinned(index))));
+        let check = |log: &Log, expected: &BTreeMap<u64, Bytes>| {
+            assert_eq!(log.state().first_index, 101);
+            assert_eq!(&read_on(log, 0, 300), expected);
+            let holders = log.holders();
+            for index in 1..=140 {
+                assert_eq!(log.read_body(index).ok().as_ref(), expected.get(&index));
+                match holders.holder(index) {
+                    Some(Holder::Log(_)) => assert!(index <= 50 || index == 101, "{index}"),
+                    Some(Holder::Bodies(id)) => assert!(id == ids[0] && fetched.contains(&index)),
+                    None => assert!(!expected.contains_key(&index), "{index}"),
+                }
+            }
+        };
+        // Before the purge is durable, after it, and after a restart.
+        check(&log, &expected);
+        expected.insert(next.index, next.payload.clone());
+        log.append(vec![next], Box::new(|_| {}));
+        while writer.run_once() {}
+        check(&log, &expected);
+        // The segment that records the truncation must outlive those with the truncated entries.
+        log.recycle(|first, _| first <= 50).unwrap();
+        disk.crash(1);
+        let (log, _writer) = open(&disk).unwrap();
+        check(&log, &expected);
+        while log.check_next_segment().unwrap() {}
+        while log.recycle(|_, _| false).unwrap() > 0 {}
+        assert_eq!(log.segments().len(), 1);
+    }
+}
+
 #[test]
 fn the_newest_copy_wins_and_an_unfinished_one_leaves_nothing() {
     let disk = SimDisk::new(1);
@@ -210,7 +259,7 @@ fn one_read_takes_the_neighbours_in_its_file_however_files_overlap() {
 fn what_came_of_a_snapshot_that_was_cut_off_is_of_use_for_the_next() {
     let disk = SimDisk::new(1);
     let push = |log: &Log, indexes: std::ops::Range<u64>| {
-        let mut writer = log.snapshot_body_writer(300).unwrap();
+        let mut writer = log.snapshot_body_writer(300, None).unwrap();
         let next = writer.last_index().map_or(0, |last| last + 1);
         for index in indexes.start.max(next)..indexes.end {
             writer.push(index, &body(index)).unwrap();
@@ -253,23 +302,29 @@ fn what_came_of_a_snapshot_that_was_cut_off_is_of_use_for_the_next() {
 fn what_lacks_a_body_is_no_use_for_the_next_snapshot() {
     let disk = SimDisk::new(1);
     let (log, _writer) = open(&disk).unwrap();
-    let fetch = |log: &Log, snapshot: u64| {
-        let mut writer = log.snapshot_body_writer(snapshot).unwrap();
+    let fetch = |log: &Log, snapshot: u64, last_kept: Option<u64>| {
+        let mut writer = log.snapshot_body_writer(snapshot, last_kept).unwrap();
         assert_eq!(writer.last_index(), None);
-        for index in 0..200 {
+        for index in last_kept.map_or(0, |kept| kept + 1)..200 {
             writer.push(index, &body(index)).unwrap();
         }
     };
-    fetch(&log, 300);
+    fetch(&log, 300, Some(20));
+    let (log, _writer) = open(&disk).unwrap();
+    let resumed = log.snapshot_body_writer(300, Some(20)).unwrap();
+    assert!(resumed.last_index() > Some(100));
+    drop(resumed);
+    // A transfer that keeps nothing needs the bodies before those parts, too.
+    fetch(&log, 300, None);
     // An older snapshot: bodies that died between the two are still live in it.
-    fetch(&log, 250);
+    fetch(&log, 250, None);
     // Power went while the files were given other names, and the first alone has its own.
     let parts = names(&disk, "body-part-");
     assert!(parts.len() > 2, "{parts:?}");
     disk.remove(&parts[0]).unwrap();
     let (log, _writer) = open(&disk).unwrap();
-    assert!(names(&disk, "body-part-").is_empty());
-    fetch(&log, 300);
+    fetch(&log, 300, None);
+    assert!(!names(&disk, "body-part-").contains(&parts[1]));
 }
 
 #[test]

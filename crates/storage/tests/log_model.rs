@@ -202,14 +202,19 @@ impl Run {
             index: last + 1 + self.rng.below(5),
             term: self.term,
         };
-        self.model.entries.clear();
-        self.model.bodies.clear();
+        let back = self.rng.below(20);
+        let durable = self.log.state().durable_index.filter(|_| back < 15);
+        let last_kept = durable.and_then(|durable| durable.checked_sub(back));
+        for (index, (_, body)) in std::mem::take(&mut self.model.entries) {
+            self.model.bodies.insert(index, body);
+        }
+        self.model
+            .bodies
+            .retain(|index, _| Some(*index) <= last_kept);
         self.model.purged = Some(purged);
-        self.log.purge(
-            purged.index,
-            purged.term,
-            Box::new(|result| result.unwrap()),
-        );
+        let done = Box::new(|result: std::io::Result<()>| result.unwrap());
+        self.log
+            .purge_keeping(purged.index, purged.term, last_kept, done);
     }
 
     fn vote(&mut self) {

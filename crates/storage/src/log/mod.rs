@@ -198,11 +198,16 @@ impl Log {
     /// segment is recycled. If the log has no entry with this index and term, as may happen after installing a snapshot, the log is
     /// emptied, bodies included, and continues after `upto_index`.
     pub fn purge(&self, upto_index: u64, term: u64, done: Done) {
+        self.purge_keeping(upto_index, term, None, done);
+    }
+
+    /// As [`Log::purge`], but a log that is emptied keeps the bodies up to `last_kept` readable. Those entries must be committed and durable.
+    pub fn purge_keeping(&self, upto_index: u64, term: u64, last_kept: Option<u64>, done: Done) {
         let upto = LogPosition {
             index: upto_index,
             term,
         };
-        self.submit(|state| state.purge(upto), done);
+        self.submit(|state| state.purge(upto, last_kept), done);
     }
 
     /// Saves the vote, 256 bytes at most.
@@ -322,12 +327,17 @@ impl Log {
         }
     }
 
-    /// Starts to write the bodies of the snapshot that ends at entry `last_index`. Resumes an earlier, interrupted transfer.
+    /// Starts to write the bodies that follow entry `last_kept` in the snapshot that ends at entry `last_index`. Resumes an earlier,
+    /// interrupted transfer that began at the same entry.
     ///
     /// # Errors
     /// `Stopped` when the log has stopped.
-    pub fn snapshot_body_writer(&self, last_index: u64) -> Result<BodyWriter, StorageError> {
-        Ok(self.body_writer()?.for_snapshot(last_index))
+    pub fn snapshot_body_writer(
+        &self,
+        last_index: u64,
+        last_kept: Option<u64>,
+    ) -> Result<BodyWriter, StorageError> {
+        Ok(self.body_writer()?.for_snapshot(last_index, last_kept))
     }
 
     /// Removes the parts of an interrupted snapshot transfer if the state, now at entry `applied`, has caught up by itself.
@@ -423,6 +433,11 @@ impl Log {
     /// The total size of the unused segment files. This space is available for new entries even when the disk is full.
     pub fn spare_bytes(&self) -> u64 {
         self.spare_segments() as u64 * self.segment_bytes
+    }
+
+    /// The free space on the log's disk at this moment, if known. Blocks.
+    pub fn free_bytes(&self) -> Option<u64> {
+        self.shared.disk.free_bytes().ok().flatten()
     }
 
     /// Whether the log is short of disk space or file descriptors.

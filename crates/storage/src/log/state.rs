@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,10 +21,10 @@ pub(crate) enum Op {
     Truncate {
         from: u64,
     },
-    /// Purges the log up to `upto`. With `forget`, all entries become unreadable, since they may differ from an installed snapshot's.
+    /// Purges the log up to `upto`. The entries from `forget_from` on become unreadable, since they may differ from an installed snapshot's.
     Purge {
         upto: LogPosition,
-        forget: bool,
+        forget_from: Option<u64>,
     },
     Vote(Bytes),
     /// Writes nothing, but is acknowledged in order with the other operations.
@@ -60,8 +61,8 @@ pub(crate) struct State {
     /// The first index of the log; `None` if it is empty and was never purged.
     pub(crate) start: Option<u64>,
     pub(crate) last: Option<LogPosition>,
-    /// Bodies before this index are not served from the log: they may differ from an installed snapshot's, and their purge may not be durable yet.
-    body_floor: u64,
+    /// These bodies are not served from the log: they may differ from an installed snapshot's, and their purge may not be durable yet.
+    forgotten: Range<u64>,
     pub(crate) committed: Option<u64>,
     pub(crate) durable_index: Option<u64>,
     pub(crate) vote: Option<Bytes>,
@@ -110,11 +111,13 @@ impl State {
     /// Whether the body that `table` has for this index may be served. The table still lists truncated entries until the
     /// truncation is durable.
     pub(crate) fn may_serve_body(&self, index: u64) -> bool {
-        index >= self.body_floor && self.last_index().is_some_and(|last| index <= last)
+        !self.forgotten.contains(&index) && self.last_index().is_some_and(|last| index <= last)
     }
 
-    pub(crate) fn body_floor(&self) -> u64 {
-        self.body_floor
+    /// The indexes for which [`Self::may_serve_body`] holds, as two ascending ranges. Either may be empty.
+    pub(crate) fn served_bodies(&self) -> [Range<u64>; 2] {
+        let end = self.last_index().map_or(0, |last| last + 1);
+        [0..self.forgotten.start.min(end), self.forgotten.end..end]
     }
 
     /// Where an entry's payload lies: in the log, else in a body segment.
@@ -198,15 +201,17 @@ impl State {
         Some(Op::Truncate { from })
     }
 
-    pub(crate) fn purge(&mut self, upto: LogPosition) -> Option<Op> {
+    pub(crate) fn purge(&mut self, upto: LogPosition, last_kept: Option<u64>) -> Option<Op> {
         if self.purged.is_some_and(|purged| purged.index >= upto.index) {
             return None;
         }
         // A purge past the end of the log, or with a mismatched term, means that a snapshot was installed. The local entries may differ
-        // from those that the snapshot covers, so their bodies must never be served.
+        // from those that the snapshot covers, so their bodies must never be served, except those that the caller knows to be committed.
         let forget = !self.holds(upto.index) || self.terms.term_of(upto.index) != Some(upto.term);
+        let from = last_kept.map_or(0, |kept| (kept + 1).min(upto.index));
+        let forget_from = forget.then_some(from);
         if forget {
-            self.body_floor = upto.index + 1;
+            self.forgotten = from..upto.index + 1;
             self.cache.clear();
             self.terms.truncate(0);
             self.last = Some(upto);
@@ -215,7 +220,7 @@ impl State {
         self.purged = Some(upto);
         self.start = Some(upto.index + 1);
         self.terms.purge(upto.index);
-        Some(Op::Purge { upto, forget })
+        Some(Op::Purge { upto, forget_from })
     }
 
     pub(crate) fn segments(&self) -> Vec<SegmentInfo> {
@@ -282,8 +287,14 @@ impl State {
         let purged = settled.purged.map(|purged| purged.index);
         let mut durable = self.table.last_index().max(purged).min(self.last_index());
         for (op, _) in &self.queue {
-            if let Op::Truncate { from } = op {
-                durable = durable.min(from.checked_sub(1));
+            match op {
+                Op::Truncate { from } => durable = durable.min(from.checked_sub(1)),
+                // Until this is written, the table lists entries that the log has forgotten.
+                Op::Purge {
+                    forget_from: Some(_),
+                    ..
+                } => durable = None,
+                _ => {}
             }
         }
         self.durable_index = durable;

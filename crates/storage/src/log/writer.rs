@@ -264,9 +264,9 @@ impl LogWriter {
                 settled.append = Some(append);
             }
             Op::Truncate { from } => self.write_truncate(from, settled)?,
-            Op::Purge { upto, forget } => {
-                if forget {
-                    self.write_truncate(0, settled)?;
+            Op::Purge { upto, forget_from } => {
+                if let Some(from) = forget_from {
+                    self.write_truncate(from, settled)?;
                 }
                 self.watermarks.purged = Some(upto);
                 self.watermarks.start_index = Some(upto.index + 1);

@@ -22,16 +22,14 @@ pub struct Holders {
 impl Holders {
     pub(crate) fn of(shared: &Shared) -> Self {
         let state = shared.lock();
-        let runs = state.table.segments.iter().filter_map(|run| {
-            let first = run.first_index.max(state.body_floor());
-            let last = run.last_index()?;
-            (first <= last && state.may_serve_body(last)).then_some((
-                first,
-                last,
-                run.segment.epoch,
-            ))
-        });
-        let mut runs: Vec<_> = runs.collect();
+        let mut runs = Vec::new();
+        for served in state.served_bodies() {
+            runs.extend(state.table.segments.iter().filter_map(|run| {
+                let first = run.first_index.max(served.start);
+                let last = run.last_index()?.min(served.end.checked_sub(1)?);
+                (first <= last).then_some((first, last, run.segment.epoch))
+            }));
+        }
         runs.sort_unstable();
         Self {
             runs,

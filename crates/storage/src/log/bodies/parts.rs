@@ -1,8 +1,8 @@
 //! *Parts*: complete body segments from an interrupted snapshot transfer. They are kept, since a payload is the same in every snapshot.
 //!
-//! The parts hold every body that was live, up to their last entry, when they were written. A later snapshot needs no other bodies
-//! in that range, so the next fetch resumes after that entry. Parts are never read before then. Once the state has reached their
-//! snapshot's last entry, they are no longer needed.
+//! The parts hold every body that was live when they were written, from where their transfer began up to their last entry. A later
+//! snapshot needs no other bodies in that range, so the next fetch that begins at the same entry resumes after them. Parts are never
+//! read before then. Once the state has reached their snapshot's last entry, they are no longer needed.
 
 use std::sync::Arc;
 
@@ -30,7 +30,8 @@ pub(crate) struct PartFile {
     /// The last log index of the snapshot that this segment belongs to.
     pub(crate) snapshot: u64,
     pub(crate) id: u64,
-    /// The last entry of the previous part, or 0 for the first. A crash may lose any part, and those after the gap are useless.
+    /// The last entry of the previous part. For the first part, the entry after which the transfer began, or 0.
+    /// A crash may lose any part, and those after the gap are useless.
     pub(crate) behind: u64,
 }
 
@@ -63,7 +64,7 @@ pub(crate) fn find_parts(
         let segment = open_part(&**disk, owner, *file).ok();
         let segment = segment.filter(|segment| {
             let before = found.last().map(|part| part.last_index);
-            let is_next = file.behind == before.unwrap_or(0);
+            let is_next = before.is_none_or(|before| file.behind == before);
             follows && is_next && before < Some(segment.first_index())
         });
         follows = segment.is_some();

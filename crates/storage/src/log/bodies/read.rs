@@ -75,11 +75,11 @@ impl Source<'_> {
                 let first = state.cache.first_index()?.max(from);
                 state.cache.get(first).map(|_| first)
             }
-            Self::Log => {
-                let from = from.max(state.body_floor());
+            Self::Log => state.served_bodies().into_iter().find_map(|served| {
+                let from = Some(from.max(served.start)).filter(|from| *from < served.end)?;
                 let next = state.table.reaching(from)?.first_index.max(from);
-                state.may_serve_body(next).then_some(next)
-            }
+                (next < served.end).then_some(next)
+            }),
             Self::Bodies(layer) => {
                 let indexes = &layer.reaching(from)?.indexes;
                 let nth = indexes.partition_point(|index| *index < from);

@@ -33,6 +33,8 @@ pub struct BodyWriter {
     finished: bool,
     /// The last entry of the snapshot that the bodies belong to. If set, complete files are worth keeping even if the rest fails.
     snapshot: Option<u64>,
+    /// The entry after which the snapshot's bodies begin, or 0.
+    behind: u64,
 }
 
 /// A file that is complete and synced, but does not have its final name yet.
@@ -71,18 +73,22 @@ impl BodyWriter {
             named: Vec::new(),
             finished: false,
             snapshot: None,
+            behind: 0,
         }
     }
 
     /// Dedicates an unused writer to a snapshot's bodies. It resumes from the parts of an earlier, interrupted transfer.
-    pub(crate) fn for_snapshot(mut self, snapshot: u64) -> Self {
+    pub(crate) fn for_snapshot(mut self, snapshot: u64, last_kept: Option<u64>) -> Self {
         self.snapshot = Some(snapshot);
+        self.behind = last_kept.unwrap_or(0);
         let parts = std::mem::take(&mut self.shared.lock().parts);
         let disk = self.shared.disk.clone();
         let mut follows = true;
         for part in parts {
             // A part of a later snapshot is unusable: it lacks messages that may still be live in this snapshot.
             follows &= part.file.snapshot <= snapshot;
+            // So are the parts of a transfer that began at another entry, or whose first part is lost.
+            follows &= part.file.behind == self.last_index.unwrap_or(self.behind);
             // The parts were intact a moment ago. If one is not, everything from there on is fetched again.
             let segment = open_part(&*disk, self.owner, part.file).ok();
             let Some(segment) = segment.filter(|_| follows) else {
@@ -254,7 +260,7 @@ impl BodyWriter {
             let part = PartFile {
                 snapshot,
                 id,
-                behind: behind.unwrap_or(0),
+                behind: behind.unwrap_or(self.behind),
             };
             let name = part.name();
             let renamed = self.shared.disk.rename(&last.name, &name);
