@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::future::Future;
 use std::marker::PhantomData;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -105,6 +106,7 @@ impl Replica {
             counts: counts.clone(),
             progress: Arc::default(),
             stop: Arc::default(),
+            free_bytes_min: Arc::default(),
             rate: config.fetch_bytes_per_second,
         };
         let restored = start::restored::<R>(&config, &mut storage, &fetcher).await?;
@@ -473,7 +475,12 @@ impl Replica {
     }
 
     /// Reports the free disk space. Checkpoints wait if they might not fit. If `is_short`, the log is purged sooner.
-    pub fn disk_measured(&self, free_bytes: u64, is_short: bool) {
+    /// A snapshot is not fetched if it would take the free space below `free_bytes_min`.
+    pub fn disk_measured(&self, free_bytes: u64, free_bytes_min: u64, is_short: bool) {
+        let fetcher = &self.transfers.receiving.fetcher;
+        fetcher
+            .free_bytes_min
+            .store(free_bytes_min, Ordering::Relaxed);
         self.shared.disk_space.measured(free_bytes, is_short);
     }
 

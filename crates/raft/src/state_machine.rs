@@ -16,9 +16,7 @@ use crate::snapshot::files::{SnapshotFiles, StoredSnapshot, push_all};
 use crate::snapshot::hold::Holds;
 use crate::state::applied::ReplicaState;
 use crate::state::{disk_space, rows};
-use crate::types::{
-    CommittedLeaderId, LogId, PeerAddress, SnapshotMeta, StoredMembership, Types, term_of,
-};
+use crate::types::{CommittedLeaderId, LogId, PeerAddress, SnapshotMeta, StoredMembership, Types};
 
 /// openraft's snapshot data: a handle to a file. It is a pointer because openraft's commands and futures all reserve space for
 /// one, and are copied several times per entry.
@@ -134,10 +132,10 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
         snapshot: SnapshotFile,
     ) -> Result<(), io::Error> {
         let snapshot_files = self.snapshot_files.clone();
-        let (meta, log) = (meta.clone(), self.log.clone());
+        let (meta, log, file) = (meta.clone(), self.log.clone(), snapshot.clone());
         let read = move || {
-            let (state, rows) = snapshot.read()?;
-            if !snapshot_files.is_of(&snapshot) {
+            let (state, rows) = file.read()?;
+            if !snapshot_files.is_of(&file) {
                 snapshot_files.write(meta.clone(), state.version(), push_all(&rows))?;
             }
             let last_index = meta.last_log_id.map_or(0, |id| id.index);
@@ -146,14 +144,12 @@ impl<R: Runtime> RaftStateMachine<Types<R>> for Machine<R> {
         };
         let read = || R::blocking(read.clone()).map(|read| read?);
         let (state, rows, meta, bodies) = outlast_shortage::<R, _, _>(read).await?;
-        // Purge the log in the same step that replaces the state; openraft would do so only later. Old entries may differ from the
+        // Purge the log in the same step that replaces the state; openraft would do so only later. Uncommitted entries may differ from the
         // snapshot's, so message bodies must not be read from them. Readers of the old state lose their holds on the log.
         let go_on = || {
             self.holds.break_all();
             bodies.show();
-            if let Some(last) = meta.last_log_id {
-                self.log.purge(last.index, term_of(&last), Box::new(|_| {}));
-            }
+            snapshot.purge(&self.log);
         };
         self.shared
             .replace(state, rows, meta.last_log_id, meta.last_membership, go_on);

@@ -66,6 +66,8 @@ pub struct Status {
     pub went_on_without: Vec<NodeId>,
     /// The progress of this node's snapshot fetch, if one is running.
     pub fetching: Option<TransferProgress>,
+    /// If this node needs a snapshot that does not fit its disk: how many more bytes must be free.
+    pub missing_space_bytes: Option<u64>,
 }
 
 /// A member of the cluster.

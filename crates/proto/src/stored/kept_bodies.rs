@@ -36,6 +36,22 @@ pub fn decode_bodies(payload: Bytes) -> Result<Bodies, DecodeError> {
     }
 }
 
+/// Checks that an entry's payload, whether whole or compacted, has all `wanted` messages.
+///
+/// # Errors
+/// When `payload` is not an entry of a known version, or lacks one of them.
+pub fn check_items(payload: Bytes, wanted: &[Items]) -> Result<(), DecodeError> {
+    let bodies = decode_bodies(payload)?;
+    for items in wanted {
+        let place = items.place;
+        let mut each = each_item(std::slice::from_ref(items));
+        if let Some(item) = each.find(|item| !bodies.contains(place, *item)) {
+            return Err(DecodeError::MissingBody { place, item });
+        }
+    }
+    Ok(())
+}
+
 /// Whether a payload may have record batches, without decoding it. Their records can be compressed, so its bytes need not contain their text.
 #[must_use]
 pub fn may_have_batches(payload: &[u8]) -> bool {

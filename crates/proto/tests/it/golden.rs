@@ -227,6 +227,7 @@ fn raft_records() {
             version: 1,
             last_applied: Some(log_id),
             membership: Some(membership),
+            last_kept: None,
         },
     );
 }

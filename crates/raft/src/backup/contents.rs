@@ -5,7 +5,7 @@ use std::path::Path;
 
 use bytes::Bytes;
 use ticketrail_core::{LiveRun, STATE_VERSION, State, UserId};
-use ticketrail_proto::stored::{DecodeError, Items, decode_bodies};
+use ticketrail_proto::stored::{DecodeError, Items, check_items};
 use ticketrail_storage::{Backup, BackupManifest};
 
 use super::RestoreError;
@@ -113,18 +113,7 @@ impl Opened {
 
     /// Checks that each message has its bytes.
     pub(super) fn check_bodies(&self) -> Result<(), RestoreError> {
-        self.each_body(&mut |_, payload, items| {
-            let bodies = decode_bodies(payload)?;
-            for items in items {
-                for item in (items.first_item..).take(items.count as usize) {
-                    let place = items.place;
-                    if !bodies.contains(place, item) {
-                        return Err(DecodeError::MissingBody { place, item }.into());
-                    }
-                }
-            }
-            Ok(())
-        })
+        self.each_body(&mut |_, payload, items| Ok(check_items(payload, items)?))
     }
 
     /// Calls `each` for every entry that holds wanted messages, in the order of entries.

@@ -79,7 +79,7 @@ pub(crate) fn restore(
         Ok(Checkpoint::Whole(restored)) => *restored,
         Ok(Checkpoint::Behind(checkpoint)) => {
             let restored = from_snapshot(checkpoint, snapshot_files, log)?;
-            continue_log_after(restored.meta.last_log_id, log);
+            continue_log_after(restored.meta.last_log_id, snapshot_files, log);
             restored
         }
         // Running out of a resource such as disk space does not mean that the checkpoint is broken, so keep it.
@@ -115,15 +115,14 @@ fn bodies_failed(source: io::Error) -> StartError {
     }
 }
 
-/// Completes an interrupted install: a log that lacks the snapshot's last entry is emptied and continues after that entry. The
-/// dropped entries are covered by the snapshot, or were never committed.
-fn continue_log_after(last: Option<LogId>, log: &Log) {
-    let Some(last) = last else { return };
-    let term = term_of(&last);
-    if log.term_of(last.index) != Some(term) {
+/// Completes the interrupted install of the snapshot that ends at `last`, if the log lacks that entry.
+fn continue_log_after(last: Option<LogId>, snapshot_files: &SnapshotFiles, log: &Log) {
+    let (Some(last), Some(file)) = (last, snapshot_files.newest_upto(last)) else {
+        return;
+    };
+    if log.term_of(last.index) != Some(term_of(&last)) {
         tracing::warn!(index = last.index, "the log continues after a snapshot");
-        // Ignore the result: a failed purge stops the log, which reports that through its failure hook.
-        log.purge(last.index, term, Box::new(|_| {}));
+        file.purge(log);
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use ticketrail_core::NodeId;
@@ -13,9 +14,14 @@ use crate::error::PeerRefusal;
 use crate::runtime::Runtime;
 use crate::snapshot::files::StoredSnapshot;
 use crate::state_machine::as_snapshot;
-use crate::transfer::{FetchError, FetchState};
+use crate::transfer::{FetchError, FetchState, Need, shortage_text};
 use crate::types::{LogId, Vote, term_of};
 use crate::wire::codec;
+
+/// How often a node that lacks space for a snapshot measures its disk.
+const SPACE_LOOK_EVERY: Duration = Duration::from_millis(250);
+/// After this many measurements it asks for a new snapshot, which is smaller if messages were consumed meanwhile.
+const SPACE_LOOKS_MAX: u32 = 240;
 
 /// Answers a leader that offers a snapshot of entries up to `wanted`, or repeats its offer to check the progress of the fetch.
 pub(crate) fn on_offer<R: Runtime>(
@@ -59,6 +65,12 @@ pub(crate) fn on_offer<R: Runtime>(
             *state = FetchState::Idle;
             return Ok(response);
         }
+        FetchState::LacksSpace(missing_bytes) => {
+            response.set_outcome(OfferOutcome::Failed);
+            response.reason = shortage_text(*missing_bytes);
+            response.lacks_space = true;
+            return Ok(response);
+        }
         FetchState::Idle => {
             *state = FetchState::Running(vote);
             drop(R::spawn(run(node.clone(), sender, wanted)));
@@ -82,41 +94,76 @@ async fn run<R: Runtime>(node: Arc<Node<R>>, from: NodeId, wanted: LogId) {
     let state = match done {
         Ok(Some(last)) => {
             counts.installed.fetch_add(1, Ordering::Relaxed);
-            tracing::info!(%from, index = last.index, "a snapshot was installed");
+            let fetched_bytes = node.transfers.receiving.fetcher.progress.get().bytes_done;
+            tracing::info!(%from, index = last.index, fetched_bytes, "a snapshot was installed");
             FetchState::Idle
         }
         Ok(None) => {
             tracing::info!(%from, "the log was quicker than a snapshot");
             FetchState::Idle
         }
-        Err(reason) => {
+        Err(error) => {
+            let reason = error.to_string();
             counts.failed.fetch_add(1, Ordering::Relaxed);
             tracing::warn!(%from, reason, "a snapshot was not installed");
-            FetchState::Failed(reason)
+            match error {
+                FetchError::NoSpace {
+                    need,
+                    missing_bytes,
+                } => {
+                    wait_for_space(&node, wanted, need, missing_bytes).await;
+                    FetchState::Idle
+                }
+                _ => FetchState::Failed(reason),
+            }
         }
     };
     *node.transfers.receiving.lock() = state;
+}
+
+/// Refuses offers until the snapshot fits, or is no longer needed. Each attempt makes the leader write its whole state to a file.
+async fn wait_for_space<R: Runtime>(
+    node: &Node<R>,
+    wanted: LogId,
+    need: Need,
+    mut missing_bytes: u64,
+) {
+    let receiving = &node.transfers.receiving;
+    for _ in 0..SPACE_LOOKS_MAX {
+        let has_caught_up = node.shared.lock().last >= Some(wanted);
+        if missing_bytes == 0 || has_caught_up || node.transfers.is_stopping() {
+            return;
+        }
+        *receiving.lock() = FetchState::LacksSpace(missing_bytes);
+        R::sleep(SPACE_LOOK_EVERY).await;
+        missing_bytes = receiving.fetcher.missing_bytes::<R>(need, 0).await;
+    }
 }
 
 async fn fetch_and_install<R: Runtime>(
     node: &Arc<Node<R>>,
     from: NodeId,
     wanted: LogId,
-) -> Result<Option<LogId>, String> {
+) -> Result<Option<LogId>, FetchError> {
     // Take a hold to pause compaction, which would otherwise work on a state that is about to be replaced.
-    let _hold = {
+    let (_hold, last_applied) = {
         let applied = node.shared.lock();
+        let last_applied = applied.last.map(|id| id.index);
         let holds = &node.transfers.readers.holds;
-        holds.take(applied.last.map(|id| id.index), applied.bytes)
+        (holds.take(last_applied, applied.bytes), last_applied)
     };
     let fetcher = node.transfers.receiving.fetcher.clone();
-    let fetched = fetcher.fetch::<R>(from, wanted.index).await;
+    let last_kept = last_applied.min(fetcher.log.state().durable_index);
+    let fetched = fetcher.fetch::<R>(from, wanted.index, last_kept).await;
     if let Err(error @ FetchError::TooNew { .. }) = &fetched {
         node.shared.fail(&error.to_string());
     }
-    let stored = fetched.map_err(|error| error.to_string())?;
-    let last = stored.meta().last_log_id.ok_or("a snapshot of nothing")?;
-    match install(node, stored, last).await? {
+    let stored = fetched?;
+    let not_installed = |why: &str| FetchError::NotInstalled(why.to_owned());
+    let last = stored.meta().last_log_id;
+    let last = last.ok_or_else(|| not_installed("a snapshot of nothing"))?;
+    let installed = install(node, stored, last).await;
+    match installed.map_err(FetchError::NotInstalled)? {
         Installed::Yes => Ok(Some(last)),
         Installed::Overtaken => {
             fetcher.discard_or_warn::<R>(None).await;
@@ -124,7 +171,9 @@ async fn fetch_and_install<R: Runtime>(
         }
         Installed::Refused => {
             fetcher.discard_or_warn::<R>(Some(last.index)).await;
-            Err("the leader that offered it is no longer the leader".to_owned())
+            Err(not_installed(
+                "the leader that offered it is no longer the leader",
+            ))
         }
     }
 }

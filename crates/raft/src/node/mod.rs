@@ -333,6 +333,7 @@ impl<R: Runtime> Engine for Node<R> {
             peer_disk_doubt: self.rollback.peer_doubt(),
             went_on_without,
             fetching: self.transfers.receiving.progress(),
+            missing_space_bytes: self.transfers.receiving.missing_space_bytes(),
             changing_voters: metrics
                 .membership_config
                 .membership()

@@ -166,7 +166,9 @@ async fn handle_transfer<R: Runtime>(
             };
             let opened = match check() {
                 Ok(()) => {
-                    let opened = serving.open(sender, request.last_index_min).await;
+                    let opened = serving
+                        .open(sender, request.last_index_min, request.last_kept)
+                        .await;
                     // Check again: the state's version may have been raised while the snapshot was being made.
                     opened.and_then(|opened| check().map(|()| opened))
                 }

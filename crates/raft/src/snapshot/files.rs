@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
 
+use ticketrail_core::State;
 use ticketrail_storage::disk::is_shortage;
 use ticketrail_storage::snapshot::{self, Manifest, Snapshot, SnapshotName, SnapshotWriter};
 use ticketrail_storage::{Disk, DiskFile, Identity, Log};
@@ -25,6 +26,8 @@ pub(crate) struct StoredSnapshot {
     owner: Identity,
     name: SnapshotName,
     meta: SnapshotMeta,
+    /// Of a peer's snapshot: the last entry whose bodies this node did not fetch, since it has them.
+    last_kept: Option<u64>,
 }
 
 impl StoredSnapshot {
@@ -35,6 +38,15 @@ impl StoredSnapshot {
     /// The last entry that it covers.
     pub(crate) fn last_index(&self) -> Option<u64> {
         self.meta.last_log_id.map(|id| id.index)
+    }
+
+    /// Makes the log continue after this snapshot. A log that lacks the snapshot's last entry is emptied, except for the bodies up
+    /// to `last_kept`. Its other entries are covered by the snapshot, or were never committed.
+    pub(crate) fn purge(&self, log: &Log) {
+        if let Some(last) = self.meta.last_log_id {
+            // Ignore the result: a failed purge stops the log, which reports that through its failure hook.
+            log.purge_keeping(last.index, term_of(&last), self.last_kept, Box::new(|_| {}));
+        }
     }
 
     /// Opens the file for reading its raw bytes.
@@ -80,12 +92,13 @@ impl SnapshotFiles {
                     continue;
                 }
             };
-            let meta = codec::meta_from(&file.manifest().meta)?;
+            let (meta, last_kept) = codec::meta_keeping_from(&file.manifest().meta)?;
             files.push(StoredSnapshot {
                 disk: disk.clone(),
                 owner,
                 name,
                 meta,
+                last_kept,
             });
             if files.len() == snapshot::KEPT {
                 break;
@@ -204,12 +217,22 @@ impl SnapshotFiles {
         machine_version: u32,
         fill: impl FnOnce(&mut SnapshotWriter<'_>) -> io::Result<()>,
     ) -> io::Result<StoredSnapshot> {
+        self.write_keeping(meta, None, machine_version, fill)
+    }
+
+    fn write_keeping(
+        &self,
+        meta: SnapshotMeta,
+        last_kept: Option<u64>,
+        machine_version: u32,
+        fill: impl FnOnce(&mut SnapshotWriter<'_>) -> io::Result<()>,
+    ) -> io::Result<StoredSnapshot> {
         let manifest = Manifest {
             group: GROUP,
             last_index: meta.last_log_id.map_or(0, |id| id.index),
             last_term: meta.last_log_id.map_or(0, |id| term_of(&id)),
             machine_version,
-            meta: codec::meta_to(meta.last_log_id, &meta.last_membership),
+            meta: codec::meta_keeping_to(meta.last_log_id, &meta.last_membership, last_kept),
         };
         let _writing = self.writing.lock().expect("no panic under this lock");
         let mut writer = SnapshotWriter::create(&*self.disk, self.owner, &manifest)?;
@@ -220,6 +243,7 @@ impl SnapshotFiles {
             owner: self.owner,
             name,
             meta,
+            last_kept,
         };
         let mut files = self.files();
         // The list mirrors the folder, which keeps the two newest files by name.
@@ -257,8 +281,12 @@ impl Incoming {
         Ok(())
     }
 
-    /// Verifies the received file: its frames were written by node `writer`, and its rows form a valid state.
-    pub(crate) fn check(self, snapshot_files: &SnapshotFiles, writer: u64) -> io::Result<Checked> {
+    /// Verifies the received file: its frames were written by node `writer`, and its rows form a valid state. Returns that state, too.
+    pub(crate) fn check(
+        self,
+        snapshot_files: &SnapshotFiles,
+        writer: u64,
+    ) -> io::Result<(Checked, State)> {
         let writer = Identity {
             node_id: writer,
             ..snapshot_files.owner
@@ -281,7 +309,7 @@ impl Incoming {
         {
             return Err(broken("the state goes beyond its last entry"));
         }
-        Ok(Checked { file, meta })
+        Ok((Checked { file, meta }, state))
     }
 }
 
@@ -301,10 +329,14 @@ impl Checked {
         self.file.manifest().machine_version
     }
 
-    /// Rewrites the received file durably, under this node's identity.
-    pub(crate) fn keep(self, snapshot_files: &SnapshotFiles) -> io::Result<StoredSnapshot> {
+    /// Rewrites the received file durably, under this node's identity. The file records `last_kept`, so that a start can complete the install.
+    pub(crate) fn keep(
+        self,
+        snapshot_files: &SnapshotFiles,
+        last_kept: Option<u64>,
+    ) -> io::Result<StoredSnapshot> {
         let version = self.version();
-        let stored = snapshot_files.write(self.meta, version, |writer| {
+        let stored = snapshot_files.write_keeping(self.meta, last_kept, version, |writer| {
             let mut pushed = Ok(());
             self.file.for_each_row(&mut |key, row| {
                 if pushed.is_ok() {

@@ -23,6 +23,13 @@ const SHORT_SNAPSHOT_BYTES: u64 = 64 << 20;
 /// When disk space is low, the maximum bytes of log that are kept for lagging peers.
 const SHORT_LOG_BYTES_KEPT: u64 = 64 << 20;
 
+/// The free space that surely suffices for a checkpoint with rows of this size.
+pub(crate) fn checkpoint_space(row_bytes: u64) -> u64 {
+    row_bytes
+        .saturating_mul(4)
+        .saturating_add(CHECKPOINT_SPACE_BYTES)
+}
+
 /// The last measurement of the disk. Until the first one, space counts as unlimited.
 #[derive(Debug)]
 pub(crate) struct DiskSpace {
@@ -51,10 +58,7 @@ impl DiskSpace {
 
     /// Whether rows of this size surely fit on the disk. If not, no write is attempted.
     pub(crate) fn is_enough_for(&self, row_bytes: u64) -> bool {
-        let free = self.free_bytes.load(Ordering::Relaxed);
-        free >= row_bytes
-            .saturating_mul(4)
-            .saturating_add(CHECKPOINT_SPACE_BYTES)
+        self.free_bytes.load(Ordering::Relaxed) >= checkpoint_space(row_bytes)
     }
 
     /// Returns the limits that apply now.

@@ -3,10 +3,9 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use openraft::Instant;
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{
     self, open_snapshot_response, read_snapshot_request::Place, read_snapshot_response,
@@ -14,7 +13,10 @@ use ticketrail_proto::peer::{
 use ticketrail_storage::log::BodyWriter;
 use ticketrail_storage::{Log, StorageError};
 
+use super::own_bodies::{self, Own};
 use super::serving::{TOO_NEW, crc_of};
+use super::space::{self, Need};
+use super::throttle::Throttle;
 use super::{Progress, TransferCounts};
 use crate::runtime::Runtime;
 use crate::snapshot::files::{Incoming, SnapshotFiles, StoredSnapshot};
@@ -56,9 +58,25 @@ pub(crate) enum FetchError {
     /// A storage error on this node's disk.
     #[error("the snapshot cannot be written: {0}")]
     Storage(#[from] StorageError),
+    /// The snapshot does not fit this node's disk.
+    #[error("{}", space::shortage_text(*.missing_bytes))]
+    NoSpace { need: Need, missing_bytes: u64 },
+    /// The snapshot arrived, but Raft did not take it.
+    #[error("{0}")]
+    NotInstalled(String),
     /// This node stops.
     #[error("this node is stopping")]
     Stopped,
+}
+
+impl FetchError {
+    /// Whether this node's disk is the cause, so that another peer would not help.
+    pub(super) fn is_of_this_disk(&self) -> bool {
+        matches!(
+            self,
+            Self::Disk(_) | Self::Storage(_) | Self::NoSpace { .. }
+        )
+    }
 }
 
 /// What a fetch needs of its node; it does not need a running Raft.
@@ -72,6 +90,8 @@ pub(crate) struct Fetcher {
     pub(crate) counts: Arc<TransferCounts>,
     pub(crate) progress: Arc<Progress>,
     pub(crate) stop: Arc<AtomicBool>,
+    /// The free disk space below which publishes are refused.
+    pub(crate) free_bytes_min: Arc<AtomicU64>,
     /// Bytes per second at most.
     pub(crate) rate: u64,
 }
@@ -97,23 +117,28 @@ impl Fetcher {
     /// Fetches a snapshot that ends at `last_index_min` or later. On success, the message bodies and the snapshot file are verified and
     /// on this node's disk, and the file is the newest in its folder. The bodies are not used until the snapshot is installed.
     /// The caller must either install or discard the snapshot.
+    ///
+    /// The bodies up to entry `last_kept` are left out if this node has them. That entry must be applied and durable.
     pub(crate) async fn fetch<R: Runtime>(
         &self,
         from: NodeId,
         last_index_min: u64,
+        last_kept: Option<u64>,
     ) -> Result<StoredSnapshot, FetchError> {
         self.discard::<R>(None).await?;
-        let opened = self.open::<R>(from, last_index_min).await?;
+        let opened = self.open::<R>(from, last_index_min, last_kept).await?;
         tracing::info!(%from, index = opened.snapshot.last_log_id.map(|id| id.index), file_bytes = opened.snapshot.file_bytes,
             body_bytes = opened.snapshot.body_bytes, "fetching a snapshot");
-        let fetched = self.fetch_opened::<R>(&opened, last_index_min).await;
+        let fetched = self
+            .fetch_opened::<R>(&opened, last_index_min, last_kept)
+            .await;
         // After a stop the next start cleans up. It may have begun already, if the shutdown could not wait for this task.
         if let Err(error) = &fetched
             && self.check_stop().is_ok()
         {
             self.discard_or_warn::<R>(None).await;
             // The next fetch can reuse what was received, unless the disk has no space for it.
-            if matches!(error, FetchError::Disk(_) | FetchError::Storage(_)) {
+            if error.is_of_this_disk() {
                 let log = self.log.clone();
                 let discarded = R::blocking(move || log.discard_snapshot_parts(u64::MAX)).await;
                 if !matches!(discarded, Ok(Ok(()))) {
@@ -149,17 +174,24 @@ impl Fetcher {
         &self,
         opened: &Opened,
         last_index_min: u64,
+        last_kept: Option<u64>,
     ) -> Result<StoredSnapshot, FetchError> {
-        let total = opened.snapshot.file_bytes + opened.snapshot.body_bytes;
-        self.progress.set_total(total);
+        let expected = Need::of(&opened.snapshot, last_kept, 0);
+        self.progress.set_total(expected.bytes());
+        self.check_space_for_file::<R>(expected).await?;
         let mut throttle = Throttle::<R>::new(self.rate);
         let incoming = self.fetch_file::<R>(opened, &mut throttle).await?;
         // The file is checked before the bodies are fetched, since they are most of the work.
         let checked = R::blocking({
             let (snapshot_files, from) = (self.snapshot_files.clone(), opened.from);
-            move || incoming.check(&snapshot_files, from.0)
+            let log = self.log.clone();
+            move || {
+                let (checked, state) = incoming.check(&snapshot_files, from.0)?;
+                let own = own_bodies::check(&state, &log, last_kept);
+                Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log)))
+            }
         });
-        let checked = checked
+        let (checked, own, freed_bytes) = checked
             .await?
             .map_err(|error| opened.broken(error.to_string()))?;
         let last = checked.meta().last_log_id.map(codec::id_to_peer);
@@ -169,14 +201,17 @@ impl Fetcher {
             }
             _ => return Err(opened.broken("it does not end where it should".to_owned())),
         };
+        let is_usable = self.is_usable::<R>(opened, own, &mut throttle).await?;
+        let last_kept = last_kept.filter(|kept| is_usable && *kept < last_index);
+        let need = Need::of(&opened.snapshot, last_kept, freed_bytes);
         let bodies = self
-            .fetch_bodies::<R>(opened, last_index, &mut throttle)
+            .fetch_bodies::<R>(opened, last_index, last_kept, need, &mut throttle)
             .await?;
         let (log, snapshot_files) = (self.log.clone(), self.snapshot_files.clone());
         let log_and_file = move || {
             log.raise_format(checked.version())?;
             bodies.finish_for_snapshot(last_index)?;
-            let stored = checked.keep(&snapshot_files)?;
+            let stored = checked.keep(&snapshot_files, last_kept)?;
             Ok::<_, FetchError>(stored)
         };
         R::blocking(log_and_file).await?
@@ -186,10 +221,12 @@ impl Fetcher {
         &self,
         from: NodeId,
         last_index_min: u64,
+        last_kept: Option<u64>,
     ) -> Result<Opened, FetchError> {
         let request = PeerRequest::OpenSnapshot(peer::OpenSnapshotRequest {
             header: self.peer_header.to(from),
             last_index_min,
+            last_kept: last_kept.unwrap_or(0),
         });
         let result = match self.call_with_retries::<R>(from, request).await? {
             PeerResponse::OpenSnapshot(response) => response.result,
@@ -231,16 +268,47 @@ impl Fetcher {
         }
     }
 
+    /// Whether this node's own bodies can stand in for the peer's.
+    async fn is_usable<R: Runtime>(
+        &self,
+        opened: &Opened,
+        own: Own,
+        throttle: &mut Throttle<R>,
+    ) -> Result<bool, FetchError> {
+        let reason = match own {
+            Own::NotKept => return Ok(false),
+            Own::NotNeeded => return Ok(true),
+            Own::Complete(newest) => {
+                let piece = self.read_bodies::<R>(opened, newest.index()).await?;
+                self.received::<R>(bytes_of(&piece), throttle).await?;
+                if piece.bodies.first().is_some_and(|body| newest.is_in(body)) {
+                    return Ok(true);
+                }
+                format!("entry {} differs on node {}", newest.index(), opened.from)
+            }
+            Own::Incomplete(reason) => reason,
+        };
+        tracing::warn!(
+            reason,
+            "this node's messages cannot be kept, so all are fetched"
+        );
+        Ok(false)
+    }
+
     async fn fetch_bodies<R: Runtime>(
         &self,
         opened: &Opened,
         last_index: u64,
+        last_kept: Option<u64>,
+        mut need: Need,
         throttle: &mut Throttle<R>,
     ) -> Result<BodyWriter, FetchError> {
         let log = self.log.clone();
-        let mut writer = R::blocking(move || log.snapshot_body_writer(last_index)).await??;
-        let mut next = writer.last_index().map_or(0, |last| last + 1);
-        if next > 0 {
+        let mut writer =
+            R::blocking(move || log.snapshot_body_writer(last_index, last_kept)).await??;
+        let mut next = writer.last_index().or(last_kept).map_or(0, |last| last + 1);
+        self.progress.set_left(need.body_bytes);
+        if writer.last_index().is_some() {
             let bytes = writer.bytes();
             tracing::info!(
                 from = next,
@@ -251,15 +319,16 @@ impl Fetcher {
             self.counts.resumed.fetch_add(1, Ordering::Relaxed);
         }
         loop {
-            let piece = match self.read::<R>(opened, Place::BodyIndex(next)).await? {
-                read_snapshot_response::Result::Bodies(piece) => piece,
-                _ => return Err(opened.broken("not bodies".to_owned())),
-            };
+            // Checked before each piece, since the peer's figure is an estimate, and others may write to the disk.
+            need.body_bytes = need.body_bytes.max(writer.bytes());
+            let on_disk = opened.snapshot.file_bytes.saturating_add(writer.bytes());
+            self.check_space::<R>(need, on_disk).await?;
+            let piece = self.read_bodies::<R>(opened, next).await?;
             if piece.last {
                 return Ok(writer);
             }
-            next = check_bodies(&piece, next).map_err(|what| opened.broken(what))?;
-            let bytes = piece.bodies.iter().map(|body| body.payload.len()).sum();
+            next = piece.next_index;
+            let bytes = bytes_of(&piece);
             let written = R::blocking(move || {
                 for body in &piece.bodies {
                     writer.push(body.index, &body.payload)?;
@@ -269,6 +338,22 @@ impl Fetcher {
             writer = written.await??;
             self.received::<R>(bytes, throttle).await?;
         }
+    }
+
+    /// Reads and checks the piece with the bodies from entry `from` on.
+    async fn read_bodies<R: Runtime>(
+        &self,
+        opened: &Opened,
+        from: u64,
+    ) -> Result<peer::BodyPiece, FetchError> {
+        let piece = match self.read::<R>(opened, Place::BodyIndex(from)).await? {
+            read_snapshot_response::Result::Bodies(piece) => piece,
+            _ => return Err(opened.broken("not bodies".to_owned())),
+        };
+        if !piece.last {
+            check_bodies(&piece, from).map_err(|what| opened.broken(what))?;
+        }
+        Ok(piece)
     }
 
     async fn received<R: Runtime>(
@@ -379,8 +464,12 @@ fn refusal(from: NodeId, refused: peer::SnapshotRefused) -> FetchError {
     }
 }
 
-/// Checks a piece that was requested from index `next` on. Returns the index to continue from.
-fn check_bodies(piece: &peer::BodyPiece, next: u64) -> Result<u64, String> {
+fn bytes_of(piece: &peer::BodyPiece) -> usize {
+    piece.bodies.iter().map(|body| body.payload.len()).sum()
+}
+
+/// Checks a piece that was requested from index `next` on.
+fn check_bodies(piece: &peer::BodyPiece, next: u64) -> Result<(), String> {
     if crc_of(&piece.bodies) != piece.crc32c {
         return Err(format!("the bodies from {next} on fail their check"));
     }
@@ -394,35 +483,7 @@ fn check_bodies(piece: &peer::BodyPiece, next: u64) -> Result<u64, String> {
     if piece.bodies.is_empty() || piece.next_index < at_least {
         return Err(format!("the bodies from {next} on lead nowhere"));
     }
-    Ok(piece.next_index)
-}
-
-/// Keeps a fetch from taking the whole network and disk.
-struct Throttle<R: Runtime> {
-    rate: u64,
-    start: R::Instant,
-    bytes: u64,
-}
-
-impl<R: Runtime> Throttle<R> {
-    fn new(rate: u64) -> Self {
-        Self {
-            rate: rate.max(1),
-            start: R::Instant::now(),
-            bytes: 0,
-        }
-    }
-
-    /// Waits until the rate limit allows `bytes` more.
-    async fn wait_for(&mut self, bytes: u64) {
-        self.bytes += bytes;
-        let due_us = u128::from(self.bytes) * 1_000_000 / u128::from(self.rate);
-        let due = Duration::from_micros(u64::try_from(due_us).unwrap_or(u64::MAX));
-        let early = due.saturating_sub(self.start.elapsed());
-        if !early.is_zero() {
-            R::sleep(early).await;
-        }
-    }
+    Ok(())
 }
 
 #[cfg(test)]
@@ -447,7 +508,7 @@ mod tests {
 
     #[test]
     fn only_bodies_that_go_on_from_where_they_were_asked_for_pass() {
-        assert_eq!(check_bodies(&piece(&[5, 9], 10), 5), Ok(10));
+        assert_eq!(check_bodies(&piece(&[5, 9], 10), 5), Ok(()));
         assert!(check_bodies(&piece(&[5, 9], 10), 6).is_err());
         assert!(check_bodies(&piece(&[9, 5], 10), 5).is_err());
         assert!(check_bodies(&piece(&[5, 9], 9), 5).is_err());

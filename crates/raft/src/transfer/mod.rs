@@ -3,6 +3,8 @@
 //! * `source`: an open snapshot, read locally (`Replica::export`) or by a peer (`serving`).
 //! * `offer`: the leader offers a snapshot to a peer that needs purged entries, and waits until the peer has caught up.
 //! * `fetch`: the receiver downloads and verifies the rows and bodies, and stores the snapshot file in its own folder.
+//! * `own_bodies`: a node that only lags keeps the bodies that it has, and fetches the later ones.
+//! * `space`: a fetch that does not fit the disk does not start.
 //! * `receive`: allows one fetch at a time. `node/install_snapshot.rs` starts the fetch on an offer, and installs the result.
 //! * `rejoin`: fetches a snapshot before Raft starts, for a node whose state is lost or proved wrong.
 //!
@@ -10,12 +12,17 @@
 //! finds either its old state or a complete newer snapshot (see `restore`). The new bodies are not read before the install,
 //! since they lack messages that are still live in the old state.
 
+#[cfg(test)]
+mod crash_points;
 mod fetch;
 mod offer;
+mod own_bodies;
 mod receive;
 mod rejoin;
 mod serving;
 mod source;
+mod space;
+mod throttle;
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -31,6 +38,7 @@ pub(crate) use receive::{FetchState, Receiving};
 pub(crate) use rejoin::rejoin;
 pub(crate) use serving::{Serving, too_new};
 pub use source::{Source, SourceError};
+pub(crate) use space::{Need, shortage_text};
 
 /// Counters of snapshot transfers, for metrics.
 #[derive(Debug, Default)]
@@ -64,6 +72,13 @@ impl Progress {
     pub(crate) fn set_total(&self, bytes: u64) {
         self.done.store(0, Ordering::Relaxed);
         self.total.store(bytes, Ordering::Relaxed);
+    }
+
+    /// Corrects the total, once it is known how much is left.
+    pub(crate) fn set_left(&self, bytes: u64) {
+        let done = self.done.load(Ordering::Relaxed);
+        self.total
+            .store(done.saturating_add(bytes), Ordering::Relaxed);
     }
 
     pub(crate) fn add(&self, bytes: u64) {

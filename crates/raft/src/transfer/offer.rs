@@ -84,13 +84,21 @@ impl Offering {
         absences: &[peer::Absence],
         hold: &mut Option<Hold>,
     ) -> Result<SnapshotResponse<Types<R>>, Failure<R>> {
-        let mut silent = 0;
+        let (mut silent, mut lacks_space) = (0, false);
         loop {
             if self.transfers.is_stopping() {
                 let closed = ReplicationClosed::new("this node is stopping");
                 return Err(StreamingError::Closed(closed));
             }
             match self.ask::<R>(target, vote, wanted, absences).await {
+                // The peer may wait for days. The log is not kept for it meanwhile, or this disk would fill up, too.
+                Ok(answer) if answer.lacks_space => {
+                    (silent, *hold) = (0, None);
+                    self.transfers.note_member(target, None);
+                    if !std::mem::replace(&mut lacks_space, true) {
+                        tracing::warn!(%target, reason = answer.reason, "a node waits for disk space to fetch a snapshot");
+                    }
+                }
                 Ok(answer) => {
                     silent = 0;
                     if let Some(response) = self.take(target, vote, answer)? {
@@ -272,6 +280,7 @@ mod tests {
             counts: Arc::default(),
             progress: Arc::default(),
             stop: Arc::default(),
+            free_bytes_min: Arc::default(),
             rate: 1,
         };
         let (now, exports): (Clock, _) = (Arc::new(|| Duration::ZERO), readers.exports.clone());

@@ -22,6 +22,8 @@ pub(crate) enum FetchState {
     Running(Vote),
     /// The fetch failed. The answer to the next offer reports that, once.
     Failed(String),
+    /// The snapshot does not fit the disk, and the node waits until so many more bytes are free.
+    LacksSpace(u64),
 }
 
 impl Receiving {
@@ -41,6 +43,13 @@ impl Receiving {
     pub(crate) fn progress(&self) -> Option<TransferProgress> {
         let running = matches!(&*self.lock(), FetchState::Running(_));
         running.then(|| self.fetcher.progress.get())
+    }
+
+    pub(crate) fn missing_space_bytes(&self) -> Option<u64> {
+        match &*self.lock() {
+            FetchState::LacksSpace(bytes) => Some(*bytes),
+            _ => None,
+        }
     }
 
     pub(crate) fn newest_vote(&self) -> Option<Vote> {

@@ -4,6 +4,8 @@
 //! This is safe for the node's earlier votes and acknowledgements: the snapshot holds only committed entries, the vote is unchanged,
 //! and the log is kept if it continues the snapshot. Otherwise (the log ends before the snapshot's last entry, or has another term at
 //! that index), each dropped entry is either covered by the snapshot or was never committed.
+//!
+//! All bodies are fetched: a state that is lost or wrong says nothing about which of them this node still has.
 
 use std::time::Duration;
 
@@ -27,9 +29,9 @@ pub(crate) async fn rejoin<R: Runtime>(
     let mut told = None;
     loop {
         for peer in peers {
-            match fetcher.fetch::<R>(*peer, last_index_min).await {
+            match fetcher.fetch::<R>(*peer, last_index_min, None).await {
                 Ok(stored) => return Ok(stored),
-                Err(error @ (FetchError::Disk(_) | FetchError::Storage(_))) => return Err(error),
+                Err(error) if error.is_of_this_disk() => return Err(error),
                 Err(error @ (FetchError::Stopped | FetchError::TooNew { .. })) => {
                     return Err(error);
                 }

@@ -149,13 +149,15 @@ impl Serving {
         &self,
         reader: NodeId,
         last_index_min: u64,
+        last_kept: u64,
     ) -> Result<peer::OpenedSnapshot, Refused> {
-        if let Some(opened) = self.unread(reader, last_index_min) {
+        if let Some(opened) = self.unread(reader, last_index_min, last_kept) {
             return Ok(opened);
         }
         let mut opening = self.reserve(reader)?;
         let source = Arc::new(self.make(&mut opening, last_index_min).await?);
         drop(opening);
+        let later_body_bytes = source.body_bytes_after(last_kept);
         let mut table = self.lock();
         if table.closed {
             return Err(refused(GONE, "this node is stopping"));
@@ -166,6 +168,7 @@ impl Serving {
             last_log_id: Some(codec::id_to_peer(source.last_log_id())),
             file_bytes: source.file_bytes(),
             body_bytes: source.body_bytes(),
+            later_body_bytes,
         };
         let open = Open {
             opened,
@@ -181,7 +184,12 @@ impl Serving {
     }
 
     /// A snapshot that the peer has opened and never read, which means that it missed the answer.
-    fn unread(&self, reader: NodeId, last_index_min: u64) -> Option<peer::OpenedSnapshot> {
+    fn unread(
+        &self,
+        reader: NodeId,
+        last_index_min: u64,
+        last_kept: u64,
+    ) -> Option<peer::OpenedSnapshot> {
         let mut table = self.lock();
         self.close_idle(&mut table);
         let open = table.open.get_mut(&reader)?;
@@ -189,6 +197,7 @@ impl Serving {
             return None;
         }
         open.read_at = (self.now)();
+        open.opened.later_body_bytes = open.source.body_bytes_after(last_kept);
         Some(open.opened)
     }
 
@@ -389,7 +398,7 @@ mod tests {
         let clock = seconds.clone();
         let now = Arc::new(move || Duration::from_secs(clock.load(Ordering::Relaxed)));
         let serving = Serving::new(log, now, exports.clone(), Arc::default(), &config);
-        let open = || serving.open(READER, 5).now_or_never();
+        let open = || serving.open(READER, 5, 0).now_or_never();
 
         for _ in 0..2 {
             assert!(open().is_none());

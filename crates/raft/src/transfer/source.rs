@@ -107,6 +107,13 @@ impl Source {
         self.body_bytes
     }
 
+    /// About how many bytes of bodies follow entry `index`.
+    pub(crate) fn body_bytes_after(&self, index: u64) -> u64 {
+        let later = self.export.bodies.iter().filter(|(_, last)| *last > index);
+        let later = later.map(|(first, last)| ((*first).max(index + 1), *last));
+        live_bytes(&self.log, &later.collect::<Vec<_>>())
+    }
+
     /// Reads up to `bytes_max` bytes of the snapshot file; the result is empty at the end of the file. Verifying the file's frames
     /// requires this node's identity.
     ///

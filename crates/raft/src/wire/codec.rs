@@ -137,6 +137,15 @@ fn membership_from(membership: &store::Membership) -> io::Result<Membership> {
 
 /// Encodes the metadata that a checkpoint or snapshot file stores beside its rows: the last applied entry and the membership.
 pub(crate) fn meta_to(last_applied: Option<LogId>, membership: &StoredMembership) -> Bytes {
+    meta_keeping_to(last_applied, membership, None)
+}
+
+/// As `meta_to`, for a snapshot file whose install must keep this node's bodies up to entry `last_kept`.
+pub(crate) fn meta_keeping_to(
+    last_applied: Option<LogId>,
+    membership: &StoredMembership,
+    last_kept: Option<u64>,
+) -> Bytes {
     let meta = store::CheckpointMeta {
         version: META_VERSION,
         last_applied: last_applied.map(store_log_id),
@@ -144,12 +153,18 @@ pub(crate) fn meta_to(last_applied: Option<LogId>, membership: &StoredMembership
             log_id: membership.log_id().map(store_log_id),
             membership: Some(membership_to(membership.membership())),
         }),
+        last_kept,
     };
     meta.encode_to_vec().into()
 }
 
 /// Decodes what `meta_to` encoded.
 pub(crate) fn meta_from(bytes: &Bytes) -> io::Result<SnapshotMeta> {
+    meta_keeping_from(bytes).map(|(meta, _)| meta)
+}
+
+/// Decodes what `meta_keeping_to` encoded.
+pub(crate) fn meta_keeping_from(bytes: &Bytes) -> io::Result<(SnapshotMeta, Option<u64>)> {
     let meta = store::CheckpointMeta::decode(bytes.clone());
     let meta = meta.map_err(|_| broken("the meta of a checkpoint"))?;
     if meta.version != META_VERSION {
@@ -161,13 +176,14 @@ pub(crate) fn meta_from(bytes: &Bytes) -> io::Result<SnapshotMeta> {
     }
     let stored = meta.membership.unwrap_or_default();
     let membership = membership_from(&stored.membership.unwrap_or_default())?;
-    Ok(SnapshotMeta {
+    let covered = SnapshotMeta {
         last_log_id: meta.last_applied.map(|id| log_id(id.term, id.index)),
         last_membership: StoredMembership::new(
             stored.log_id.map(|id| log_id(id.term, id.index)),
             membership,
         ),
-    })
+    };
+    Ok((covered, meta.last_kept))
 }
 
 fn store_log_id(id: LogId) -> store::LogId {

@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,13 +14,15 @@ use futures::future::BoxFuture;
 use tempfile::TempDir;
 use ticketrail_core::command::{Bootstrap, CreateQueue, Publish, PublishRun, Settle, SettleRange};
 use ticketrail_core::command::{Receive, SettleKind};
-use ticketrail_core::{BootId, Command, Fence, NodeId, Offset, Outcome, QueueId, Stamps, State};
+use ticketrail_core::{
+    BootId, Command, DiskId, Fence, NodeId, Offset, Outcome, QueueId, Stamps, State,
+};
 use ticketrail_proto::stored::{StoredCommand, encode_entry};
 use ticketrail_raft::{
     AppliedEntry, AppliedSink, Folders, Past, PeerAddress, PeerRequest, PeerResponse, Replaced,
     Replica, ReplicaConfig, Transport, TransportError,
 };
-use ticketrail_storage::LogConfig;
+use ticketrail_storage::{Disk, DiskFile, DiskLock, LogConfig, OsDisk};
 use tokio::sync::watch;
 
 pub(crate) const CLUSTER: u128 = 0x7161;
@@ -167,6 +170,49 @@ impl AppliedSink for Heard {
     }
 }
 
+/// A real folder, whose free space a test may choose.
+struct Measured {
+    disk: OsDisk,
+    free_bytes: Option<Arc<AtomicU64>>,
+}
+
+impl Disk for Measured {
+    fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
+        self.disk.create(name)
+    }
+
+    fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
+        self.disk.open(name)
+    }
+
+    fn rename(&self, from: &str, to: &str) -> io::Result<()> {
+        self.disk.rename(from, to)
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        self.disk.remove(name)
+    }
+
+    fn list(&self) -> io::Result<Vec<String>> {
+        self.disk.list()
+    }
+
+    fn sync_dir(&self) -> io::Result<()> {
+        self.disk.sync_dir()
+    }
+
+    fn lock(&self) -> io::Result<DiskLock> {
+        self.disk.lock()
+    }
+
+    fn free_bytes(&self) -> io::Result<Option<u64>> {
+        match &self.free_bytes {
+            Some(bytes) => Ok(Some(bytes.load(Ordering::Relaxed))),
+            None => self.disk.free_bytes(),
+        }
+    }
+}
+
 pub(crate) struct Node {
     pub(crate) replica: Replica,
     pub(crate) heard: Arc<Heard>,
@@ -177,6 +223,8 @@ pub(crate) struct Cluster {
     root: TempDir,
     pub(crate) wires: Arc<Wires>,
     pub(crate) nodes: BTreeMap<NodeId, Node>,
+    /// What these nodes' disks report as free, from their next start on.
+    pub(crate) free_bytes: BTreeMap<NodeId, Arc<AtomicU64>>,
     adapt: fn(&mut ReplicaConfig),
     boots: u64,
 }
@@ -205,6 +253,7 @@ impl Cluster {
             root,
             wires: Arc::default(),
             nodes: BTreeMap::new(),
+            free_bytes: BTreeMap::new(),
             adapt,
             boots: 0,
         };
@@ -243,7 +292,13 @@ impl Cluster {
         let mut log = LogConfig::new(CLUSTER, id.0);
         log.segment_bytes = 64 << 10;
         log.cache_bytes = 16 << 10;
-        let (folders, storage, _) = Folders::open_with(&self.folder(id), log).unwrap();
+        let free_bytes = self.free_bytes.get(&id).cloned();
+        let disk_of = move |folder: &Path| -> io::Result<Arc<dyn Disk>> {
+            let (disk, free_bytes) = (OsDisk::new(folder)?, free_bytes.clone());
+            Ok(Arc::new(Measured { disk, free_bytes }))
+        };
+        let (folders, storage, _) =
+            Folders::open_on(&self.folder(id), log, DiskId(0), &disk_of).unwrap();
         let mut config = ReplicaConfig::new(CLUSTER, id, BootId(self.boots));
         config.past = past;
         config.entry_bytes_max = 32 << 10;

@@ -3,12 +3,14 @@
 use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::harness::{CLUSTER, Cluster, ack, check_bodies, entry, eventually, publish, receive};
 use futures::future::join_all;
-use ticketrail_core::NodeId;
+use ticketrail_core::command::SetVersion;
+use ticketrail_core::{Command, NodeId, STATE_VERSION};
 use ticketrail_raft::{DIGEST_EVERY, PeerRequest, ReplicaConfig};
 
 /// Everything small, so that a log is soon too short.
@@ -51,6 +53,11 @@ pub(crate) async fn outgrow(cluster: &Cluster, index: u64) {
 
 async fn away_beyond_the_log(cluster: &mut Cluster) -> NodeId {
     let away = follower_of(cluster.leader().await);
+    // Before state version 5 a node keeps none of its bodies.
+    let version = STATE_VERSION;
+    cluster
+        .insist(&[Command::SetVersion(SetVersion { version })])
+        .await;
     cluster.insist(&[publish(40)]).await;
     cluster.agreed().await;
     let last = cluster.replica(away).status().last_log_index.unwrap();
@@ -101,6 +108,61 @@ async fn a_node_that_was_away_beyond_the_log_comes_back_by_snapshot() {
     for node in cluster.nodes.values() {
         check_bodies(&node.replica);
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_returns_fetches_only_the_entries_that_it_missed() {
+    let mut cluster = Cluster::start_with(3, |config| {
+        small(config);
+        config.snapshot_piece_bytes = 32 << 10;
+    })
+    .await;
+    // 4 MB, of which the others consume a small part while it is away.
+    for _ in 0..200 {
+        cluster.insist(&[publish(100)]).await;
+    }
+    let (had, _) = cluster.agreed().await;
+    let away = away_beyond_the_log(&mut cluster).await;
+    cluster.boot(away).await;
+    let (has, _) = cluster.agreed().await;
+    has_installed(&cluster, away).await;
+    let counts = cluster.replica(away).transfer_counts();
+    let fetched = counts.bytes_received.load(Ordering::Relaxed);
+    // No later entry has more than 9 kB. The rest is for the state, and for the piece that is compared.
+    let missed = (has - had) * 9_000;
+    assert!(fetched < missed + 200_000, "{fetched} bytes for {missed}");
+    assert!(check_bodies(cluster.replica(away)) > 20_000);
+    cluster.stop(away).await;
+    cluster.boot(away).await;
+    cluster.agreed().await;
+    assert!(check_bodies(cluster.replica(away)) > 20_000);
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_snapshot_that_does_not_fit_waits_for_space_and_holds_nothing_on_the_leader() {
+    let mut cluster = Cluster::start_with(3, small).await;
+    let away = away_beyond_the_log(&mut cluster).await;
+    // Enough for a checkpoint, but not for the bodies.
+    let free = Arc::new(AtomicU64::new((16 << 20) + (200 << 10)));
+    cluster.free_bytes.insert(away, free.clone());
+    cluster.boot(away).await;
+    let missing = async || cluster.replica(away).status().missing_space_bytes;
+    let missing = eventually("a shortage", missing).await;
+    assert!((100 << 10..16 << 20).contains(&missing), "{missing} bytes");
+    let counts = cluster.replica(away).transfer_counts();
+    let received = counts.bytes_received.load(Ordering::Relaxed);
+
+    // The leader goes on purging its log, and the node does not start over.
+    let leader = cluster.replica(cluster.leader().await);
+    outgrow(&cluster, leader.status().last_log_index.unwrap()).await;
+    assert_eq!(counts.bytes_received.load(Ordering::Relaxed), received);
+    assert_eq!(counts.failed.load(Ordering::Relaxed), 1);
+
+    free.store(1 << 30, Ordering::Relaxed);
+    cluster.agreed().await;
+    has_installed(&cluster, away).await;
+    assert_eq!(cluster.replica(away).status().missing_space_bytes, None);
+    assert!(check_bodies(cluster.replica(away)) > 1_000);
 }
 
 /// Changes a byte in one message of each publish, wherever that is stored.
@@ -323,6 +385,7 @@ async fn an_offer_of_an_old_leader_and_reads_of_nothing_are_refused() {
     let open = PeerRequest::OpenSnapshot(peer::OpenSnapshotRequest {
         header,
         last_index_min: 1_000_000,
+        last_kept: 0,
     });
     let answer = replica.handle(open).await.unwrap();
     let behind = format!("{answer:?}");

@@ -66,7 +66,8 @@ fn tell(node: &SharedNode, measured: Measured) {
     let space = free_bytes + replica.spare_log_bytes();
     let space = space.saturating_sub(replica.log_shortage().shared_bytes);
     let short = admission.disk_measured(space, measured.space.total_bytes);
-    replica.disk_measured(free_bytes, short);
+    let floor = admission.disk_floor(measured.space.total_bytes);
+    replica.disk_measured(free_bytes, floor, short);
     if measured.data.is_some() {
         *node.data.lock().unwrap_or_else(PoisonError::into_inner) = measured.data;
     }

@@ -80,8 +80,10 @@ impl Observed {
         let Self { progress, reach } = self;
         let entries = progress::missing(status);
         let unreached = reach.failure(status);
+        let missing_bytes = status.missing_space_bytes.unwrap_or(0);
         Some(match () {
             () if progress.disk_hangs(status) => Unhealthy::DiskHangs,
+            () if missing_bytes > 0 => Unhealthy::LacksSpace { missing_bytes },
             () if status.disk_doubt.is_some() => {
                 return status.disk_doubt.clone().map(Unhealthy::Unverified);
             }

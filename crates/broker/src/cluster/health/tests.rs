@@ -94,6 +94,19 @@ fn who_was_away_is_not_well_before_it_has_what_it_missed() {
 }
 
 #[test]
+fn a_node_without_space_for_a_snapshot_says_how_much_is_missing() {
+    let waits = Status {
+        missing_space_bytes: Some((3 << 20) + 1),
+        ..follower(5_000, 10)
+    };
+    let mut node = Observed::well();
+    let said = node.goes_through(|_| waits.clone());
+    assert_eq!(said.last(), Some(&(false, "lacks_space")));
+    let why = node.health(&waits).unhealthy.map(|why| why.to_string());
+    assert!(why.is_some_and(|why| why.starts_with("it needs 4 MiB more free disk space")));
+}
+
+#[test]
 fn a_leader_judges_by_what_it_has_sent_in_its_own_term() {
     let mut node = Observed::well();
     let said = node.goes_through(|_| leader(1, 12, 10));

@@ -39,6 +39,15 @@ pub enum Unhealthy {
     /// The leader's log begins after the end of this node's log.
     #[error("it is fetching a snapshot")]
     Fetches,
+    /// The node needs a snapshot, which does not fit its disk.
+    #[error(
+        "it needs {} MiB more free disk space to catch up: enlarge its file system, or drain or purge queues",
+        .missing_bytes.div_ceil(1 << 20)
+    )]
+    LacksSpace {
+        /// How many more bytes must be free.
+        missing_bytes: u64,
+    },
     /// The node learns of committed entries, but applies none.
     #[error("it hears its leader but makes no progress: it is {} behind", count(*.entries))]
     Stuck {
@@ -80,6 +89,7 @@ impl Unhealthy {
             Self::NoMajority => "no_majority",
             Self::LeaderUnreachable { .. } => "leader_unreachable",
             Self::LeaderUntried | Self::Fetches | Self::CatchesUp => "catches_up",
+            Self::LacksSpace { .. } => "lacks_space",
             Self::Stuck { .. } => "stuck",
             Self::Lags { .. } => "lags",
             Self::CommitsNothing => "commits_nothing",

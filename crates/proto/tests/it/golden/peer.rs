@@ -375,6 +375,7 @@ fn offering_snapshots() {
             bytes_done: 1_000,
             bytes_total: 2_000,
             reason: String::new(),
+            lacks_space: false,
         },
     );
     golden(
@@ -403,6 +404,7 @@ fn opening_and_closing_snapshots() {
         &OpenSnapshotRequest {
             header: header(),
             last_index_min: 77,
+            last_kept: 0,
         },
     );
     let response = |result| OpenSnapshotResponse {
@@ -414,6 +416,7 @@ fn opening_and_closing_snapshots() {
         last_log_id: log_id(),
         file_bytes: 4_096,
         body_bytes: 1 << 30,
+        later_body_bytes: 0,
     };
     use open_snapshot_response::Result::{Opened, Refused};
     golden("peer/open_snapshot_response", &response(Opened(opened)));
