@@ -6,4 +6,5 @@ mod joining;
 mod replay;
 mod restored;
 mod retention;
+mod returning;
 mod users;
