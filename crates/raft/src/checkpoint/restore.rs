@@ -95,7 +95,14 @@ pub(crate) fn restore(
                 "the checkpoint is set aside; the state comes from a snapshot file and the log"
             );
             set_aside(opener)?;
-            from_snapshot(open_empty(opener)?, snapshot_files, log)?
+            let restored = from_snapshot(open_empty(opener)?, snapshot_files, log)?;
+            // Any other file that is ahead of the log means that entries are lost, which the check below reports.
+            let last = restored.meta.last_log_id;
+            let file = snapshot_files.newest_upto(last);
+            if file.is_some_and(|file| file.was_fetched_for(log)) {
+                continue_log_after(last, snapshot_files, log);
+            }
+            restored
         }
     };
     if log.bodies_wait_for().is_some() {
@@ -452,6 +459,33 @@ mod tests {
             let stale = disks.log.read_body(7);
             assert!(matches!(stale, Err(StorageError::NoSuchEntry { .. })));
             drop(disks.writer);
+        }
+    }
+
+    #[test]
+    fn a_damaged_checkpoint_does_not_keep_an_install_from_its_end() {
+        // The log ends before the snapshot does, conflicts with it, or has lost entries that the install would keep.
+        for (term, last, last_kept) in [(1, 12, 5), (2, 8, 5), (1, 12, 10)] {
+            let mut disks = disks(9, None);
+            save(&mut disks.checkpoint, 5);
+            assert!(disks.checkpoint.flip(None, 3, 1));
+            let meta = SnapshotMeta {
+                last_log_id: Some(log_id(term, last)),
+                ..SnapshotMeta::default()
+            };
+            let rows = rows_at(last);
+            disks
+                .snapshot_files
+                .write_keeping(meta, Some(last_kept), 1, push_all(&rows))
+                .unwrap();
+            let started = start(&disks);
+            if last_kept > 9 {
+                assert!(matches!(started, Err(StartError::LogLost { .. })));
+                continue;
+            }
+            assert_eq!(started.unwrap(), Some(last));
+            assert_eq!(disks.log.term_of(last), Some(term));
+            assert!(disks.log.read_body(5).is_ok() && disks.log.read_body(6).is_err());
         }
     }
 

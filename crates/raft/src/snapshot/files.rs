@@ -49,6 +49,11 @@ impl StoredSnapshot {
         }
     }
 
+    /// Whether this is a peer's snapshot that keeps this node's bodies, and the log reaches as far as they do.
+    pub(crate) fn was_fetched_for(&self, log: &Log) -> bool {
+        self.last_kept.is_some() && self.last_kept <= log.state().durable_index
+    }
+
     /// Opens the file for reading its raw bytes.
     pub(crate) fn raw(&self) -> io::Result<Arc<dyn DiskFile>> {
         self.disk.open(&self.name.file_name())
@@ -220,7 +225,8 @@ impl SnapshotFiles {
         self.write_keeping(meta, None, machine_version, fill)
     }
 
-    fn write_keeping(
+    /// As [`Self::write`], for a peer's snapshot whose install must keep the bodies up to entry `last_kept`.
+    pub(crate) fn write_keeping(
         &self,
         meta: SnapshotMeta,
         last_kept: Option<u64>,
