@@ -311,9 +311,10 @@ fn what_lacks_a_body_is_no_use_for_the_next_snapshot() {
     };
     fetch(&log, 300, Some(20));
     let (log, _writer) = open(&disk).unwrap();
-    let resumed = log.snapshot_body_writer(300, Some(20)).unwrap();
-    assert!(resumed.last_index() > Some(100));
-    drop(resumed);
+    for last_kept in [20, 23] {
+        let resumed = log.snapshot_body_writer(300, Some(last_kept)).unwrap();
+        assert!(resumed.last_index() > Some(100), "{last_kept}");
+    }
     // A transfer that keeps nothing needs the bodies before those parts, too.
     fetch(&log, 300, None);
     // An older snapshot: bodies that died between the two are still live in it.

@@ -328,7 +328,7 @@ impl Log {
     }
 
     /// Starts to write the bodies that follow entry `last_kept` in the snapshot that ends at entry `last_index`. Resumes an earlier,
-    /// interrupted transfer that began at the same entry.
+    /// interrupted transfer that began at the same entry, or shortly before it.
     ///
     /// # Errors
     /// `Stopped` when the log has stopped.

@@ -1,7 +1,7 @@
 //! *Parts*: complete body segments from an interrupted snapshot transfer. They are kept, since a payload is the same in every snapshot.
 //!
 //! The parts hold every body that was live when they were written, from where their transfer began up to their last entry. A later
-//! snapshot needs no other bodies in that range, so the next fetch that begins at the same entry resumes after them. Parts are never
+//! snapshot needs no other bodies in that range, so the next fetch that begins within the first part resumes after them. Parts are never
 //! read before then. Once the state has reached their snapshot's last entry, they are no longer needed.
 
 use std::sync::Arc;

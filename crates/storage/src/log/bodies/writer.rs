@@ -87,8 +87,11 @@ impl BodyWriter {
         for part in parts {
             // A part of a later snapshot is unusable: it lacks messages that may still be live in this snapshot.
             follows &= part.file.snapshot <= snapshot;
-            // So are the parts of a transfer that began at another entry, or whose first part is lost.
-            follows &= part.file.behind == self.last_index.unwrap_or(self.behind);
+            follows &= match self.last_index {
+                Some(last) => part.file.behind == last,
+                // The first part must cover the beginning, which moves on if the node has applied a few more entries since.
+                None => (part.file.behind..=part.last_index).contains(&self.behind),
+            };
             // The parts were intact a moment ago. If one is not, everything from there on is fetched again.
             let segment = open_part(&*disk, self.owner, part.file).ok();
             let Some(segment) = segment.filter(|_| follows) else {
