@@ -27,7 +27,9 @@ use ticketrail_storage::{
     CheckpointError, CheckpointStore, Disk, Identity, Log, LogConfig, LogWriter, MemoryCheckpoint,
     Record, identity,
 };
+use tokio::sync::Notify;
 
+use super::fetch::Opened;
 use super::serving::crc_of;
 use super::{FetchError, Fetcher};
 use crate::checkpoint::restore::{CheckpointOpener, restore};
@@ -157,6 +159,26 @@ async fn a_node_fetches_everything_if_it_cannot_rely_on_its_own_bodies() {
     }
 }
 
+#[tokio::test]
+async fn a_long_check_keeps_the_snapshot_open_and_delays_no_stop() {
+    let leader = Leader::new(STATE_VERSION, APPLIED);
+    let node = Node::start(&Disks::of_lagging_node(STATE_VERSION, APPLIED));
+    let fetcher = node.fetcher(&leader);
+    let opened = Opened {
+        from: LEADER,
+        snapshot: peer::OpenedSnapshot::default(),
+    };
+    // The check never ends. The node stops once the leader has heard from it.
+    let check = async {
+        leader.was_read.notified().await;
+        fetcher.stop.store(true, Ordering::Release);
+        std::future::pending::<()>().await;
+    };
+    let waiting = fetcher.keeping_open::<NodeRuntime, _>(&opened, check);
+    let ended = tokio::time::timeout(Duration::from_secs(60), waiting).await;
+    assert!(matches!(ended, Ok(Err(FetchError::Stopped))), "{ended:?}");
+}
+
 /// The entries 1 to `last`. Those after `agreed` are of term 2, and have other messages than in term 1.
 fn history(version: u32, agreed: u64, last: u64) -> Vec<Record> {
     let create = |queue: &str| {
@@ -268,6 +290,7 @@ fn write_snapshot(disk: &SimDisk, node: NodeId, entries: &[Record]) {
 struct Leader {
     entries: Vec<Record>,
     file: Bytes,
+    was_read: Notify,
 }
 
 impl Leader {
@@ -276,7 +299,11 @@ impl Leader {
         let (entries, disk) = (history(version, agreed, NEXT), SimDisk::new(1));
         write_snapshot(&disk, LEADER, &entries[..SNAPSHOT as usize]);
         let file = disk.bytes_of(&disk.list().unwrap()[0]).unwrap().into();
-        Arc::new(Self { entries, file })
+        Arc::new(Self {
+            entries,
+            file,
+            was_read: Notify::new(),
+        })
     }
 
     fn entry(&self, index: u64) -> &Record {
@@ -324,6 +351,7 @@ impl Transport for Leader {
                 PeerResponse::OpenSnapshot(peer::OpenSnapshotResponse { header, result })
             }
             PeerRequest::ReadSnapshot(read) => {
+                self.was_read.notify_one();
                 let result = read.place.map(|place| self.piece(place));
                 PeerResponse::ReadSnapshot(peer::ReadSnapshotResponse { header, result })
             }
@@ -480,9 +508,8 @@ impl Node {
         }
     }
 
-    /// Fetches and installs the leader's snapshot. Returns whether it fetched the bodies that the node had, too.
-    async fn catch_up(&mut self, leader: &Arc<Leader>) -> Result<bool, FetchError> {
-        let fetcher = Fetcher {
+    fn fetcher(&self, leader: &Arc<Leader>) -> Fetcher {
+        Fetcher {
             peer_header: PeerHeader::new(&config(NODE)),
             transport: leader.clone(),
             log: self.log.clone(),
@@ -493,7 +520,12 @@ impl Node {
             stop: Arc::default(),
             free_bytes_min: Arc::default(),
             rate: u64::MAX,
-        };
+        }
+    }
+
+    /// Fetches and installs the leader's snapshot. Returns whether it fetched the bodies that the node had, too.
+    async fn catch_up(&mut self, leader: &Arc<Leader>) -> Result<bool, FetchError> {
+        let fetcher = self.fetcher(leader);
         assert_eq!(self.applied(), APPLIED);
         let fetched = fetcher.fetch::<NodeRuntime>(LEADER, SNAPSHOT, Some(APPLIED));
         let stored = fetched.await?;

@@ -2,10 +2,12 @@
 //! that needs them.
 
 use std::io;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures::future::{Either, select};
 use ticketrail_core::NodeId;
 use ticketrail_proto::peer::{
     self, open_snapshot_response, read_snapshot_request::Place, read_snapshot_response,
@@ -32,6 +34,8 @@ const PIECE_MAX: Duration = Duration::from_secs(3);
 const AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// The maximum number of retries for one piece of a snapshot.
 const AGAIN_MAX: u32 = 25;
+/// How often a node that is busy with its own disk tells the peer that it still needs the snapshot.
+const KEEP_OPEN_EVERY: Duration = Duration::from_secs(1);
 
 /// Why a snapshot fetch failed. The next fetch can reuse the message bodies that were already received.
 #[derive(Debug, thiserror::Error)]
@@ -97,9 +101,9 @@ pub(crate) struct Fetcher {
 }
 
 /// An open snapshot on the other side.
-struct Opened {
-    from: NodeId,
-    snapshot: peer::OpenedSnapshot,
+pub(super) struct Opened {
+    pub(super) from: NodeId,
+    pub(super) snapshot: peer::OpenedSnapshot,
 }
 
 impl Fetcher {
@@ -191,9 +195,9 @@ impl Fetcher {
                 Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log)))
             }
         });
-        let (checked, own, freed_bytes) = checked
-            .await?
-            .map_err(|error| opened.broken(error.to_string()))?;
+        let checked = self.keeping_open::<R, _>(opened, checked).await??;
+        let (checked, own, freed_bytes) =
+            checked.map_err(|error| opened.broken(error.to_string()))?;
         let last = checked.meta().last_log_id.map(codec::id_to_peer);
         let last_index = match last {
             Some(id) if last == opened.snapshot.last_log_id && id.index >= last_index_min => {
@@ -265,6 +269,26 @@ impl Fetcher {
             if piece.last {
                 return Ok(incoming);
             }
+        }
+    }
+
+    /// Waits for `work`, unless this node stops. The peer closes a snapshot that nobody reads, so a slow disk would start over for ever.
+    pub(super) async fn keeping_open<R: Runtime, T>(
+        &self,
+        opened: &Opened,
+        work: impl Future<Output = T>,
+    ) -> Result<T, FetchError> {
+        let reading = async {
+            while self.check_stop().is_ok() {
+                R::sleep(KEEP_OPEN_EVERY).await;
+                // The piece at the end of the file is empty. A lasting error shows at the next real read.
+                let end = Place::FileOffset(opened.snapshot.file_bytes);
+                let _ = self.read::<R>(opened, end).await;
+            }
+        };
+        match select(pin!(work), pin!(reading)).await {
+            Either::Left((done, _)) => Ok(done),
+            Either::Right(_) => Err(FetchError::Stopped),
         }
     }
 
