@@ -107,6 +107,7 @@ impl Replica {
             progress: Arc::default(),
             stop: Arc::default(),
             free_bytes_min: Arc::default(),
+            is_leader_stalled: Arc::default(),
             rate: config.fetch_bytes_per_second,
         };
         let restored = start::restored::<R>(&config, &mut storage, &fetcher).await?;

@@ -29,6 +29,7 @@ pub(crate) fn on_offer<R: Runtime>(
     sender: NodeId,
     vote: Vote,
     wanted: LogId,
+    is_stalled: bool,
 ) -> Result<peer::OfferSnapshotResponse, PeerRefusal> {
     if !vote.is_committed() || term_of(&wanted) > vote.leader_id().term {
         let what = "`vote` is not a leader's, or older than `last_log_id`".to_owned();
@@ -55,6 +56,10 @@ pub(crate) fn on_offer<R: Runtime>(
     if node.transfers.is_stopping() {
         return Err(PeerRefusal::Stopped);
     }
+    let fetcher = &node.transfers.receiving.fetcher;
+    fetcher
+        .is_leader_stalled
+        .store(is_stalled, Ordering::Relaxed);
     let mut state = node.transfers.receiving.lock();
     match &mut *state {
         FetchState::Running(newest) if *newest < vote => *newest = vote,
@@ -78,7 +83,7 @@ pub(crate) fn on_offer<R: Runtime>(
     }
     drop(state);
     response.set_outcome(OfferOutcome::Fetching);
-    let progress = node.transfers.receiving.fetcher.progress.get();
+    let progress = fetcher.progress.get();
     response.bytes_done = progress.bytes_done;
     response.bytes_total = progress.bytes_total;
     Ok(response)

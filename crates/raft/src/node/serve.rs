@@ -154,7 +154,8 @@ async fn handle_transfer<R: Runtime>(
             let wanted = request
                 .last_log_id
                 .ok_or_else(|| malformed("last_log_id"))?;
-            let answer = on_offer(&node, sender, vote, codec::id_from_peer(wanted))?;
+            let wanted = codec::id_from_peer(wanted);
+            let answer = on_offer(&node, sender, vote, wanted, request.is_stalled)?;
             Ok(PeerResponse::OfferSnapshot(answer))
         }
         PeerRequest::OpenSnapshot(request) => {

@@ -519,6 +519,7 @@ impl Node {
             progress: Arc::default(),
             stop: Arc::default(),
             free_bytes_min: Arc::default(),
+            is_leader_stalled: Arc::default(),
             rate: u64::MAX,
         }
     }

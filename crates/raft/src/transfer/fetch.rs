@@ -96,6 +96,8 @@ pub(crate) struct Fetcher {
     pub(crate) stop: Arc<AtomicBool>,
     /// The free disk space below which publishes are refused.
     pub(crate) free_bytes_min: Arc<AtomicU64>,
+    /// Whether the latest offer said that the leader commits nothing.
+    pub(crate) is_leader_stalled: Arc<AtomicBool>,
     /// Bytes per second at most.
     pub(crate) rate: u64,
 }

@@ -27,6 +27,8 @@ const ASK_EVERY: Duration = Duration::from_millis(100);
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// After this many unanswered calls in a row, the peer is left to Raft's own backoff.
 const SILENT_MAX: u32 = 5;
+/// The leader is *stalled* once entries have waited for this many polls in a row, and none was applied.
+const STALLED_ASKS: u32 = 30;
 /// How long the log is kept after the peer has installed the snapshot, so that Raft can read the entries that follow the snapshot.
 const LINGER: Duration = Duration::from_secs(10);
 
@@ -85,12 +87,23 @@ impl Offering {
         hold: &mut Option<Hold>,
     ) -> Result<SnapshotResponse<Types<R>>, Failure<R>> {
         let (mut silent, mut lacks_space) = (0, false);
+        let (mut waited_at, mut stalled_asks) = (None, 0_u32);
         loop {
             if self.transfers.is_stopping() {
                 let closed = ReplicationClosed::new("this node is stopping");
                 return Err(StreamingError::Closed(closed));
             }
-            match self.ask::<R>(target, vote, wanted, absences).await {
+            let waits_at = self.first_unapplied();
+            stalled_asks = match waits_at.is_some() && waits_at == waited_at {
+                true => stalled_asks.saturating_add(1),
+                false => 0,
+            };
+            waited_at = waits_at;
+            let is_stalled = stalled_asks >= STALLED_ASKS;
+            match self
+                .ask::<R>(target, vote, wanted, absences, is_stalled)
+                .await
+            {
                 // The peer may wait for days. The log is not kept for it meanwhile, or this disk would fill up, too.
                 Ok(answer) if answer.lacks_space => {
                     (silent, *hold) = (0, None);
@@ -115,6 +128,13 @@ impl Offering {
             }
             R::sleep(ASK_EVERY).await;
         }
+    }
+
+    /// The first entry of this node's log that is not applied yet.
+    fn first_unapplied(&self) -> Option<u64> {
+        let next = self.shared.lock().last.map_or(0, |id| id.index + 1);
+        let last = self.transfers.receiving.fetcher.log.state().last?;
+        (next <= last.index).then_some(next)
     }
 
     /// Prevents purging of the log after the offered snapshot: Raft resumes there, even if the peer fetches a newer snapshot.
@@ -162,6 +182,7 @@ impl Offering {
         vote: Vote,
         wanted: LogId,
         absences: &[peer::Absence],
+        is_stalled: bool,
     ) -> Result<peer::OfferSnapshotResponse, TransportError> {
         let request = PeerRequest::OfferSnapshot(peer::OfferSnapshotRequest {
             header: self.peer_header.to(target),
@@ -169,6 +190,7 @@ impl Offering {
             last_log_id: Some(codec::id_to_peer(wanted)),
             // Addresses are the transport's business.
             leader_address: String::new(),
+            is_stalled,
             absences: absences.to_vec(),
         });
         let call = self.transport.call(target, request, ANSWER_MAX);
@@ -281,6 +303,7 @@ mod tests {
             progress: Arc::default(),
             stop: Arc::default(),
             free_bytes_min: Arc::default(),
+            is_leader_stalled: Arc::default(),
             rate: 1,
         };
         let (now, exports): (Clock, _) = (Arc::new(|| Duration::ZERO), readers.exports.clone());

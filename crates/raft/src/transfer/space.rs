@@ -37,7 +37,7 @@ impl Need {
         let to_come = self.bytes().saturating_sub(on_disk);
         let leaving = |left: u64| to_come.saturating_add(left).saturating_sub(free);
         let to_fit = leaving(checkpoint_space(self.file_bytes));
-        // If publishes are refused anyway, waiting protects nothing, and the cluster may need this node for its majority.
+        // If publishes are refused anyway, waiting protects nothing.
         if to_fit == 0 && free.saturating_add(on_disk) < reserve {
             return 0;
         }
@@ -50,6 +50,10 @@ impl Fetcher {
     /// How many more bytes must be free for the rest of a fetch. 0 if the disk cannot be measured.
     pub(crate) async fn missing_bytes<R: Runtime>(&self, need: Need, on_disk: u64) -> u64 {
         let free = self.free_bytes::<R>().await;
+        // The cluster may need this node for its majority. Refused publishes are better than no service at all.
+        if self.is_leader_stalled.load(Ordering::Relaxed) {
+            return need.missing(free, on_disk, 0);
+        }
         // Unused segments count as free space for publishes, but bodies are not written to them.
         let floor = self.free_bytes_min.load(Ordering::Relaxed);
         let reserve = floor.saturating_sub(self.log.spare_bytes());

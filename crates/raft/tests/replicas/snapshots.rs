@@ -165,6 +165,37 @@ async fn a_snapshot_that_does_not_fit_waits_for_space_and_holds_nothing_on_the_l
     assert!(check_bodies(cluster.replica(away)) > 1_000);
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_node_that_the_majority_needs_gives_up_its_space_for_publishes() {
+    const FLOOR_BYTES: u64 = 1 << 30;
+    let mut cluster = Cluster::start_with(3, small).await;
+    let away = away_beyond_the_log(&mut cluster).await;
+    // Nothing fits until the node knows the floor.
+    let free = Arc::new(AtomicU64::new(16 << 20));
+    cluster.free_bytes.insert(away, free.clone());
+    cluster.boot(away).await;
+    let node = cluster.replica(away);
+    node.disk_measured(FLOOR_BYTES, FLOOR_BYTES, false);
+    let missing = || node.status().missing_space_bytes;
+    eventually("a shortage", async || {
+        missing().filter(|bytes| *bytes > FLOOR_BYTES / 2)
+    })
+    .await;
+    free.store(FLOOR_BYTES, Ordering::Relaxed);
+    eventually("a wait for the floor alone", async || {
+        missing().filter(|bytes| *bytes < FLOOR_BYTES / 2)
+    })
+    .await;
+
+    let leader = cluster.leader().await;
+    cluster.stop(NodeId(6 - leader.0 - away.0)).await;
+    let commands = [publish(40)];
+    let confirmed =
+        tokio::time::timeout(Duration::from_secs(50), cluster.propose(leader, &commands));
+    confirmed.await.unwrap();
+    assert!(check_bodies(cluster.replica(away)) > 1_000);
+}
+
 /// Changes a byte in one message of each publish, wherever that is stored.
 fn damage_bodies(folder: &Path) {
     for path in fs::read_dir(folder)
@@ -353,6 +384,7 @@ async fn an_offer_of_an_old_leader_and_reads_of_nothing_are_refused() {
     });
     let offer = |term, committed| {
         PeerRequest::OfferSnapshot(peer::OfferSnapshotRequest {
+            is_stalled: false,
             leader_address: String::new(),
             absences: Vec::new(),
             header: header.clone(),

@@ -359,6 +359,7 @@ fn offering_snapshots() {
     golden(
         "peer/offer_snapshot_request",
         &OfferSnapshotRequest {
+            is_stalled: false,
             leader_address: String::new(),
             absences: Vec::new(),
             header: header(),
