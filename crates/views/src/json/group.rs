@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use ticketrail_client::proto::{Group, GroupMember, PartitionPosition, SeekGroupResponse};
 
 use super::queue::{active_consumer_json, failing_json, stats_json};
-use super::{seconds, settings, text, time};
+use super::{policy, seconds, settings, text, time};
 
 /// A group with its position, its lag, its settings and its counts.
 pub fn json(group: &Group) -> Value {
@@ -26,6 +26,7 @@ pub fn json(group: &Group) -> Value {
         "active_consumer": group.active_consumer.as_ref().map(active_consumer_json),
         "first_failing": group.first_failing.as_ref().map(failing_json),
         "settings": group.settings.as_ref().map(settings::json),
+        "policy": group.policy.as_ref().map(|it| policy::applied(it, group.settings.as_ref())),
         "stats": group.stats.as_ref().map(stats_json),
     })
 }

@@ -13,6 +13,7 @@ pub mod key;
 pub mod lease;
 pub mod message;
 pub mod node;
+pub mod policy;
 pub mod queue;
 pub mod route;
 pub mod schedule;

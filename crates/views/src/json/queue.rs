@@ -5,7 +5,7 @@ use ticketrail_client::QueueStats;
 use ticketrail_client::proto::{ActiveConsumer, FailingMessage, Queue, StreamState};
 
 use super::message::failures_json;
-use super::{hex, seconds, settings, time};
+use super::{hex, policy, seconds, settings, time};
 use crate::overview::is_full;
 
 /// A queue with its settings, and its counts where they are known.
@@ -25,6 +25,7 @@ pub fn json(queue: &Queue, stats: Option<&QueueStats>) -> Value {
         "first_failing": queue.first_failing.as_ref().map(failing_json),
         "labels": queue.labels,
         "settings": queue.settings.as_ref().map(settings::json),
+        "policy": queue.policy.as_ref().map(|it| policy::applied(it, queue.settings.as_ref())),
         "stats": stats.map(stats_json),
         "stream": queue.stream.as_ref().map(stream_json),
     })

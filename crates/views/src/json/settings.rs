@@ -14,6 +14,12 @@ pub fn json(values: &QueueSettings) -> Value {
     SETTINGS.iter().map(entry).collect()
 }
 
+/// Only the settings that have a value, as in a policy.
+pub fn given(values: &QueueSettings) -> Value {
+    let given = SETTINGS.iter().filter(|row| row.field.is_given(values));
+    given.map(|row| (key(row), get(row, values))).collect()
+}
+
 /// The JSON key of a setting. The key of a duration ends in `_seconds`.
 pub fn key(setting: &Setting) -> String {
     let name = written_name(setting.name);
@@ -54,7 +60,7 @@ pub fn set(values: &mut QueueSettings, name: &str, value: Value) -> Result<&'sta
     Ok(setting.name)
 }
 
-fn get(setting: &Setting, values: &QueueSettings) -> Value {
+pub(super) fn get(setting: &Setting, values: &QueueSettings) -> Value {
     match setting.field {
         Field::Duration(field) | Field::DurationOrNone(field) => {
             seconds((field.get)(values).as_ref())

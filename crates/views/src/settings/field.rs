@@ -70,6 +70,16 @@ impl Field {
         Ok(())
     }
 
+    /// Whether it has a value. A choice that names its default has one.
+    pub fn is_given(self, values: &QueueSettings) -> bool {
+        match self {
+            Self::Choice(field, ..) => (field.get)(values) != 0,
+            Self::Target => values.dead_letter.is_some(),
+            Self::Backoff => values.retry_backoff.is_some(),
+            _ => self.text(values).is_some(),
+        }
+    }
+
     /// The value as display text. `None` if it is unset, a choice at its default, or a compound setting such as the backoff.
     pub(crate) fn text(self, values: &QueueSettings) -> Option<String> {
         Some(match self {

@@ -6,6 +6,7 @@ mod convert;
 mod field;
 mod options;
 mod parts;
+mod policy;
 mod routing;
 mod schedule;
 mod setting;
@@ -16,6 +17,7 @@ pub use convert::{BackoffConflict, Update, declared, holds, never_waits, refuses
 pub use field::{Access, Field, Word, parse_speed};
 pub use options::{QueueChanges, QueueOptions, of_a_group};
 pub(crate) use parts::{RETRY_OPTIONS, Wait, parse_wait};
+pub use policy::{POLICY_SCOPES, parse_scope, scope_word};
 pub use routing::{ExchangeType, HeadersMatch, X_MATCH};
 pub use schedule::OnMissed;
 pub use setting::{Form, Owner, Setting, written_name};
