@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
 use ticketrail_client::QueueSettings;
 
 use super::parts::{BackoffOptions, RetentionOptions, RetryOptions, TargetOptions};
-use super::{Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Word};
+use super::{Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Wait, Word};
 
 /// The settings that `--help` lists first. The others follow in the order of `SETTINGS`.
 const FIRST_IN_HELP: [&str; 5] = [
@@ -25,7 +25,7 @@ pub struct QueueOptions {
     /// All values but the backoff.
     pub(crate) values: QueueSettings,
     /// The names of the settings for which a flag was given, except the backoff.
-    named: Vec<&'static str>,
+    pub(crate) named: Vec<&'static str>,
     pub(crate) retry: RetryOptions,
     pub(super) backoff: BackoffOptions,
     /// Whether `--max-messages` or `--max-bytes` was given.
@@ -49,6 +49,16 @@ impl QueueOptions {
     pub fn names(&self, name: &str) -> bool {
         debug_assert!(SETTINGS.iter().any(|setting| setting.name == name));
         self.named.contains(&name)
+    }
+
+    /// The first setting that was given as `none` or `default`, and so is absent from the resulting `values`.
+    pub fn without_value(&self, values: &QueueSettings) -> Option<&'static Setting> {
+        let is_named = |setting: &Setting| match setting.field {
+            Field::Backoff => self.retry.retry_backoff == Some(Wait::Default),
+            _ => self.names(setting.name),
+        };
+        let mut settings = SETTINGS.iter();
+        settings.find(|setting| is_named(setting) && !setting.field.is_given(values))
     }
 
     /// Reads the flag of one setting, and returns whether it was given.
@@ -111,6 +121,17 @@ pub fn of_a_group(arg: Arg) -> Arg {
     let own = setting.and_then(|row| row.group_help.filter(|_| row.name == id));
     let help = own.unwrap_or(&help).replace("a new queue", "a new group");
     arg.help(help.replace("this queue", "this group"))
+}
+
+/// Adapts a queue flag's help for policies, which have no defaults and no `none`. Other flags are hidden, as in [`of_a_group`].
+pub fn of_a_policy(arg: Arg) -> Arg {
+    let id = arg.get_id().as_str();
+    if SETTINGS.iter().any(|row| row.name == id && !row.in_policy) {
+        return arg.hide(true);
+    }
+    let help = arg.get_help().map(ToString::to_string).unwrap_or_default();
+    let help = help.split(" [default for a new").next().unwrap_or_default();
+    arg.help(help.replace(", or none", ""))
 }
 
 impl Args for QueueOptions {

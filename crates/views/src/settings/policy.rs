@@ -1,6 +1,8 @@
-//! The words for what a policy applies to.
+//! The words for what a policy applies to, and for a value that it cannot have.
 
 use ticketrail_client::proto::PolicyScope;
+
+use super::{Setting, written_name};
 
 /// Each scope, with its word in topology files and JSON. The first is the default.
 pub const POLICY_SCOPES: [(&str, PolicyScope); 5] = [
@@ -25,4 +27,10 @@ pub fn parse_scope(text: &str) -> Result<PolicyScope, String> {
         let words = POLICY_SCOPES.map(|(word, _)| word);
         format!("write one of {}", words.join(", "))
     })
+}
+
+/// The mistake of giving a setting as `none` or `default` in a policy.
+pub fn needs_value(setting: &Setting) -> String {
+    let name = written_name(setting.name);
+    format!("a policy cannot remove or reset `{name}`: give it a value, or leave it out")
 }

@@ -23,6 +23,8 @@ pub struct Setting {
     pub(super) off: Option<(&'static str, &'static str)>,
     /// Whether an export writes a [`Field::Choice`] that was explicitly set to its default.
     pub(crate) exports_default: bool,
+    /// Whether a policy may give it.
+    pub in_policy: bool,
     /// The (label, text) in `queue show` and `group show`; `{}` stands for the value. `None` if those commands format the setting themselves.
     pub(super) shown: Option<(&'static str, &'static str)>,
     /// The text in the column LIMITS of `queue list`; `{}` stands for the value.

@@ -25,6 +25,7 @@ pub static SETTINGS: &[Setting] = &[
         name: "lease_duration", flag: "--lease", owners: &[Queue, Group], field: Duration(access!(lease_duration)),
         help: "The time that a consumer has to settle or extend a delivery [default for a new queue: 30s]",
         form: form(4, "Lease", "30", "how long a consumer has to settle or extend a delivery"),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -33,12 +34,14 @@ pub static SETTINGS: &[Setting] = &[
                retried without limit. With 1, a consumer's crash exhausts the retries of all its unsettled messages, so use a prefetch of \
                1 [default for a new queue: 10 with a dead-letter queue, else never]",
         form: form(2, "Delivery limit", "", "0 means no limit"),
+        in_policy: true,
         ..BLANK
     },
     Setting {
         name: "dead_letter", flag: "--dead-letter", owners: &[Queue, Group], field: Target,
         off: Some(("--no-dead-letter", "Remove the dead-letter queue or exchange from the settings. Parked messages stay parked")),
         form: form(1, "Dead letters go to", "", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -46,6 +49,7 @@ pub static SETTINGS: &[Setting] = &[
         help: "The policy for rejected messages if there is no dead-letter queue [default for a new queue: drop]",
         exports_default: true,
         form: form(3, "A rejected message", "", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -53,6 +57,7 @@ pub static SETTINGS: &[Setting] = &[
         help: "What happens to an ordering key when its message is rejected or out of retries: see `publish --group-key` [default for a \
             new queue: go-on]",
         form: form(14, "After a permanent failure, the ordering key", "", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -65,6 +70,7 @@ pub static SETTINGS: &[Setting] = &[
         name: "deduplication_window", flag: "--deduplication-window", owners: &[Queue, Stream], field: Duration(access!(deduplication_window)),
         help: "The time for which a deduplication id is remembered, from its first message: 20s to 7d [default for a new queue: 5m]",
         form: form(16, "Deduplication window", "300", "from 20 seconds to a week"),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -72,24 +78,28 @@ pub static SETTINGS: &[Setting] = &[
         help: "The longest time that a message waits for a consumer, such as 1h, or none. An expired message becomes a dead letter. \
                Without a dead-letter target it is dropped [default for a new queue: none]",
         form: form(5, "Messages expire after", "never", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
         name: "max_messages", flag: "--max-messages", owners: &[Queue, Stream], field: Count(access!(max_messages)),
         help: "The maximum number of messages in the queue, including those in flight, or none [default for a new queue: none]",
         form: form(7, "Maximum messages", "no limit", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
         name: "max_bytes", flag: "--max-bytes", owners: &[Queue, Stream], field: Size(access!(max_bytes)),
         help: "The maximum size of all messages in the queue, such as 1GiB, or none [default for a new queue: none]",
         form: form(8, "Maximum bytes", "no limit", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
         name: "overflow", flag: "--overflow", owners: &[Queue], field: Choice(access!(overflow), "WHAT", OVERFLOW),
         help: "The policy when the queue is full [default for a new queue: reject-publish]",
         form: form(10, "When it is full", "", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -99,6 +109,7 @@ pub static SETTINGS: &[Setting] = &[
         shown: Some(("delivers", "at most {} messages a second")),
         listed: Some("{}/s"),
         form: form(11, "Deliveries per second", "no limit", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -110,6 +121,7 @@ pub static SETTINGS: &[Setting] = &[
         shown: Some(("idle expiry", "deleted after {} without use")),
         listed: Some("idle {} → deleted"),
         form: form(12, "Deleted when unused for", "never", "with all its messages"),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -151,6 +163,7 @@ pub static SETTINGS: &[Setting] = &[
                new queue: none]",
         shown: Some(("results", "kept for {}")),
         form: form(16, "Keeps results for", "not at all", "a day has 86,400"),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -174,6 +187,7 @@ pub static SETTINGS: &[Setting] = &[
     Setting {
         name: "retry_backoff", flag: "--retry-backoff", owners: &[Queue, Group], field: Backoff,
         form: form(17, "Retry backoff", "", ""),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -186,6 +200,7 @@ pub static SETTINGS: &[Setting] = &[
         help: "A stream keeps each message for this long, such as 7d, or none. Retention deletes its oldest messages as soon as one limit \
                is exceeded, whether its groups have read them or not",
         form: form(6, "Keeps messages for", "no limit", "a day has 86,400, a week 604,800"),
+        in_policy: true,
         ..BLANK
     },
     Setting {
@@ -264,6 +279,7 @@ const BLANK: Setting = Setting {
     group_help: None,
     off: None,
     exports_default: false,
+    in_policy: false,
     shown: None,
     listed: None,
     form: None,

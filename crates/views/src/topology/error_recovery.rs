@@ -32,7 +32,7 @@ impl Mistakes {
     }
 }
 
-/// Parses the file, leaving out the queue settings, and the whole exchanges, bindings and schedules, that have mistakes.
+/// Parses the file, leaving out the queue settings, and the whole exchanges, bindings, schedules and policies, that have mistakes.
 pub(super) fn read<T>(text: &str, lines: &Lines<'_>, mistakes: &mut Mistakes) -> T
 where
     T: for<'de> Deserialize<'de> + Default,

@@ -4,10 +4,11 @@ use ticketrail_hints::{nearest_name, toml_syntax_mistake};
 use toml::de::Error;
 
 /// The parser's names for expected types, and plain words for them.
-const WANTED: [(&str, &str); 6] = [
+const WANTED: [(&str, &str); 7] = [
     ("expected a string", "expected text in quotes"),
     ("expected a boolean", "expected true or false"),
     ("expected f64", "expected a number"),
+    ("expected i32", "expected a whole number"),
     ("expected u32", "expected a whole number"),
     (
         "expected a sequence",

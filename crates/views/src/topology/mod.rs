@@ -12,4 +12,4 @@ mod tests;
 mod write;
 
 pub use read::Declared;
-pub use write::Document;
+pub use write::{Document, policy_values};

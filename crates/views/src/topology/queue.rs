@@ -1,4 +1,4 @@
-//! Reads the table of a queue, a stream or a consumer group. Its values are written as on the command line.
+//! Reads the table of a queue, a stream, a consumer group or a policy. Its values are written as on the command line.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -11,8 +11,8 @@ use toml::{Spanned, Value};
 use super::mistake::unknown_name;
 use super::read::RawLabels;
 use crate::settings::{
-    Field, Owner, QueueOptions, RETRY_OPTIONS, SETTINGS, Setting, Word, declared, parse_wait,
-    written_name,
+    Field, Owner, QueueOptions, RETRY_OPTIONS, SETTINGS, Setting, Word, declared, needs_value,
+    parse_scope, parse_wait, written_name,
 };
 use crate::text::position::{self, Position, parse_position};
 use crate::text::times::TimeInput;
@@ -27,6 +27,10 @@ pub(super) struct RawQueue {
     options: QueueOptions,
     /// The start position in the stream; set only for a [`RawGroup`].
     from: Option<StreamPosition>,
+    /// What a [`RawPolicy`] applies to.
+    pattern: Option<String>,
+    priority: i32,
+    applies_to: Option<proto::PolicyScope>,
     pub(super) groups: BTreeMap<String, Spanned<RawGroup>>,
     pub(super) labels: RawLabels,
 }
@@ -35,8 +39,12 @@ pub(super) struct RawQueue {
 #[derive(Debug)]
 pub(super) struct RawGroup(RawQueue);
 
+/// The table of a policy.
+#[derive(Debug)]
+pub(super) struct RawPolicy(RawQueue);
+
 impl RawQueue {
-    pub(super) fn settings(self) -> Result<QueueSettings, String> {
+    pub(super) fn settings(&self) -> Result<QueueSettings, String> {
         declared(&self.options).map_err(|_| {
             "`retry_backoff = \"none\"` cannot be combined with other backoff settings".to_owned()
         })
@@ -55,6 +63,25 @@ impl RawGroup {
     }
 }
 
+impl RawPolicy {
+    pub(super) fn declared(self, name: String) -> Result<proto::Policy, String> {
+        let (settings, table) = (self.0.settings()?, self.0);
+        if let Some(setting) = table.options.without_value(&settings) {
+            return Err(needs_value(setting));
+        }
+        let missing = "this policy needs a pattern: add pattern = \".*\" for all names";
+        let applies_to = table.applies_to.unwrap_or(proto::PolicyScope::Queues);
+        Ok(proto::Policy {
+            name,
+            pattern: table.pattern.ok_or(missing)?,
+            priority: table.priority,
+            applies_to: applies_to.into(),
+            settings: Some(settings),
+            labels: table.labels.0,
+        })
+    }
+}
+
 impl<'de> Deserialize<'de> for RawQueue {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let keys = SETTINGS.iter().flat_map(keys).chain(["groups", "labels"]);
@@ -66,6 +93,15 @@ impl<'de> Deserialize<'de> for RawGroup {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
         let keys = Owner::Group.settings().flat_map(keys);
         let keys = ["from"].into_iter().chain(keys);
+        from.deserialize_map(Keys(keys.collect())).map(Self)
+    }
+}
+
+impl<'de> Deserialize<'de> for RawPolicy {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let own = ["pattern", "applies_to", "priority", "labels"];
+        let keys = SETTINGS.iter().filter(|row| row.in_policy).flat_map(keys);
+        let keys = own.into_iter().chain(keys);
         from.deserialize_map(Keys(keys.collect())).map(Self)
     }
 }
@@ -114,9 +150,17 @@ impl<'de> DeserializeSeed<'de> for Entry<'_> {
 
     fn deserialize<D: Deserializer<'de>>(self, from: D) -> Result<(), D::Error> {
         let Self(key, queue) = self;
-        let QueueOptions { values, retry, .. } = &mut queue.options;
+        let QueueOptions {
+            values,
+            retry,
+            named,
+            ..
+        } = &mut queue.options;
         match key {
             "from" => queue.from = Some(typed(from, start)?),
+            "pattern" => queue.pattern = Some(String::deserialize(from)?),
+            "priority" => queue.priority = i32::deserialize(from)?,
+            "applies_to" => queue.applies_to = Some(typed(from, parse_scope)?),
             "groups" => queue.groups = BTreeMap::deserialize(from)?,
             "labels" => queue.labels = RawLabels::deserialize(from)?,
             "retry_backoff" => retry.retry_backoff = Some(typed(from, parse_wait)?),
@@ -128,7 +172,9 @@ impl<'de> DeserializeSeed<'de> for Entry<'_> {
             }
             _ => {
                 let setting = SETTINGS.iter().find(|row| written_name(row.name) == key);
-                match setting.expect("the other keys come from the table").field {
+                let setting = setting.expect("the other keys come from the table");
+                named.push(setting.name);
+                match setting.field {
                     Field::Switch(field) => (field.set)(values, bool::deserialize(from)?),
                     Field::Choice(field, _, words) => {
                         (field.set)(values, from.deserialize_enum(key, &[], Words(words))?);

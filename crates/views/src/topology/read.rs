@@ -10,7 +10,7 @@ use toml::{Spanned, Value};
 use super::error_recovery::{self, Mistakes};
 use super::header::HeaderCondition;
 use super::mistake::Lines;
-use super::queue::RawQueue;
+use super::queue::{RawPolicy, RawQueue};
 use super::schedule::RawSchedule;
 use crate::settings::{ExchangeType, HeadersMatch, X_MATCH, written_name};
 
@@ -19,10 +19,10 @@ const LABELS_MUST: &str = "labels must be strings in quotes, and so must keys wi
 /// A parsed topology file, with the line number of each declaration.
 #[derive(Debug, Default)]
 pub struct Declared {
-    /// The queues, exchanges, bindings and schedules.
+    /// The queues, exchanges, bindings, schedules and policies.
     pub topology: proto::Topology,
-    /// The line numbers of the queues, the exchanges, the bindings and the schedules, each list in the same order as in `topology`.
-    lines: [Vec<usize>; 4],
+    /// The line numbers of the queues, the exchanges, the bindings, the schedules and the policies, each list in the same order as in `topology`.
+    lines: [Vec<usize>; 5],
     /// For each queue, the line numbers of its groups.
     group_lines: Vec<Vec<usize>>,
     /// The line of the namespace's own labels.
@@ -37,12 +37,13 @@ struct RawFile {
     exchanges: BTreeMap<String, Spanned<RawExchange>>,
     bindings: Vec<Spanned<RawBinding>>,
     schedules: BTreeMap<String, Spanned<RawSchedule>>,
+    policies: BTreeMap<String, Spanned<RawPolicy>>,
     /// The namespace's labels.
     labels: Option<Spanned<RawLabels>>,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct RawLabels(Labels);
+pub(super) struct RawLabels(pub(super) Labels);
 
 impl<'de> Deserialize<'de> for RawLabels {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
@@ -154,10 +155,20 @@ impl Declared {
                 Err(mistake) => mistakes.add(line, mistake.to_owned()),
             }
         }
+        for (name, written) in written.policies {
+            let line = lines.number(written.span().start);
+            match written.into_inner().declared(name) {
+                Ok(policy) => {
+                    declared.topology.policies.push(policy);
+                    declared.lines[4].push(line);
+                }
+                Err(mistake) => mistakes.add(line, mistake),
+            }
+        }
         mistakes.in_words().map_or(Ok(declared), Err)
     }
 
-    /// Whether the file declares no queue, exchange, binding or schedule.
+    /// Whether the file declares no queue, exchange, binding, schedule or policy.
     pub fn is_empty(&self) -> bool {
         self.lines.iter().all(Vec::is_empty)
     }
@@ -207,7 +218,13 @@ impl Declared {
         if let (Some(queue), Some(group)) = (place("queues["), place("groups[")) {
             return self.group_lines.get(queue)?.get(group).copied();
         }
-        let parts = ["queues[", "exchanges[", "bindings[", "schedules["];
+        let parts = [
+            "queues[",
+            "exchanges[",
+            "bindings[",
+            "schedules[",
+            "policies[",
+        ];
         let mut parts = parts.into_iter().zip(&self.lines);
         parts.find_map(|(part, lines)| lines.get(place(part)?).copied())
     }

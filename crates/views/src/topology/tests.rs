@@ -183,6 +183,35 @@ messages_per_second = 0.5
 }
 
 #[test]
+fn a_policy_comes_back_with_the_defaults_that_it_names() {
+    let file = r#"[policies.exempt]
+pattern = "^tmp"
+
+[policies.short]
+pattern = "^jobs"
+applies_to = "quorum_queues"
+priority = -1
+max_messages = 5
+overflow = "reject_publish"
+labels = { team = "shop" }
+"#;
+    let declared = Declared::read(file).unwrap();
+    assert_eq!(declared.line("topology.policies[1].pattern"), Some(4));
+    assert_eq!(Document::new(declared.topology).text(), file);
+    for (table, told) in [
+        ("lease = '1m'", "needs a pattern"),
+        ("pattern = ''\nmessage_ttl = 'none'", "cannot remove"),
+        (
+            "pattern = ''\nauto_delete = true",
+            "no setting `auto_delete`",
+        ),
+    ] {
+        let error = Declared::read(&format!("[policies.a]\n{table}")).unwrap_err();
+        assert!(error.contains(told), "{error}");
+    }
+}
+
+#[test]
 fn programs_get_the_same() {
     let object = Document::new(shop()).json();
     assert_eq!(object["queues"]["errors"]["lease"], "1m");

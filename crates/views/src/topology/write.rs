@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_client::proto::{Binding, DeclaredGroup, ExchangeSettings, HeadersMatch, Topology};
+use ticketrail_client::proto::{
+    Binding, DeclaredGroup, ExchangeSettings, HeadersMatch, Policy, PolicyScope, Topology,
+};
 use ticketrail_client::{DeadLetterTarget, Labels, QueueSettings, RetryBackoff};
 use toml::{Table, Value};
 
@@ -10,7 +12,8 @@ use super::{header, schedule};
 use crate::json;
 use crate::json::exchange::{alternate, type_word};
 use crate::settings::{
-    Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Wait, Word, retry_options, written_name,
+    Field, Owner, RETRY_OPTIONS, SETTINGS, Setting, Wait, Word, retry_options, scope_word,
+    written_name,
 };
 use crate::text::units::show_duration;
 
@@ -27,6 +30,7 @@ pub struct Document {
     bindings: Vec<Settings>,
     /// The schedules, each with the headers of its message.
     schedules: BTreeMap<String, (Settings, Vec<(String, Value)>)>,
+    policies: BTreeMap<String, Settings>,
     /// The labels of the namespace, if it has any.
     namespace: Settings,
 }
@@ -60,6 +64,10 @@ impl Document {
             let written = (set(schedule::written(&settings)), headers);
             document.schedules.insert(declared.name, written);
         }
+        for policy in topology.policies {
+            let settings = labelled(policy_table(&policy), policy.labels);
+            document.policies.insert(policy.name, settings);
+        }
         document.bindings.sort_by_cached_key(lines);
         document
     }
@@ -70,6 +78,7 @@ impl Document {
             && self.exchanges.is_empty()
             && self.bindings.is_empty()
             && self.schedules.is_empty()
+            && self.policies.is_empty()
             && self.namespace.is_empty()
     }
 
@@ -99,6 +108,8 @@ impl Document {
                 parts.push(format!("[schedules.{}.headers]\n{headers}", key(name)));
             }
         }
+        let policies = self.policies.iter();
+        parts.extend(policies.map(|(name, settings)| table("policies", name, settings)));
         parts.join("\n")
     }
 
@@ -120,8 +131,41 @@ impl Document {
                 all["schedules"][name]["headers"][key] = serde_json::json!(value);
             }
         }
+        for (name, settings) in &self.policies {
+            all["policies"][name] = object(settings);
+        }
         all
     }
+}
+
+/// The values that a policy gives, each with its key in a file. Texts have no quotes.
+pub fn policy_values(policy: &Policy) -> Vec<(&'static str, String)> {
+    let text = |value: Value| match value {
+        Value::String(text) => text,
+        other => other.to_string(),
+    };
+    let values = policy_settings(policy).into_iter();
+    values.map(|(key, value)| (key, text(value))).collect()
+}
+
+fn policy_table(policy: &Policy) -> Settings {
+    let scope = scope_word(policy.applies_to());
+    let is_usual = scope == scope_word(PolicyScope::Queues);
+    let mut table = set([
+        ("pattern", Some(Value::from(policy.pattern.as_str()))),
+        ("applies_to", (!is_usual).then(|| Value::from(scope))),
+        (
+            "priority",
+            (policy.priority != 0).then(|| Value::from(policy.priority)),
+        ),
+    ]);
+    table.extend(policy_settings(policy));
+    table
+}
+
+/// In a policy, a choice that names the default differs from none, so it is written, too.
+fn policy_settings(policy: &Policy) -> Settings {
+    written_settings(&policy.settings.clone().unwrap_or_default(), true)
 }
 
 /// Exports a group with `from = "earliest"`, so that a group created from the file gets all that its stream keeps.
@@ -173,14 +217,18 @@ fn key(name: &str) -> String {
 
 /// The settings that differ from their defaults. Those that only a stream has come first.
 fn queue_settings(queue: &QueueSettings) -> Settings {
+    written_settings(queue, false)
+}
+
+fn written_settings(queue: &QueueSettings, with_defaults: bool) -> Settings {
     let mut rows = Vec::from_iter(SETTINGS);
     rows.sort_by_key(|row| row.owners != [Owner::Stream]);
-    let entry = |row: &Setting| Some((written_name(row.name), value(row, queue)?));
+    let entry = |row: &Setting| Some((written_name(row.name), value(row, queue, with_defaults)?));
     let backoff = queue.retry_backoff.iter().flat_map(backoff);
     rows.into_iter().filter_map(entry).chain(backoff).collect()
 }
 
-fn value(setting: &Setting, queue: &QueueSettings) -> Option<Value> {
+fn value(setting: &Setting, queue: &QueueSettings, with_defaults: bool) -> Option<Value> {
     match setting.field {
         Field::Count(field) => {
             let count = (field.get)(queue)?;
@@ -191,7 +239,7 @@ fn value(setting: &Setting, queue: &QueueSettings) -> Option<Value> {
         Field::CountOrNever(field) => (field.get)(queue).map(Value::from),
         Field::Rate(field) => (field.get)(queue).map(rate),
         Field::Switch(field) => (field.get)(queue).then_some(Value::Boolean(true)),
-        Field::Choice(field, _, words) if setting.exports_default => {
+        Field::Choice(field, _, words) if with_defaults || setting.exports_default => {
             Word::name_of(words, (field.get)(queue)).map(Value::from)
         }
         Field::Target => target(queue.dead_letter.as_ref()?),
