@@ -22,6 +22,7 @@ fn no_command_loses_messages_silently() {
     a_seek_names_what_it_skips_and_offers_no_undo(&dev);
     a_purge_names_the_groups(&dev);
     a_script_at_a_terminal_is_not_asked(&dev, folder);
+    a_policy_is_explained_and_deletes_only_with_consent(&dev, folder);
 }
 
 /// `log` has the offsets 0 to 5, of which 0 is large. The group `slow` has read none. In `fast`, 3 is parked, 4 waits for it, and the others are done.
@@ -204,4 +205,57 @@ fn a_script_at_a_terminal_is_not_asked(dev: &Dev, folder: &Path) {
         );
         says(dev, "publish jobs again");
     }
+}
+
+fn a_policy_is_explained_and_deletes_only_with_consent(dev: &Dev, folder: &Path) {
+    let ready = |queue: &str| dev.json(&["queue", "show", queue])[0]["stats"]["ready"].clone();
+    let set = "policy set careful ^mail --priority 1 --dead-letter mail.dead --max-deliveries 10";
+    has(&says(dev, set), "queue `mail.dead` created");
+    says(dev, "queue create mail --max-deliveries 3");
+    let shown = says(dev, "queue show mail");
+    has(&shown, "dead_letter; the other settings are its own");
+    has(&shown, "max_deliveries 10: its own value wins");
+    let policy = &dev.json(&words("queue show mail.dead"))[0]["policy"];
+    assert_eq!(policy["values"][0]["status"], "exempt");
+    has(
+        &says(dev, "queue update mail --max-deliveries 20"),
+        "policy `careful` still wins, with max_deliveries 10",
+    );
+    for _ in 0..3 {
+        says(dev, "publish mail hello");
+    }
+
+    // `short` deletes nothing while `careful` comes first. Each of these lines would uncover it.
+    let short = "policy set short ^mail$ --max-messages 1 --overflow drop-head";
+    has(&says(dev, short), "no existing queue follows it");
+    let exported = dev.ok(&words("topology export"));
+    let own = &dev.json(&words("topology export"))[0]["queues"]["mail"];
+    assert_eq!(own["max_deliveries"], 20);
+    assert_eq!(own["dead_letter"], Value::Null);
+    let file = folder.join("policies.toml");
+    std::fs::write(&file, exported.replace("priority = 1\n", "priority = -1\n")).unwrap();
+    for line in [
+        format!("{short} --priority 2"),
+        format!("topology apply {}", file.display()),
+        "policy delete careful".to_owned(),
+    ] {
+        has(&says(dev, &format!("{line} --dry-run")), "2 messages");
+        let (code, text) = dev.refused(&words(&line));
+        assert_eq!(code, 2, "{line}: {text}");
+        has(&text, "2 messages would be deleted permanently: add --yes");
+    }
+    has(
+        &typed(dev, "policy delete careful", "n\n"),
+        "delete 2 messages permanently? [y/N]",
+    );
+    assert_eq!(ready("mail"), 3);
+
+    std::fs::write(&file, "[queues.more]\n").unwrap();
+    says(dev, &format!("topology apply {}", file.display()));
+    assert_eq!(dev.json(&words("policy list")).len(), 2);
+    let deleted = dev.json(&words("policy delete careful --yes"));
+    assert_eq!(deleted[0]["effect"]["deleted_messages"], 2);
+    assert_eq!(ready("mail"), 1);
+    has(&says(dev, "policy show short"), "overflow drop_head");
+    has(&dev.refused(&words("policy show careful")).1, "not found");
 }

@@ -25,6 +25,7 @@ mod message;
 mod mistake;
 mod namespace;
 mod node;
+mod policy;
 mod producer;
 mod publish;
 mod queue;
@@ -76,6 +77,7 @@ pub(crate) use message::{Consume, Receive, Settle, SettleHow};
 pub(crate) use namespace::{Namespace, Quota};
 pub(crate) use node::Dev;
 pub use node::Serve;
+pub(crate) use policy::{Policy, SetPolicy};
 pub(crate) use producer::Producer;
 pub(crate) use publish::{NameMustBe, Publish};
 pub(crate) use queue::{Peek, Queue, State};
@@ -130,6 +132,9 @@ pub(crate) enum Verb {
     /// Read a stream without a group. To create one: ticketrail queue create NAME --kind stream
     #[command(subcommand)]
     Stream(Stream),
+    /// Set, list and delete policies, which give settings to all queues whose names match a pattern
+    #[command(subcommand)]
+    Policy(Policy),
     /// Show the status, the result or the history of a message; search for messages; cancel, delete or move them
     #[command(subcommand)]
     Message(Message),
@@ -154,7 +159,7 @@ pub(crate) enum Verb {
     /// Explain how a message would be routed
     #[command(subcommand)]
     Route(Route),
-    /// Apply or export a file of queues, exchanges, bindings and schedules
+    /// Apply or export a file of queues, exchanges, bindings, schedules and policies
     #[command(subcommand)]
     Topology(Topology),
     /// Create, show, label and delete namespaces, and set their quotas
@@ -337,6 +342,7 @@ mod tests {
             "ticketrail topology apply shop.toml --dry-run",
             "ticketrail topology apply - --delete-others --yes",
             "ticketrail topology export",
+            "ticketrail policy set low ^a --priority -1 --applies-to quorum-queues --lease 1m --label a=b --yes",
             "ticketrail publish --exchange logs kern.error hello --optional",
             "ticketrail publish orders hello --priority 9",
             "ticketrail publish orders hello -H a=b -H c=d=e",

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 #[derive(Debug, Subcommand)]
 pub(crate) enum Topology {
     Apply(ApplyFile),
-    /// Print the queues, exchanges, bindings and schedules of the namespace as a file for `apply`
+    /// Print the queues, exchanges, bindings, schedules and policies of the namespace as a file for `apply`
     #[command(after_help = "Example:\n  ticketrail topology export > shop.toml")]
     Export,
     Import(ImportFile),
@@ -40,7 +40,7 @@ pub(crate) struct ImportFile {
 const EXAMPLE: &str = r#"Example:
   ticketrail topology apply shop.toml --dry-run
 
-The file declares queues (with the settings of `queue create`), exchanges, bindings and schedules:
+The file declares queues (with the settings of `queue create`), exchanges, bindings, schedules and policies:
 
   [queues.errors]
   message_ttl = "1d"
@@ -54,13 +54,17 @@ The file declares queues (with the settings of `queue create`), exchanges, bindi
   queue = "errors"
   key = "*.error"
 
+  [policies.careful]
+  pattern = ".*"
+  max_deliveries = 10
+
   [schedules.heartbeat]
   cron = "*/5 * * * *"
   exchange = "logs"
   key = "cron.info"
   body = "alive""#;
 
-/// Create and change the queues, exchanges, bindings and schedules of the namespace to match a file
+/// Create and change the queues, exchanges, bindings, schedules and policies of the namespace to match a file
 ///
 /// The command shows the changes and then makes them: + is created, ~ is changed, and - is deleted. Anything that the file does
 /// not name is kept, unless --delete-others is given.
@@ -72,10 +76,12 @@ pub(crate) struct ApplyFile {
     /// Show the changes and the messages that they would delete, without making them
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Delete the queues, exchanges, bindings and schedules that the file does not name. Refused if such a queue contains messages
+    /// Delete the queues, exchanges, bindings and schedules that the file does not name. Refused if such a queue contains messages.
+    /// Other policies are deleted only if the file has some
     #[arg(long)]
     pub(crate) delete_others: bool,
-    /// Do not ask for confirmation before deleting. Without a terminal, --delete-others requires it
+    /// Do not ask for confirmation before deleting. Without a terminal, --delete-others requires it, and so does a policy that deletes
+    /// messages
     #[arg(long)]
     pub(crate) yes: bool,
 }

@@ -4,7 +4,7 @@ use ticketrail_client::proto::{Group, Queue};
 use ticketrail_views::settings::Owner;
 use ticketrail_views::text::units::{count_of, show_count};
 
-use super::{about, key, name, only_if, queue, quoted, time};
+use super::{about, key, name, only_if, policy, queue, quoted, time};
 
 pub(crate) use ticketrail_views::json::group::{detailed_json, json, seek_json};
 
@@ -74,6 +74,7 @@ pub(crate) fn pairs(
     pairs.extend(Owner::Group.shown(&settings));
     pairs.extend(key::settings_pairs(&settings));
     pairs.extend(queue::single_active_pairs(&as_queue));
+    pairs.extend(policy::applied_pairs(group.policy.as_ref(), &settings));
     pairs.extend([
         gap(),
         count(("position", group.next_offset)),
@@ -121,6 +122,7 @@ pub(crate) fn as_queue(group: &Group) -> Queue {
         namespace: group.namespace.clone(),
         name: group.stream.clone(),
         settings: group.settings.clone(),
+        policy: group.policy.clone(),
         incarnation: group.incarnation,
         paused: group.paused,
         active_consumer: group.active_consumer.clone(),

@@ -22,6 +22,7 @@ mod name;
 pub(crate) mod node;
 pub(crate) mod option;
 pub(crate) mod output;
+pub(crate) mod policy;
 pub(crate) mod producer;
 pub(crate) mod queue;
 pub(crate) mod route;

@@ -88,6 +88,7 @@ pub(crate) fn option(field: &str) -> Option<&'static str> {
     let field = field
         .rsplit_once("message.")
         .map_or(field, |(_, in_it)| in_it);
+    let field = field.strip_prefix("policy.").unwrap_or(field);
     let is_in = |name: &str| {
         let rest = field.strip_prefix(name);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))

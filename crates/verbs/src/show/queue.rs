@@ -5,7 +5,7 @@ use ticketrail_client::{QueueKind, QueueSettings, QueueStats, RejectPolicy};
 use ticketrail_views::settings::holds;
 use ticketrail_views::text::units::{show_bytes, show_count, show_duration};
 
-use super::{about, duration, failures, key, limits, name, stream, time};
+use super::{about, duration, failures, key, limits, name, policy, stream, time};
 
 pub(crate) use ticketrail_views::json::queue::{json, refuses_messages};
 
@@ -87,12 +87,14 @@ pub(crate) fn pairs(
             &queue.stream.unwrap_or_default(),
             stats,
         ));
+        pairs.extend(policy::applied_pairs(queue.policy.as_ref(), &settings));
         return pairs;
     }
     pairs.extend(settings_pairs(&settings, until));
     pairs.extend(limits::pairs(&settings));
     pairs.extend(key::settings_pairs(&settings));
     pairs.extend(single_active_pairs(queue));
+    pairs.extend(policy::applied_pairs(queue.policy.as_ref(), &settings));
     pairs.push(("", String::new()));
     pairs.extend(stats_pairs(queue, stats, receivers));
     pairs

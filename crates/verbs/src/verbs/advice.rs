@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// Pairs of (source path prefix, verbs whose options the files under that prefix may mention).
-const SPEAK_FOR: [(&str, &[&str]); 37] = [
+const SPEAK_FOR: [(&str, &[&str]); 38] = [
     ("verbs/dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
     (
@@ -42,6 +42,7 @@ const SPEAK_FOR: [(&str, &[&str]); 37] = [
     ("verbs/init", &["init", "serve"]),
     ("verbs/lease", &["lease"]),
     ("verbs/message", &["message"]),
+    ("verbs/policy", &["policy"]),
     ("verbs/publish", &["publish"]),
     ("verbs/queue", &["queue"]),
     ("verbs/receive", &["receive", "settle"]),

@@ -24,6 +24,7 @@ mod login;
 mod man;
 mod message;
 mod namespace;
+mod policy;
 mod producer;
 mod publish;
 mod queue;
@@ -40,7 +41,7 @@ mod user;
 use futures::future::LocalBoxFuture;
 
 use crate::args::{
-    Arguments, Binding, Dead, Exchange, Group, Lease, Message, Namespace, Producer, Queue,
+    Arguments, Binding, Dead, Exchange, Group, Lease, Message, Namespace, Policy, Producer, Queue,
     Schedule, User, Verb,
 };
 use crate::contexts;
@@ -147,6 +148,7 @@ fn removes(verb: &Verb) -> bool {
             | Verb::Dead(Dead::Delete { .. })
             | Verb::Exchange(Exchange::Delete { .. })
             | Verb::Binding(Binding::Delete(_))
+            | Verb::Policy(Policy::Delete { .. })
             | Verb::Producer(Producer::Delete { .. })
             | Verb::Namespace(Namespace::Delete { .. })
             | Verb::User(
@@ -171,6 +173,7 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Exchange(verb) => !matches!(verb, Exchange::Delete { .. }),
         Verb::Schedule(verb) => !matches!(verb, Schedule::Run { .. } | Schedule::Delete { .. }),
         Verb::Binding(verb) => !matches!(verb, Binding::Delete(_)),
+        Verb::Policy(verb) => !matches!(verb, Policy::Delete { .. }),
         Verb::Producer(verb) => !matches!(verb, Producer::Delete { .. }),
         Verb::Namespace(verb) => !matches!(verb, Namespace::Delete { .. }),
         Verb::User(verb) => !matches!(
@@ -209,6 +212,7 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Verb::Lease(verb) => lease::run(&in_namespace().await?, verb).await,
         Verb::Exchange(verb) => exchange::run(&in_namespace().await?, verb).await,
         Verb::Binding(verb) => binding::run(&in_namespace().await?, verb).await,
+        Verb::Policy(verb) => policy::run(&in_namespace().await?, verb).await,
         Verb::Producer(verb) => producer::run(&in_namespace().await?, verb).await,
         Verb::Route(verb) => route::run(&in_namespace().await?, verb).await,
         Verb::Topology(verb) => topology::run(&in_namespace().await?, verb).await,

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use ticketrail_client::QueueSettings;
-use ticketrail_client::proto::{Group, Right};
+use ticketrail_client::proto::{Group, PolicyValueStatus, Right};
 use ticketrail_views::advice::retention::{self, Count, Limits, Precision, lower};
 use ticketrail_views::text::units::show_duration;
 
@@ -113,7 +113,18 @@ impl Lowered {
             let expiry = show_duration(lower(time(old.idle_expiry), time(new.idle_expiry))?);
             return Some(Self::Lifetime(format!("it is unused for {expiry}")));
         }
-        Limits::lowered(old, new).map(Self::Retention)
+        // A policy's retention wins, so the stream's own value for it deletes nothing.
+        let mut new = new.clone();
+        let values = contents.queue.policy.iter().flat_map(|it| &it.values);
+        for value in values.filter(|it| it.status() == PolicyValueStatus::Applied) {
+            match value.name.as_str() {
+                "max_age" => new.max_age = None,
+                "max_bytes" => new.max_bytes = None,
+                "max_messages" => new.max_messages = None,
+                _ => {}
+            }
+        }
+        Limits::lowered(old, &new).map(Self::Retention)
     }
 }
 

@@ -197,7 +197,8 @@ async fn update(
     }
     let has_new_target = Target::of(&settings).is_some();
     let sentence = format!("{source} changed: {}", fields.join(", "));
-    let updated = source.calls(&context.client).update(settings, fields).await;
+    let calls = source.calls(&context.client);
+    let updated = calls.update(settings, fields.clone()).await;
     let group = updated
         .map_err(queue::not_updated)?
         .group
@@ -207,6 +208,7 @@ async fn update(
     object["losses"] = loss::json(&losses);
     context.done(&sentence, &object)?;
     loss::tell(context, &losses);
+    super::policy::tell_winning(context, group.policy.as_ref(), &fields);
     if has_new_target {
         look_at_target(context, &group).await;
     }

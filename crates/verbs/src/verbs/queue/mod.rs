@@ -233,7 +233,9 @@ pub(super) async fn planned_update(
     if update.has_parts() || update.has_limits() {
         let queue = source.get(&context.client).await?;
         stream::check_limits(&source.queue, &changes.settings, queue.stream.is_some())?;
-        if update.has_parts() && settings::never_waits(&queue.settings.unwrap_or_default()) {
+        let own = queue.policy.and_then(|policy| policy.own_settings);
+        let own = own.or(queue.settings).unwrap_or_default();
+        if update.has_parts() && settings::never_waits(&own) {
             update = update.completed(changes);
         }
     }
@@ -264,7 +266,10 @@ async fn update(
     }
     let has_new_target = settings.dead_letter.is_some();
     let sentence = format!("queue `{name}` changed: {}", fields.join(", "));
-    let updated = context.client.update_queue(&name, settings, fields).await;
+    let updated = context
+        .client
+        .update_queue(&name, settings, fields.clone())
+        .await;
     let is_stream = changes.settings.retention_flag.is_some();
     let response = updated.map_err(|error| not_updated(error).for_stream(is_stream))?;
     let queue = response.queue.unwrap_or_default();
@@ -273,6 +278,7 @@ async fn update(
     object["losses"] = loss::json(&losses);
     context.done(&sentence, &object)?;
     loss::tell(context, &losses);
+    super::policy::tell_winning(context, queue.policy.as_ref(), &fields);
     if let (Some(kept), Some(settings)) = (queue.stream, &queue.settings) {
         forecast::tell(context, settings, kept.bytes).await;
     }

@@ -1,4 +1,4 @@
-//! `ticketrail topology ...`: queues, exchanges, bindings and schedules as a file declares them.
+//! `ticketrail topology ...`: queues, exchanges, bindings, schedules and policies as a file declares them.
 
 #[cfg(test)]
 mod completeness;
@@ -12,7 +12,7 @@ use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ApplyTopologyRequest, ChangeKind, TopologyChange};
 use ticketrail_client::{Error, QueueSettings};
 use ticketrail_views::text::read_text;
-use ticketrail_views::text::units::show_count;
+use ticketrail_views::text::units::{count_of, show_count};
 use ticketrail_views::topology::{Declared, Document, plan};
 
 use super::queue::look_at_declared;
@@ -37,7 +37,7 @@ async fn export(context: &Context) -> Result {
     if document.is_empty() && !context.show.is_json() {
         let namespace = &context.global.namespace;
         show::remark(&format!(
-            "namespace `{namespace}` has no queues, exchanges, bindings or schedules"
+            "namespace `{namespace}` has no queues, exchanges, bindings, schedules or policies"
         ));
         return Ok(());
     }
@@ -55,6 +55,7 @@ async fn apply(context: &Context, args: &ApplyFile) -> Result {
     make(context, args, &declared).await?;
     look_at_declared(context, &declared.topology).await;
     super::schedule::look_at_declared(context, &declared.topology).await;
+    super::policy::look_at_declared(context, &declared.topology).await;
     Ok(())
 }
 
@@ -74,7 +75,7 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             context.show.line(&change::line(change))?;
         }
     }
-    let deleted = change::counted(&planned, ChangeKind::Delete);
+    let deleted = deleted_by(&planned);
     let consent = Consent {
         dry_run: args.dry_run,
         yes: args.yes,
@@ -112,11 +113,8 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
             return Err(Failure::Refused("nothing was changed".to_owned()));
         }
         // Plan again and compare: the topology may have changed during the prompt, and the user agreed only to the original plan.
-        if plan::of(&context.client, &request)
-            .await
-            .map_err(explained)?
-            != planned
-        {
+        let again = plan::of(&context.client, &request).await;
+        if comparable(&again.map_err(explained)?) != comparable(&planned) {
             return Err(Failure::Refused(
                 "somebody else changed the namespace meanwhile, and nothing was done: run the same command again"
                     .to_owned(),
@@ -139,6 +137,29 @@ async fn make(context: &Context, args: &ApplyFile, declared: &Declared) -> Resul
         });
     }
     report(context, &planned, &losses, true)
+}
+
+/// What a plan deletes, as in `2 queues, 7 messages`. Empty if it deletes nothing. Only the messages that policies delete are counted.
+fn deleted_by(planned: &[TopologyChange]) -> String {
+    let policies = planned.iter().filter(|change| is_of_policy(change));
+    let messages: u64 = policies.map(|change| change.messages).sum();
+    let mut parts = vec![change::counted(planned, ChangeKind::Delete)];
+    parts.extend((messages > 0).then(|| count_of(messages, "message")));
+    parts.retain(|part| !part.is_empty());
+    parts.join(", ")
+}
+
+/// A plan that says only whether a policy deletes messages. How many changes with each publish.
+fn comparable(planned: &[TopologyChange]) -> Vec<TopologyChange> {
+    let mut planned = planned.to_vec();
+    for change in planned.iter_mut().filter(|change| is_of_policy(change)) {
+        change.messages = change.messages.min(1);
+    }
+    planned
+}
+
+fn is_of_policy(change: &TopologyChange) -> bool {
+    matches!(change.subject, Some(Subject::Policy(_)))
 }
 
 /// The queues and groups that a plan changes, with their new settings.
