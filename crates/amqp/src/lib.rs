@@ -13,7 +13,7 @@
 //! | `notices` | what is logged once |
 //! | `message` | properties and headers, to the broker and back |
 //! | `topology` | queues, exchanges and bindings |
-//! | `shared` | what the channels of a connection share: the login, the output, the backlog; the list of connections |
+//! | `shared` | what the channels of a connection share: the login, the output, the backlog |
 //! | `consuming` | a channel's consumers, delivery tags and prefetch |
 //! | `publishing` | a channel's publishes, confirms and transactions |
 //! | `channel` | the order of a channel's requests |

@@ -19,7 +19,7 @@ pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
     let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
     let (addresses, proxies) = (&amqp.listen, &amqp.proxy_protocol_from);
     let protocol = Amqp::new(amqp.enforce_heartbeats);
-    let management = Management::new(&protocol, amqp.management_writes);
+    let management = Management::new(amqp.management_writes);
     open(&mut listeners, addresses, proxies, || protocol).await?;
     let (addresses, proxies) = (
         &amqp.management_listen,

@@ -9,6 +9,7 @@ use ticketrail_broker::{
 };
 use ticketrail_core::{NodeId, TlsPolicy};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::peer::{ConnectionQuery, ConnectionReport};
 use ticketrail_proto::v1;
 pub use ticketrail_raft::PeerAddress;
 use tokio::time::Instant;
@@ -42,6 +43,13 @@ pub trait ClusterControl: Send + Sync {
         query: &'a WorkerQuery,
         until: Instant,
     ) -> BoxFuture<'a, BTreeMap<NodeId, Option<WorkerReport>>>;
+
+    /// The connections of the other members that answer by `until`.
+    fn connection_reports<'a>(
+        &'a self,
+        query: &'a ConnectionQuery,
+        until: Instant,
+    ) -> BoxFuture<'a, BTreeMap<NodeId, ConnectionReport>>;
 
     /// What another member says of its port for `protocol`; `None` if it cannot be reached. The caller limits the wait.
     fn port_report(

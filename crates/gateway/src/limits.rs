@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use ticketrail_broker::limits as broker;
 
-/// How long another node is given to report its consumers.
-pub(crate) const WORKER_REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
+/// How long another node is given to report its consumers or its connections.
+pub(crate) const REPORT_WAIT_MAX: Duration = Duration::from_millis(500);
+/// The size of one node's report of its connections.
+pub(crate) const CONNECTION_REPORT_BYTES_MAX: usize = 16 << 20;
 
 /// How long a node that serves a protocol is not asked again.
 pub(crate) const PORT_FINDING_FRESH: Duration = Duration::from_secs(1);

@@ -116,22 +116,58 @@ def test_exchanges_and_bindings_include_those_that_every_virtual_host_has(node, 
         assert read(node, path) == expected, path
 
 
-def test_connections_are_those_of_one_node_and_consumers_those_of_all(cluster, node, vhost, connect):
-    here = connect(client_properties={"connection_name": "night shift"})
-    first, _, there = here.channel(), here.channel(), connect(cluster.leader()).channel()
+def test_connections_and_consumers_are_those_of_all_nodes(cluster, node, vhost, connect):
+    leader = cluster.leader()
+    named = connect(leader, client_properties={"connection_name": "night shift"})
+    first, _ = named.channel(), named.channel()
     first.close()
-    (listed,) = read(node, f"vhosts/{vhost}/connections")
+    (listed,) = wait_for(lambda: read(node, f"vhosts/{vhost}/connections"))
     assert (listed["user_provided_name"], listed["state"], listed["channels"]) == ("night shift", "running", 1)
-    assert read(node, f"connections/{quote(listed['name'])}")["port"] == node.port
-    assert names(read(node, f"vhosts/{vhost}/channels")) == [f"{listed['name']} (2)"]
-    here.close()
+    wait_for(lambda: node.api(f"/api/connections/{quote(listed['name'])}")[1].get("port") == leader.port)
+    wait_for(lambda: names(read(node, f"vhosts/{vhost}/channels")) == [f"{listed['name']} (2)"])
+    named.close()
     wait_for(lambda: read(node, f"vhosts/{vhost}/connections") == [])
 
+    there = connect(leader).channel()
     there.queue_declare("q")
     there.basic_qos(prefetch_count=7)
     there.basic_consume("q", lambda *_: None, consumer_tag="worker")
     expected = [{"consumer_tag": "worker", "prefetch_count": 7, "queue": {"name": "q", "vhost": vhost}}]
     wait_for(lambda: read(node, f"consumers/{vhost}?columns=consumer_tag,prefetch_count,queue") == expected)
+
+
+def test_each_node_lists_a_users_own_connections_and_skips_a_silent_node(new_cluster):
+    cluster = new_cluster(3)
+    logins = {name: (name, cluster.cli("user", "create", name).stdout.strip()) for name in ["ops", "app"]}
+    cluster.cli("user", "allow", "ops", "admin")
+    cluster.cli("user", "allow", "app", "consume", "jobs")
+    leader, follower = cluster.leader(), cluster.follower()
+    # They stay open, since a frozen node would not answer a close.
+    connections = [one.connect("/", *logins["app" if one is follower else "ops"]) for one in cluster.nodes]
+    for connection in connections:
+        connection.channel()
+
+    def shows(asked, user, nodes):
+        expected = sorted(f"ticketrail@node-{one.id}" for one in nodes)
+        lists = [read(asked, path, *logins[user]) for path in ["connections", "channels"]]
+        return all(sorted(item["node"] for item in items) == expected for items in lists)
+
+    def totals(asked):
+        counts = read(asked, "overview", *logins["ops"])["object_totals"]
+        return counts["connections"], counts["channels"]
+
+    for asked in cluster.nodes:
+        wait_for(lambda asked=asked: shows(asked, "ops", cluster.nodes) and totals(asked) == (3, 3))
+        wait_for(lambda asked=asked: shows(asked, "app", [follower]))
+    for listed in wait_for(lambda: read(leader, "connections", *logins["ops"])):
+        if listed["user"] == "ops":
+            assert follower.api(f"/api/connections/{quote(listed['name'])}", *logins["app"])[0] == 404
+
+    follower.freeze()
+    others = [one for one in cluster.nodes if one is not follower]
+    wait_for(lambda: shows(leader, "ops", others) and totals(leader) == (2, 2))
+    follower.kill()
+    wait_for(lambda: shows(leader, "ops", others))
 
 
 def test_a_node_is_found_by_the_names_that_monitors_make_up(cluster, node):

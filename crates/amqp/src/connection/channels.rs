@@ -207,7 +207,7 @@ impl<'a> Channels<'a> {
                         expects: Expects::Method,
                     },
                 );
-                shared.listed.channels().insert(number);
+                shared.update_details(|details| details.channels.push(u32::from(number)));
                 self.running
                     .push(channel::serve(shared, number, received, slot).boxed());
                 output.send(number, Method::ChannelOpenOk(ChannelOpenOk::default()));
@@ -247,7 +247,9 @@ impl<'a> Channels<'a> {
             Method::ChannelClose(_) | Method::ChannelCloseOk(_) => {
                 self.send(number, Request::Method(method), bytes);
                 self.open.remove(&number);
-                self.shared.listed.channels().remove(&number);
+                self.shared.update_details(|details| {
+                    details.channels.retain(|open| *open != u32::from(number))
+                });
             }
             method => self.send(number, Request::Method(method), bytes),
         }

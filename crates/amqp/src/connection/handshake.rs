@@ -1,8 +1,10 @@
 //! Opens a connection: the protocol header, the login, the limits, and the virtual host.
 
+use std::collections::BTreeMap;
 use std::future::poll_fn;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, UNIX_EPOCH};
 
 use bytes::{Buf as _, Bytes};
 use ticketrail_broker::CallKind;
@@ -10,6 +12,7 @@ use ticketrail_gateway::limits::{GOODBYE_WAIT_MAX, PROGRAM_CHARS_MAX};
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::tls::Protection;
 use ticketrail_gateway::{Call, Gateway, Route};
+use ticketrail_proto::peer::OpenConnection;
 use tokio::time::timeout;
 
 use super::socket::{End, Socket};
@@ -19,9 +22,7 @@ use crate::limits::{
     LOGIN_WAIT_MAX,
 };
 use crate::notices;
-use crate::shared::{
-    Capabilities, Gauge, Login, MECHANISMS, OpenConnection, OpenConnections, Shared, metric_name,
-};
+use crate::shared::{Capabilities, Gauge, Login, MECHANISMS, Shared, metric_name};
 use crate::topology::Topology;
 use crate::wire::method::{ConnectionOpenOk, ConnectionStart, ConnectionTune, ConnectionTuneOk};
 use crate::wire::{
@@ -51,11 +52,7 @@ pub(super) struct Opened {
     pub(super) heartbeat: Duration,
 }
 
-pub(super) async fn open(
-    socket: &mut Socket,
-    gateway: &Arc<Gateway>,
-    connections: &OpenConnections,
-) -> Result<Opened, End> {
+pub(super) async fn open(socket: &mut Socket, gateway: &Arc<Gateway>) -> Result<Opened, End> {
     read_protocol_header(socket).await?;
     let Method::ConnectionStartOk(start) = ask(socket, Some(start(gateway))).await? else {
         return Err(expected("connection.start-ok"));
@@ -98,22 +95,24 @@ pub(super) async fn open(
     let topology = topology
         .await
         .map_err(|exception| exception.caused_by(open.ids()))?;
-    let listed = connections.add(OpenConnection {
-        from: connection.from,
-        to: connection.to,
-        is_encrypted: connection.protection == Protection::Tls,
-        user: broker.caller().user(),
-        user_name: broker.caller().name().to_owned(),
-        namespace: topology.namespace().to_owned(),
-        opened_at: SystemTime::now(),
-        heartbeat_seconds: tuned.heartbeat,
-        client_properties: names(&start.client_properties),
-        channels: Default::default(),
-        is_blocked: false.into(),
-    });
+    if let Some(client) = &connection.client {
+        let text = |end: Option<SocketAddr>| end.map(|end| end.to_string()).unwrap_or_default();
+        client.set_details(OpenConnection {
+            client_address: text(connection.from),
+            node_address: text(connection.to),
+            is_encrypted: connection.protection == Protection::Tls,
+            user_id: broker.caller().user().0,
+            user: broker.caller().name().to_owned(),
+            namespace: topology.namespace().to_owned(),
+            opened_at_ms: UNIX_EPOCH.elapsed().unwrap_or_default().as_millis() as u64,
+            heartbeat_seconds: tuned.heartbeat.into(),
+            client_properties: names(&start.client_properties),
+            channels: Vec::new(),
+            is_blocked: false,
+        });
+    }
     let shared = Shared {
         topology,
-        listed,
         gateway: Arc::clone(gateway),
         connection,
         login,
@@ -241,11 +240,14 @@ fn program(properties: &Table) -> String {
         .to_owned()
 }
 
-fn names(properties: &Table) -> Vec<(&'static str, String)> {
+fn names(properties: &Table) -> BTreeMap<String, String> {
     let text = |key: &'static str| match find(properties, key)? {
         Value::String(text) => {
             let text = String::from_utf8_lossy(&text);
-            Some((key, String::from_iter(text.chars().take(PROGRAM_CHARS_MAX))))
+            Some((
+                key.to_owned(),
+                String::from_iter(text.chars().take(PROGRAM_CHARS_MAX)),
+            ))
         }
         _ => None,
     };

@@ -26,15 +26,17 @@ use self::socket::{End, Socket};
 use crate::channel::COUNTED_METHODS;
 use crate::exception::{Code, Exception};
 use crate::limits;
-use crate::shared::{Neighbours, OpenConnections, Shared, metric_name};
+use crate::shared::{Neighbours, Shared, metric_name};
 use crate::wire::method::{ConnectionBlocked, ConnectionUnblocked, ConnectionUpdateSecretOk};
 use crate::wire::{Frame, FrameSize, Method, PROTOCOL_HEADER, Payload, ShortString};
+
+/// The protocol's name in the list of clients.
+pub(crate) const PROTOCOL: &str = "amqp";
 
 /// AMQP 0-9-1, for programs that were written for RabbitMQ.
 #[derive(Clone, Debug)]
 pub struct Amqp {
     neighbours: Neighbours,
-    pub(crate) connections: OpenConnections,
     enforces_heartbeats: bool,
 }
 
@@ -45,7 +47,6 @@ impl Amqp {
         Self {
             enforces_heartbeats,
             neighbours: Neighbours::default(),
-            connections: OpenConnections::default(),
         }
     }
 }
@@ -59,7 +60,7 @@ impl Protocol for Amqp {
             goodbye: turn_away,
             slow_readers: SlowReaders::OfOutputWhileBusy,
             dismissal: Dismissal::Announced,
-            ..Opening::new("amqp")
+            ..Opening::new(PROTOCOL)
         }
     }
 
@@ -98,7 +99,7 @@ fn turn_away(why: &str) -> Vec<u8> {
 
 async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
     let opened = tokio::select! {
-        opened = handshake::open(&mut socket, &gateway, &amqp.connections).boxed() => opened,
+        opened = handshake::open(&mut socket, &gateway).boxed() => opened,
         () = gateway.stopping.drains() => Err(gateway.shutting_down().into()),
     };
     let opened = match opened {
@@ -122,7 +123,7 @@ async fn serve(mut socket: Socket, gateway: Arc<Gateway>, amqp: Amqp) {
         channels: Channels::new(shared),
         blocked: gateway.admission().blocked(),
         is_anonymous: shared.caller.is_anonymous(),
-        was_told_blocked: false,
+        was_blocked: false,
     };
     let mut interrupted = WhenWoken::new(watch_node(&opened));
     let mut drains = WhenWoken::new(gateway.stopping.drains());
@@ -186,7 +187,7 @@ struct Connection<'a> {
     channels: Channels<'a>,
     blocked: watch::Receiver<Option<Blocked>>,
     is_anonymous: bool,
-    was_told_blocked: bool,
+    was_blocked: bool,
 }
 
 impl Connection<'_> {
@@ -236,11 +237,13 @@ impl Connection<'_> {
 
     fn tell_blocked(&mut self, blocked: Option<Blocked>) {
         let shared = self.shared;
-        let waits =
+        let is_blocked =
             (blocked.is_some() || shared.quota_waits.is_any()) && self.channels.has_published;
-        shared.listed.set_blocked(waits);
-        let is_blocked = waits && shared.capabilities.understands_blocked;
-        if std::mem::replace(&mut self.was_told_blocked, is_blocked) == is_blocked {
+        if std::mem::replace(&mut self.was_blocked, is_blocked) == is_blocked {
+            return;
+        }
+        shared.update_details(|details| details.is_blocked = is_blocked);
+        if !shared.capabilities.understands_blocked {
             return;
         }
         let method = match is_blocked {

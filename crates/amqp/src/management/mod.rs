@@ -36,26 +36,20 @@ use ticketrail_gateway::{Gateway, Protocol};
 
 use self::counts::History;
 use self::request::Api;
-use crate::connection::Amqp;
-use crate::shared::OpenConnections;
 
 const PROTOCOL: &str = "amqp-management";
 
 /// A part of RabbitMQ's HTTP API.
 #[derive(Clone, Debug)]
 pub struct Management {
-    connections: OpenConnections,
     allows_writes: bool,
 }
 
 impl Management {
-    /// It lists the connections of `amqp`. With `allows_writes`, it also creates, deletes, purges, publishes and gets.
+    /// With `allows_writes`, it also creates, deletes, purges, publishes and gets.
     #[must_use]
-    pub fn new(amqp: &Amqp, allows_writes: bool) -> Self {
-        Self {
-            connections: amqp.connections.clone(),
-            allows_writes,
-        }
+    pub fn new(allows_writes: bool) -> Self {
+        Self { allows_writes }
     }
 }
 
@@ -76,7 +70,6 @@ impl Protocol for Management {
         let api = Arc::new(Api {
             gateway,
             history: History::default(),
-            connections: self.connections.clone(),
             allows_writes: self.allows_writes,
         });
         Box::pin(server::serve(

@@ -29,10 +29,9 @@ impl Request<'_> {
         let (gateway, caller) = (&self.api.gateway, self.broker.caller());
         let mut objects = json!({ "queues": totals.queues, "exchanges": exchanges, "consumers": totals.consumers });
         if caller.is_admin() {
-            let connections = self.api.connections.all();
-            let channels = connections.iter().map(|one| one.channels().len());
-            objects["channels"] = channels.sum::<usize>().into();
-            objects["connections"] = connections.len().into();
+            let (connections, channels) = self.connection_counts().await;
+            objects["connections"] = connections.into();
+            objects["channels"] = channels.into();
         }
         let types = ExchangeType::all().map(|kind| json!({ "name": kind.word(), "enabled": true }));
         let listeners = gateway.listeners().iter().map(|(protocol, address)| {

@@ -17,7 +17,6 @@ use tokio::time::Instant;
 use super::counts::{Counts, History};
 use super::query::Query;
 use crate::exception::Exception;
-use crate::shared::OpenConnections;
 use crate::topology::Topology;
 use crate::wire::Method;
 
@@ -25,7 +24,6 @@ use crate::wire::Method;
 pub(super) struct Api {
     pub(super) gateway: Arc<Gateway>,
     pub(super) history: History,
-    pub(super) connections: OpenConnections,
     pub(super) allows_writes: bool,
 }
 

@@ -156,7 +156,7 @@ async fn read(request: &Request<'_>, path: &[&str]) -> Result<Answer, Problem> {
             request.binding(host, ends, key).await
         }
         ["connections"] => request.connections(None).await,
-        ["connections", name] => Ok(request.connection_named(name)),
+        ["connections", name] => request.connection_named(name).await,
         ["vhosts", host, "connections"] => request.connections(Some(host)).await,
         ["channels"] => request.channels(None).await,
         ["vhosts", host, "channels"] => request.channels(Some(host)).await,

@@ -1,9 +1,8 @@
-//! What the channels of a connection share. They all run in the connection's task, so only the HTTP API contends for a lock here.
+//! What the channels of a connection share. They all run in the connection's task, so no lock here is ever contended.
 
 mod gauge;
 mod host;
 mod login;
-mod open_connections;
 mod output;
 
 use std::sync::Arc;
@@ -13,11 +12,11 @@ use ticketrail_broker::{Bound, CallKind, Caller, Holder, Holding};
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::{Admitted, Call, Gateway};
+use ticketrail_proto::peer::OpenConnection;
 
 pub(crate) use self::gauge::{Counted, Gauge, Neighbours, QuotaWaits};
 pub(crate) use self::host::ChannelHost;
 pub(crate) use self::login::{Login, MECHANISMS};
-pub(crate) use self::open_connections::{Listed, OpenConnection, OpenConnections};
 pub(crate) use self::output::Output;
 use crate::exception::Exception;
 use crate::limits::REQUEST_OVERHEAD_BYTES;
@@ -38,7 +37,6 @@ pub(crate) struct Shared {
     pub(crate) unsettled: Gauge,
     pub(crate) quota_waits: QuotaWaits,
     pub(crate) dismissed: AtomicBool,
-    pub(crate) listed: Listed,
 }
 
 /// What a client's library expects.
@@ -51,6 +49,13 @@ pub(crate) struct Capabilities {
 }
 
 impl Shared {
+    /// Changes what the HTTP API shows of the connection.
+    pub(crate) fn update_details(&self, change: impl FnOnce(&mut OpenConnection)) {
+        if let Some(client) = &self.connection.client {
+            client.update_details(change);
+        }
+    }
+
     /// Passes the gate with the connection's login.
     pub(crate) async fn admit(&self, method: &str, kind: CallKind) -> Result<Admitted, Exception> {
         let method = metric_name(method);

@@ -1,6 +1,7 @@
 //! The clients connected to this node. Operators check this list before they stop the node, or to find a misbehaving client.
 
 mod plain;
+mod report;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -8,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use ticketrail_broker::{MessageCounts, Usage};
+use ticketrail_proto::peer::OpenConnection;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -46,6 +48,8 @@ pub struct Client {
     pub(crate) usage: Arc<Usage>,
     protection: OnceLock<Protection>,
     as_plain: Mutex<AsPlain>,
+    /// Only a protocol that lists its connections fills this.
+    details: Mutex<Option<Box<OpenConnection>>>,
 }
 
 #[derive(Debug, Default)]
@@ -82,6 +86,7 @@ impl Clients {
             usage: Arc::new(Usage::new(self.messages_of(protocol))),
             protection: OnceLock::new(),
             as_plain: Mutex::default(),
+            details: Mutex::default(),
         });
         let place = self.came.fetch_add(1, Ordering::Relaxed);
         self.lock().insert(place, Arc::clone(&client));

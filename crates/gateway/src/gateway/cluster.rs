@@ -1,10 +1,13 @@
 //! The calls about the cluster, each with the check of its permission.
 
+use std::collections::BTreeMap;
+
 use ticketrail_broker::{
     AuthorizedBroker, Caller, MembersAnswer, QueueWorkers, Valid, WorkerQuery, WorkerReport,
 };
 use ticketrail_core::{CapView, NodeId, State, TlsPolicy, WallTime};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::peer::{ConnectionQuery, ConnectionReport};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
@@ -95,12 +98,10 @@ impl Gateway {
         query: Valid<WorkerQuery>,
         deadline: Instant,
     ) -> WorkerReports {
-        // Wait for at most half of the remaining time, so that a silent node cannot make the whole call time out.
-        let now = Instant::now();
-        let wait = limits::WORKER_REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2);
         let (own, others) = tokio::join!(
             self.broker.report_workers(&query),
-            self.control.worker_reports(&query, now + wait),
+            self.control
+                .worker_reports(&query, report_deadline(deadline)),
         );
         let unanswered = others.iter().filter(|(_, report)| report.is_none());
         let unanswered = unanswered.map(|(id, _)| *id).collect();
@@ -113,6 +114,33 @@ impl Gateway {
             reports,
         }
     }
+
+    /// Asks every node for its connections, and skips those that do not answer. Only an administrator gets those of other users.
+    pub async fn connection_reports(
+        &self,
+        caller: &Caller,
+        mut query: ConnectionQuery,
+        deadline: Instant,
+    ) -> BTreeMap<NodeId, ConnectionReport> {
+        if !caller.is_admin() {
+            query.user_id = Some(caller.user().0);
+        }
+        let until = report_deadline(deadline);
+        let mut reports = self.control.connection_reports(&query, until).await;
+        reports.insert(self.node_id, self.connection_report(&query));
+        reports
+    }
+
+    /// This node's connections, for another node that has checked its caller's rights.
+    pub fn connection_report(&self, query: &ConnectionQuery) -> ConnectionReport {
+        self.clients.report(query)
+    }
+}
+
+/// Other nodes get at most half of the remaining time, so that a silent node cannot make the whole call time out.
+fn report_deadline(deadline: Instant) -> Instant {
+    let now = Instant::now();
+    now + limits::REPORT_WAIT_MAX.min(deadline.saturating_duration_since(now) / 2)
 }
 
 fn public_cap(cap: CapView) -> v1::Cap {

@@ -18,6 +18,7 @@ use ticketrail_gateway::clients::Clients;
 use ticketrail_gateway::cluster::{ClientKey, ClusterControl, MemberChange, PortReport};
 use ticketrail_gateway::tls::{Encryption, Protection};
 use ticketrail_proto::error::Problem;
+use ticketrail_proto::peer::{ConnectionQuery, ConnectionReport};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
@@ -77,6 +78,14 @@ impl ClusterControl for Node {
         until: Instant,
     ) -> BoxFuture<'a, BTreeMap<NodeId, Option<WorkerReport>>> {
         Box::pin(self.peers.worker_reports(query, until))
+    }
+
+    fn connection_reports<'a>(
+        &'a self,
+        query: &'a ConnectionQuery,
+        until: Instant,
+    ) -> BoxFuture<'a, BTreeMap<NodeId, ConnectionReport>> {
+        Box::pin(self.peers.connection_reports(query, until))
     }
 
     fn port_report(

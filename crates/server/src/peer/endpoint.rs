@@ -285,6 +285,15 @@ impl PeerService for PeerEndpoint {
         Ok(Response::new(self.port(request.get_ref())?))
     }
 
+    async fn report_connections(
+        &self,
+        request: Request<peer::ReportConnectionsRequest>,
+    ) -> Answer<peer::ReportConnectionsResponse> {
+        Ok(Response::new(
+            self.client_connections(request.into_inner())?,
+        ))
+    }
+
     async fn check_tls(
         &self,
         request: Request<peer::CheckTlsRequest>,

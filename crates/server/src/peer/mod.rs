@@ -2,12 +2,13 @@
 //!
 //! [`Peers`] is the client side: it is the replica's [`ticketrail_raft::Transport`] and the broker's [`ticketrail_broker::Link`].
 //! [`PeerEndpoint`] is the server side. Ordered traffic (log entries, forwarded commands) uses a [`pipeline`], which is a dedicated
-//! connection; all other traffic uses gRPC. Requests that are not part of Raft are in `ask`, `answer`, `workers`, `ports` and `tls`.
-//! `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
+//! connection; all other traffic uses gRPC. Requests that are not part of Raft are in `ask`, `answer`, `workers`, `connections`,
+//! `ports` and `tls`. `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
 
 mod answer;
 mod ask;
 mod channel;
+mod connections;
 mod dial;
 mod endpoint;
 mod header;

@@ -559,3 +559,40 @@ fn reporting_a_port() {
     };
     golden("peer/report_port_response", &response);
 }
+
+#[test]
+fn reporting_connections() {
+    let request = ReportConnectionsRequest {
+        header: header(),
+        query: Some(ConnectionQuery {
+            protocol: "amqp".to_owned(),
+            namespace: Some("shop".to_owned()),
+            user_id: Some(7),
+            client_address: Some("10.0.0.7:51234".to_owned()),
+            counts_only: true,
+        }),
+    };
+    golden("peer/report_connections_request", &request);
+    let connection = OpenConnection {
+        client_address: "10.0.0.7:51234".to_owned(),
+        node_address: "10.0.0.1:5672".to_owned(),
+        is_encrypted: true,
+        user_id: 7,
+        user: "app".to_owned(),
+        namespace: "shop".to_owned(),
+        opened_at_ms: 1_000,
+        heartbeat_seconds: 60,
+        client_properties: [("product".to_owned(), "pika".to_owned())].into(),
+        channels: vec![1, 3],
+        is_blocked: true,
+    };
+    let response = ReportConnectionsResponse {
+        header: header(),
+        report: Some(ConnectionReport {
+            connections: vec![connection],
+            connection_count: 1,
+            channel_count: 2,
+        }),
+    };
+    golden("peer/report_connections_response", &response);
+}
