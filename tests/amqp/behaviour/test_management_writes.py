@@ -38,6 +38,30 @@ def fill(channel, *bodies, **arguments):
         channel.basic_publish("", "q", body)
 
 
+def test_a_group_is_shown_and_consumed_by_its_queue_name_but_not_changed(api, vhost, client, cli, channel):
+    client.create_stream("log", keep_forever=True)
+    cli("group", "create", "log", "mail", "--from", "earliest")
+    client.publish("log", b"one", b"two")
+    name = "log--group--mail"
+    check(
+        api,
+        ("PUT", f"queues/*/{name}", {"durable": True}, 204),
+        ("DELETE", f"queues/*/{name}/contents", 400),
+        ("DELETE", f"queues/*/{name}", 400),
+        ("POST", f"bindings/*/e/amq.topic/q/{name}", {}, 400),
+        ("POST", "exchanges/*/amq.default/publish", MESSAGE | {"routing_key": name}, 400),
+        ("GET", "queues/*/log--group--nobody", 404),
+        ("PUT", "queues/*/log--group--nobody", {"durable": True}, 404),
+    )
+    assert api("GET", "queues/*?columns=name") == (200, [{"name": "log"}])
+    shown = f"queues/*/{name}?columns=name,vhost,messages"
+    assert api("GET", shown) == (200, {"name": name, "vhost": vhost, "messages": 2})
+    assert [one["payload"] for one in api("POST", f"queues/*/{name}/get", GET)[1]] == ["one", "two"]
+    wait_for(lambda: api("GET", shown)[1]["messages"] == 0)
+    channel.basic_consume(name, lambda *_: None)
+    wait_for(lambda: [one["queue"]["name"] for one in api("GET", "consumers/*")[1]] == [name])
+
+
 def test_declares_have_the_rules_of_amqp(api, channel):
     queue = {"durable": "true", "arguments": {"x-max-length": 5}}
     check(

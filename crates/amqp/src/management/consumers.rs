@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 use ticketrail_broker::limits::CONSUMERS_LISTED_MAX;
-use ticketrail_broker::{Problem, QueueWorkers, Worker};
+use ticketrail_broker::{Problem, QueueWorkers, Worker, group_queue_name};
 use ticketrail_core::limits::PREFETCH_MAX;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
@@ -36,10 +36,14 @@ impl Request<'_> {
             return Err(Problem::new(Reason::InvalidField, text));
         }
         for queue in &queues {
+            let name = match queue.name.group() {
+                Some(group) => group_queue_name(queue.name.queue(), group),
+                None => queue.name.queue().to_owned(),
+            };
             for worker in &queue.workers {
                 if worker.session.is_some() && !worker.is_named {
                     listing
-                        .add(queue.name.queue(), || describe(queue, worker))
+                        .add(&name, || describe(&queue.namespace, &name, worker))
                         .await?;
                 }
             }
@@ -48,8 +52,7 @@ impl Request<'_> {
     }
 }
 
-/// The consumers of a group are shown with its stream.
-fn describe(queue: &QueueWorkers, worker: &Worker) -> Value {
+fn describe(namespace: &str, queue: &str, worker: &Worker) -> Value {
     let (tag, user) = (&*worker.name, &*worker.user);
     // In AMQP, 0 stands for the most.
     let prefetch = match worker.prefetch {
@@ -59,7 +62,7 @@ fn describe(queue: &QueueWorkers, worker: &Worker) -> Value {
     json!({
         "consumer_tag": tag,
         "prefetch_count": prefetch,
-        "queue": { "name": queue.name.queue(), "vhost": virtual_host_of(&queue.namespace) },
+        "queue": { "name": queue, "vhost": virtual_host_of(namespace) },
         "channel_details": {
             "node": node_name(worker.node),
             "user": user,

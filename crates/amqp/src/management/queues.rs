@@ -31,6 +31,11 @@ impl Request<'_> {
 
     pub(super) async fn queue(&self, virtual_host: &str, name: &str) -> Result<Answer, Problem> {
         let name = Name::new(namespace_of(virtual_host), name, "name")?;
+        if let Some(group) = self.group_as_queue(name).await? {
+            return Ok(answer::ok(
+                &self.query.columns_of(self.describe_queue(&group)),
+            ));
+        }
         let mut queue = self.broker.queue(name, self.deadline).await?;
         queue.stats = Some(self.broker.queue_stats(name.into(), self.deadline).await?);
         Ok(answer::ok(

@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use http::HeaderMap;
 use ticketrail_broker::limits::PAGE_MAX;
-use ticketrail_broker::{AuthorizedBroker, Namespace, Page, PageSize, Problem, Resource};
+use ticketrail_broker::{
+    AuthorizedBroker, Name, Namespace, Page, PageSize, Problem, Resource, group_queue_name,
+};
 use ticketrail_core::{NodeId, Right};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::listen::Connection;
@@ -98,6 +100,27 @@ impl Request<'_> {
             )
             .await?;
         Ok(cursor.advance(page))
+    }
+
+    /// The consumer group that a name stands for, in the form of a queue, so that an autoscaler can read its backlog.
+    pub(super) async fn group_as_queue(
+        &self,
+        name: Name<'_>,
+    ) -> Result<Option<v1::Queue>, Problem> {
+        let meant = self.broker.resolve_queue(name, true, self.deadline).await?;
+        let Some(group) = meant.group() else {
+            return Ok(None);
+        };
+        let found = self.broker.find_queue(name, self.deadline).await?;
+        Ok(found.map(|found| v1::Queue {
+            namespace: meant.namespace().to_owned(),
+            name: group_queue_name(meant.queue(), group),
+            incarnation: found.incarnation,
+            settings: Some(found.settings),
+            labels: found.labels,
+            stats: Some(found.stats),
+            ..v1::Queue::default()
+        }))
     }
 
     /// The sum over the queues of a namespace.

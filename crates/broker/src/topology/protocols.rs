@@ -40,6 +40,8 @@ const RIGHTS_TO_RENEW: [Right; 6] = [
 pub struct FoundQueue {
     /// The consumer group, if the name stands for one.
     pub group: Option<QueueName>,
+    /// The number that tells it from earlier ones of its name.
+    pub incarnation: u64,
     /// Its own settings, without the values of a policy.
     pub settings: v1::QueueSettings,
     /// The settings with which it was declared before an operator changed them.
@@ -121,6 +123,7 @@ impl AuthorizedBroker {
             let connected = session.filter(|session| session.connected);
             Some(FoundQueue {
                 group: view.group.is_some().then(|| QueueName::of(&view)),
+                incarnation: view.id.0,
                 settings: public::queue_settings(view.own_settings),
                 earlier_settings: view
                     .declarations
