@@ -15,9 +15,9 @@ export function rate(perSecond) {
   return `${rates.format(perSecond >= 100 ? Math.round(perSecond) : perSecond)}/s`;
 }
 
-/** @param {number} number @param {string} word */
-export function many(number, word) {
-  return `${count(number)} ${word}${number === 1 ? "" : "s"}`;
+/** @param {number} number @param {string} word @param {string} [plural] */
+export function many(number, word, plural = `${word}s`) {
+  return `${count(number)} ${number === 1 ? word : plural}`;
 }
 
 /** `customer=12, city=Bern` as an object. @param {string} text @returns {Record<string, string>} */

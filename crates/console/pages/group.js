@@ -104,7 +104,7 @@ function leaseParts(of, seek, activity, params) {
       h("h2", {}, "Settings"), settings.element],
     async show(group) {
       pause.show(group);
-      settings.show(group.settings);
+      settings.show(group);
       refill(counts, countList(COUNTS, group.stats));
       refill(asQueue, group.queue_name && queueNameNote(group));
       refill(fate, givenUp(of.namespace, group.settings, "group"), " ", deadLetters(of, group));
@@ -134,7 +134,7 @@ function kafkaParts(of, seek, activity, params) {
       refill(partitions, partitionTable(of, group));
       refill(members, memberTable(group));
       refill(counts, countList(KAFKA_COUNTS, group.stats));
-      settings.show(group.settings);
+      settings.show(group);
       if (isLedToRecord) record.scrollIntoView();
       isLedToRecord = false;
     },

@@ -59,7 +59,7 @@ export function queuePage(namespace, name, params) {
 
   function show(/** @type {any} */ { queue, namespace_labels }) {
     actions.show(queue);
-    settings.show(queue.settings);
+    settings.show(queue);
     labels.show(queue.labels);
     ways.show(queue.settings);
     refill(failing, failingOf(of, queue));

@@ -24,14 +24,15 @@ function matches(pattern, name) {
 /** @param {Permission} one @param {string} right @param {Thing} of */
 function allows(one, right, { namespace, queue, exchange, group }) {
   const name = queue ?? exchange;
-  if (![right, PART_OF[right]].includes(one.right) || !matches(one.namespace, namespace)) return false;
+  const isIncluded = right === "watch" ? !["audit", "backup", "impersonate"].includes(one.right) : [right, PART_OF[right]].includes(one.right);
+  if (!isIncluded || !matches(one.namespace, namespace)) return false;
   if (name !== undefined && !matches(one.name, name)) return false;
-  return !one.group || group === null || (Boolean(group) && matches(one.group, group ?? ""));
+  return !one.group || (right === "watch" && one.group === "*") || group === null || (Boolean(group) && matches(one.group, group ?? ""));
 }
 
 /**
  * Why the user may not do something; null if the user may, or if that is not known.
- * @param {"publish" | "consume" | "peek" | "configure" | "operate" | "redrive" | "pause" | "audit" | "admin"} right
+ * @param {"watch" | "publish" | "consume" | "peek" | "configure" | "operate" | "redrive" | "pause" | "audit" | "admin"} right
  * @param {Thing} [of] absent for `admin` and `audit`
  * @returns {string | null}
  */

@@ -1,10 +1,11 @@
 // The settings of a queue: the forms that create a queue and change one, and what the settings mean for messages that fail.
 
-import { action, field, fill, form, h, named } from "./dom.js";
+import { action, field, fill, form, h, named, refill } from "./dom.js";
 import { about, bytes, count, many } from "./format.js";
 import { exchangeLink, foreseen, nameInput, numberIn, queueLink } from "./forms.js";
 import { knowsQueues, live, queueOf } from "./live.js";
 import { lossWords } from "./losses.js";
+import { sourcesOfValues } from "./policy-values.js";
 import { lacks } from "./rights.js";
 import { post } from "./server.js";
 // The server generates this module from its table of settings: see src/pages.rs. WORDS has the labels of the values of choices.
@@ -12,13 +13,16 @@ import { SETTINGS, WORDS } from "./setting-table.js";
 
 export { queueActions } from "./queue-actions.js";
 
-/** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], owners: Owner[], empty: string | null, hint: string | null}} Setting */
+/** @typedef {{name: string, label: string, kind: "seconds" | "real" | "whole" | "target" | "backoff" | "flag" | string[], owners: Owner[], empty: string | null, hint: string | null, in_policies: boolean}} Setting */
 /** @typedef {"queue" | "stream" | "group" | "kafka_group"} Owner what has settings */
 /** @typedef {{fields: Element[], read: () => any, write: (value: any) => void}} Control */
 /** @typedef {Record<string, any>} Settings as the console's server names them; null is the default */
 
 /** The default of `max_deliveries` for a queue with a dead-letter target. Without one it is 0, which is no limit. */
 const DELIVERIES_WITH_TARGET = 10;
+
+/** What an empty control means in a policy. */
+const NOT_GIVEN = "not set";
 
 /** The default waits before retries. */
 const BACKOFF = { base_seconds: 1, factor: 2, max_seconds: 60, jitter_percent: 25, first_at_once: true };
@@ -76,14 +80,17 @@ export function tunedWords(tuned) {
 }
 
 /**
- * The form that changes a queue, a stream or a group. It says what would change before it does.
+ * The form that changes a queue, a stream or a group. It says what would change before it does. It holds only the own settings, so
+ * that saving never turns the values of a policy into those.
  * @param {{namespace: string, queue: string, group?: string}} of
  * @param {Owner} [owner]
- * @returns {{element: HTMLElement, show: (settings: Settings) => void}}
+ * @returns {{element: HTMLElement, show: (found: {settings: Settings, policy: import("./policy-values.js").Applied | null}) => void}}
  */
 export function settingsForm(of, owner = "queue") {
   const fields = settingsFields(of.namespace, owner);
   const plan = h("div", { class: "plan", role: "status" });
+  const sources = h("div");
+  const ownOnly = h("p", { class: "note", hidden: true }, "This form shows and changes its own settings, as they would act without the policy. A value of the policy may still win.");
   /** The settings that the cluster told last, and what the form had before somebody edited it. */
   let [told, before, untouched] = ["", fields.read(), fields.typed()];
   const settle = () => {
@@ -109,10 +116,13 @@ export function settingsForm(of, owner = "queue") {
   // A plan is for the values that it was made of.
   fields.element.addEventListener("input", () => fill(plan));
   return {
-    element: h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change retention or partitions" : "Edit settings"),
-      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(of.group ? "operate" : "configure", of) }), plan)),
+    element: h("div", {}, sources, h("details", { class: "folded" }, h("summary", {}, owner === "stream" ? "Change retention or partitions" : "Edit settings"), ownOnly,
+      form(null, fields.element, fields.effect.element, action("What would change?", look, { class: "primary", refused: lacks(of.group ? "operate" : "configure", of) }), plan))),
     /** Shows them, unless somebody is changing them. */
-    show(settings) {
+    show({ settings: inEffect, policy }) {
+      const settings = policy?.own_settings ?? inEffect;
+      refill(sources, policy && sourcesOfValues(of.namespace, inEffect, policy));
+      ownOnly.hidden = !policy;
       fields.catchUp();
       if (JSON.stringify(settings) === told || fields.typed() !== untouched) return;
       told = JSON.stringify(settings);
@@ -145,6 +155,20 @@ export function newSettings(namespace, owner) {
     // A stream has no defaults.
     element: h("div", {}, owner === "stream" ? fields.element : h("details", {}, h("summary", {}, "Its settings"), fields.element), fields.effect.element),
     read: () => Object.fromEntries(Object.entries(fields.read()).filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(defaults[name]))),
+  };
+}
+
+/**
+ * The controls of the settings that a policy can give. An empty one gives nothing, and reads as null.
+ * @param {string} namespace @param {Owner} owner @param {Settings} given
+ */
+export function policyFields(namespace, owner, given) {
+  const offered = SETTINGS.filter((setting) => setting.in_policies && setting.owners.includes(owner));
+  const controls = offered.map((setting) => ({ name: setting.name, ...control(namespace, setting, NOT_GIVEN) }));
+  for (const one of controls) one.write(given[one.name] ?? null);
+  return {
+    element: h("div", { class: "form" }, controls.map((one) => one.fields)),
+    read: () => Object.fromEntries(controls.map((one) => [one.name, one.read()])),
   };
 }
 
@@ -202,30 +226,30 @@ function missingTarget(namespace, target) {
   return element;
 }
 
-/** @param {string} namespace @param {Setting} setting @returns {Control} */
-function control(namespace, { kind, label, empty, hint }) {
-  if (kind === "target") return targetControl(namespace, label);
-  if (kind === "backoff") return backoffControl(label);
+/** @param {string} namespace @param {Setting} setting @param {string} [unset] the words for no value, if that differs from the default @returns {Control} */
+function control(namespace, { kind, label, empty, hint }, unset) {
+  if (kind === "target") return targetControl(namespace, label, unset);
+  if (kind === "backoff") return backoffControl(label, unset !== undefined);
   if (kind === "flag") {
     const box = h("input", { type: "checkbox" });
     return { fields: [field(label, box, hint)], read: () => box.checked, write: (checked) => Object.assign(box, { checked }) };
   }
-  const input = Array.isArray(kind) ? h("select", {}, kind.map((word) => h("option", { value: word }, WORDS[word])))
-    : h("input", { type: "number", min: 0, step: kind === "whole" ? 1 : "any", placeholder: empty });
+  const input = Array.isArray(kind) ? h("select", {}, unset && h("option", { value: "" }, unset), kind.map((word) => h("option", { value: word }, WORDS[word])))
+    : h("input", { type: "number", min: 0, step: kind === "whole" ? 1 : "any", placeholder: unset ?? empty });
   return {
     fields: [field(kind === "seconds" ? `${label}, in seconds` : label, input, hint)],
-    read: () => (Array.isArray(kind) ? input.value : numberIn(input)),
+    read: () => (Array.isArray(kind) ? input.value || null : numberIn(input)),
     write: (value) => Object.assign(input, { value: value ?? "" }),
   };
 }
 
-/** @param {string} namespace @param {string} label @returns {Control} */
-function targetControl(namespace, label) {
+/** @param {string} namespace @param {string} label @param {string} [unset] @returns {Control} */
+function targetControl(namespace, label, unset = "nowhere") {
   const follow = () => {
     [nameField.hidden, keyField.hidden] = [kind.value === "", kind.value !== "exchange"];
     fill(nameField.firstChild, `Dead-letter ${kind.value}`);
   };
-  const kind = h("select", { oninput: follow }, [["", "nowhere"], ["queue", "a queue"], ["exchange", "an exchange"]].map(([value, words]) => h("option", { value }, words)));
+  const kind = h("select", { oninput: follow }, [["", unset], ["queue", "a queue"], ["exchange", "an exchange"]].map(([value, words]) => h("option", { value }, words)));
   const name = nameInput(namespace, () => kind.value);
   const key = h("input", { placeholder: "their original routing key", spellcheck: "false" });
   const [nameField, keyField] = [field("", name.element), field("Dead-letter routing key", key)];
@@ -249,17 +273,18 @@ function targetControl(namespace, label) {
   };
 }
 
-/** An empty field has the default that it shows. @param {string} label @returns {Control} */
-function backoffControl(label) {
+/** An empty field has the default that it shows. @param {string} label @param {boolean} isOptional it reads as null while nothing is entered @returns {Control} */
+function backoffControl(label, isOptional) {
   const parts = [
     ["base_seconds", "Initial delay, in seconds", "any"], ["factor", "Multiplier", "any"],
     ["max_seconds", "Maximum delay, in seconds", "any"], ["jitter_percent", "Jitter, in percent", 1],
   ].map(([name, words, step]) => ({ name, words, input: h("input", { type: "number", min: 0, step, placeholder: BACKOFF[name] }) }));
   const atOnce = h("input", { type: "checkbox", checked: BACKOFF.first_at_once });
   const fields = h("div", { class: "form compact" }, parts.map((part) => field(part.words, part.input)), field("The first retry is immediate", atOnce));
+  const isUnset = () => isOptional && atOnce.checked === BACKOFF.first_at_once && parts.every(({ input }) => numberIn(input) === null);
   return {
-    fields: [h("fieldset", { class: "whole" }, h("legend", {}, label), fields)],
-    read: () => ({ ...Object.fromEntries(parts.map(({ name, input }) => [name, numberIn(input) ?? BACKOFF[name]])), first_at_once: atOnce.checked }),
+    fields: [h("fieldset", { class: "whole" }, h("legend", {}, label, isOptional && ` (${NOT_GIVEN} unless you enter something)`), fields)],
+    read: () => (isUnset() ? null : { ...Object.fromEntries(parts.map(({ name, input }) => [name, numberIn(input) ?? BACKOFF[name]])), first_at_once: atOnce.checked }),
     write(backoff) {
       for (const { name, input } of parts) input.value = backoff?.[name] ?? "";
       atOnce.checked = (backoff ?? BACKOFF).first_at_once;

@@ -34,7 +34,7 @@ export function streamPage(namespace, name) {
       const { queue } = await get("queue", of);
       // A work queue has taken its name. `live` must know that first, or the address leads here again.
       if (!queue.stream) return queueOf(namespace, name)?.stream ? undefined : redirect(path("queues", namespace, name));
-      settings.show(queue.settings);
+      settings.show(queue);
       labels.show(queue.labels);
       refill(keeps, retention(queue.settings), queue.settings.partitions > 1 && ` Kafka's clients see ${count(queue.settings.partitions)} partitions, which share its retention.`);
       refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))));

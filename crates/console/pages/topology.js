@@ -1,4 +1,4 @@
-// The topology of a namespace: its exchanges and bindings, creating things, and the whole of it as a file.
+// The topology of a namespace: its exchanges, bindings and policies, creating things, and the whole of it as a file.
 
 import { bindingsEditor } from "./bindings.js";
 import { action, copy, field, fill, go, h, refill, scroll } from "./dom.js";
@@ -8,6 +8,7 @@ import { exchangeLink, folded, trouble } from "./forms.js";
 import { importForm } from "./import.js";
 import { labelsEditor } from "./labels.js";
 import { knowsQueues, live, watch } from "./live.js";
+import { policiesSection } from "./policies.js";
 import { get, poll } from "./server.js";
 import { newQueueForm } from "./settings.js";
 
@@ -26,6 +27,7 @@ export function topologyPage(params) {
     const page = namespacePart(found);
     close = page.close;
     element.append(page.element);
+    if (location.hash === "#policies") document.getElementById("policies")?.scrollIntoView();
   }, (error) => element.append(trouble(error), h("p", {}, action("Try again", async () => go(error.reason === "NAMESPACE_NOT_FOUND" ? "/topology" : location.href)))));
   return { title: "Topology", element, close: () => {
     closed = true;
@@ -36,7 +38,7 @@ export function topologyPage(params) {
 /** @param {{namespace: string, namespaces: string[], labels: Record<string, string>, quota: Quota | null}} found */
 function namespacePart({ namespace, namespaces, labels, quota }) {
   const [exchanges, queues] = [h("div"), h("p")];
-  const [bindings, labelled] = [bindingsEditor({ namespace }), labelsEditor({ namespace })];
+  const [bindings, policies, labelled] = [bindingsEditor({ namespace }), policiesSection(namespace), labelsEditor({ namespace })];
   labelled.show(labels);
 
   async function look() {
@@ -44,7 +46,7 @@ function namespacePart({ namespace, namespaces, labels, quota }) {
   }
 
   async function imported() {
-    await look();
+    await Promise.all([look(), policies.look()]);
     labelled.show((await get("topology/namespaces", { namespace })).labels);
   }
 
@@ -59,9 +61,10 @@ function namespacePart({ namespace, namespaces, labels, quota }) {
     h("h2", {}, "Queues"), queues, folded("Create a queue", () => newQueueForm(namespace)), folded("Create a stream", () => newQueueForm(namespace, "stream")),
     h("h2", {}, "Exchanges"), exchanges, folded("Create an exchange", () => newExchangeForm(namespace, look)),
     h("h2", {}, "Bindings"), bindings.element,
+    h("h2", { id: "policies", tabindex: -1 }, "Policies"), policies.element,
     h("h2", {}, "Export and import"), exporting(namespace), folded("Import a file", () => importForm(namespace, imported)),
     h("h2", {}, "Labels of the namespace"), labelled.element);
-  const ends = [poll(LOOK_EVERY_MS, look), watch(countQueues), bindings.close];
+  const ends = [poll(LOOK_EVERY_MS, look), watch(countQueues), bindings.close, policies.close];
   return { element, close: () => ends.forEach((end) => end()) };
 }
 
@@ -95,14 +98,15 @@ function exporting(namespace) {
   const save = async () => {
     const file = await get("topology/export", { namespace });
     fill(shown);
-    if (file.text === "") return "This namespace has no queues, exchanges, bindings or schedules.";
+    if (file.text === "") return "This namespace has no queues, exchanges, bindings, schedules or policies.";
     const address = URL.createObjectURL(new Blob([file.text], { type: "application/toml" }));
     h("a", { href: address, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(address), DOWNLOAD_KEPT_MS);
     fill(shown, folded("See the file", () => h("div", {}, h("pre", { tabindex: 0 }, file.text), action("Copy", () => copy(file.text)))));
     const schedules = file.schedules > 0 ? `${many(file.schedules, "schedule")}, ` : "";
-    return `${name} has ${many(file.queues, "queue")}, ${schedules}${many(file.exchanges, "exchange")} and ${many(file.bindings, "binding")}.`;
+    const policies = file.policies > 0 ? `${many(file.policies, "policy", "policies")}, ` : "";
+    return `${name} has ${many(file.queues, "queue")}, ${schedules}${policies}${many(file.exchanges, "exchange")} and ${many(file.bindings, "binding")}.`;
   };
   return h("div", {}, h("p", {}, action("Export as a file", save)),
-    h("p", { class: "note" }, "The file has the queues, exchanges, bindings and schedules with their settings and labels. It has no stored messages."), shown);
+    h("p", { class: "note" }, "The file has the queues, exchanges, bindings, schedules and policies with their settings and labels. It has no stored messages."), shown);
 }

@@ -73,6 +73,8 @@ const FILES: &[(&str, &str)] = files![
     "playground.css",
     "playground.js",
     "plot.js",
+    "policies.js",
+    "policy-values.js",
     "position.js",
     "publish.js",
     "queue-ways.js",
@@ -183,6 +185,7 @@ fn setting_table() -> String {
         json!({
             "name": key(setting), "kind": kind, "owners": setting.owners,
             "label": form.label, "empty": text(form.placeholder), "hint": text(form.hint),
+            "in_policies": setting.in_policy,
         })
     });
     let fields: Value = fields.collect();

@@ -13,6 +13,7 @@ mod login;
 mod message_stories;
 mod needs_and_workers;
 mod playground;
+mod policies;
 mod reading;
 mod schedules;
 mod standalone;
@@ -89,6 +90,12 @@ async fn streams_and_groups_are_made_and_moved() {
 #[ignore = "needs chromium and Python"]
 async fn a_schedule_is_made_and_its_job_followed() {
     in_a_browser(async |browser, demo| schedules::all(browser, &demo.client).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs chromium and Python"]
+async fn a_policy_is_previewed_set_and_deleted() {
+    in_a_browser(async |browser, demo| policies::all(browser, &demo.client).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

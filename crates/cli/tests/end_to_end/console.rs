@@ -8,6 +8,7 @@ mod http;
 mod letters;
 mod login;
 mod needs;
+mod policies;
 mod queues;
 mod schedules;
 mod streams;
@@ -41,6 +42,7 @@ async fn the_console_does_what_a_page_asks_and_nothing_else() {
     access::all(&shop).await;
     streams::all(&shop).await;
     schedules::all(&shop).await;
+    policies::all(&shop).await;
     connections::all(&shop).await;
     for twin in shop.twins.list_queues().await.unwrap() {
         let stats = shop.twins.queue_stats(&twin.name).await.unwrap();

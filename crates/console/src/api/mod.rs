@@ -12,6 +12,7 @@ mod letters;
 mod losses;
 mod messages;
 mod needs;
+mod policies;
 mod publish;
 mod queues;
 mod route;
@@ -66,6 +67,7 @@ pub(crate) fn routes(playgrounds: Playgrounds) -> Router {
         .merge(route::routes())
         .merge(publish::routes())
         .merge(schedules::routes())
+        .merge(policies::routes())
         .merge(topology::routes())
         .merge(search::routes())
         .merge(needs::routes())

@@ -99,11 +99,13 @@ async fn create(shared: UserState, Json(new): Json<New>) -> Answer {
 async fn change_settings(shared: UserState, Json(mut wanted): Json<Change>) -> Answer {
     let (client, name) = (shared.of(&wanted.of.namespace), &wanted.of.queue);
     let group = (!wanted.of.group.is_empty()).then(|| shared.group(&wanted.of));
-    let of_queue = client.get_queue(name).await?.settings.unwrap_or_default();
+    let queue = client.get_queue(name).await?;
+    let of_queue = settings::own(queue.settings, queue.policy);
     let (now, has_positions) = match &group {
         Some(group) => {
             let group = group.get().await?;
-            (group.settings.unwrap_or_default(), group.has_positions)
+            let own = settings::own(group.settings, group.policy);
+            (own, group.has_positions)
         }
         None => (of_queue.clone(), false),
     };

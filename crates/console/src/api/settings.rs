@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 use ticketrail_client::QueueSettings;
-use ticketrail_client::proto::SettingChange;
+use ticketrail_client::proto::{AppliedPolicy, SettingChange};
 use ticketrail_views::json::duration;
 use ticketrail_views::json::settings::set;
 use ticketrail_views::text::units::show_duration;
@@ -13,6 +13,15 @@ use crate::http::answer::Refused;
 pub(super) const MAX_DELIVERIES: &str = "max_deliveries";
 /// The default of `max_deliveries` with a dead-letter target. Without a target it is 0, which means no limit.
 const DELIVERIES_WITH_TARGET: u32 = 10;
+
+/// The settings that an update changes and a declaration is compared with: those without the values of a policy.
+pub(super) fn own(
+    in_effect: Option<QueueSettings>,
+    policy: Option<AppliedPolicy>,
+) -> QueueSettings {
+    let own = policy.and_then(|policy| policy.own_settings);
+    own.or(in_effect).unwrap_or_default()
+}
 
 /// Resets `max_deliveries` if it equals its default and the dead-letter target changes. The cluster does not report whether a user
 /// chose that number, so only an explicit reset makes the change match its preview.

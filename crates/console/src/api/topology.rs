@@ -105,6 +105,7 @@ async fn export(shared: UserState, Query(of): Query<NamespaceName>) -> Answer {
         "exchanges": topology.exchanges.len(),
         "bindings": topology.bindings.len(),
         "schedules": topology.schedules.len(),
+        "policies": topology.policies.len(),
         "text": run_blocking(move || Document::new(topology).text()).await?,
     })))
 }
@@ -220,6 +221,12 @@ fn stopped(mut refused: Refused, planned: usize, left: usize) -> Refused {
 /// Identifies a plan. It is text, since a browser rounds large numbers.
 fn fingerprint(changes: &Value) -> String {
     let mut hasher = DefaultHasher::new();
-    changes.to_string().hash(&mut hasher);
+    for mut change in changes.as_array().into_iter().flatten().cloned() {
+        // The number of messages that a policy deletes changes all the time on a busy queue, so only whether there are any counts.
+        if change.get("policy").is_some() {
+            change["messages"] = Value::Bool(change["messages"] != 0);
+        }
+        change.to_string().hash(&mut hasher);
+    }
     format!("{:016x}", hasher.finish())
 }

@@ -189,12 +189,17 @@ impl Answer {
         found.unwrap_or_default()
     }
 
+    /// The JSON of an answer that must have this code.
+    pub(super) fn json(self, code: u16) -> Value {
+        serde_json::from_str(&self.text(code)).unwrap()
+    }
+
     /// The body of an answer that must have this code.
-    pub(super) fn json(mut self, code: u16) -> Value {
+    pub(super) fn text(mut self, code: u16) -> String {
         let mut text = String::new();
         self.body.read_to_string(&mut text).unwrap();
         assert_eq!(self.code, code, "{}: {text}", self.asked);
-        serde_json::from_str(&text).unwrap()
+        text
     }
 
     /// Reads a stream until the console ends it.
