@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 use crate::error::{Inequivalent, Refusal};
@@ -61,6 +63,17 @@ pub(crate) fn set_flag(labels: &mut Labels, key: &str, is_set: bool) {
 
 pub(crate) fn has_flag(labels: &Labels, key: &str) -> bool {
     labels.get(key).is_some_and(|text| text == "true")
+}
+
+/// Some releases write a table as a list of pairs.
+pub(crate) fn table<'de, D: Deserializer<'de>>(from: D) -> Result<Arguments, D::Error> {
+    match Value::deserialize(from)? {
+        Value::Object(table) => Ok(table),
+        Value::Null => Ok(Arguments::new()),
+        pairs => Vec::<(String, Value)>::deserialize(pairs)
+            .map(Arguments::from_iter)
+            .map_err(|_| Error::custom("expected an object of keys and values")),
+    }
 }
 
 /// Reads an argument that may be absent. `convert` returns `None` for a value that is not as `expected` says.

@@ -19,6 +19,7 @@
 // | `exchange` | exchanges |
 // | `binding` | the arguments of a binding |
 // | `pattern` | regular expressions for names |
+// | `policy` | policies |
 // | `import` | exports of definitions, with their policies and users |
 
 mod binding;
@@ -27,6 +28,7 @@ mod error;
 mod exchange;
 mod import;
 mod pattern;
+mod policy;
 mod queue;
 #[cfg(test)]
 mod tests;
@@ -37,9 +39,11 @@ pub use declaration::{Arguments, LABEL_PREFIX, Labels, Translation};
 pub use error::{Inequivalent, Refusal};
 pub use exchange::Exchange;
 pub use import::{
-    DeliveryLimitPolicy, Import, ImportError, ImportedHost, ImportedUser, LeftOut, Withheld,
+    DeliveryLimitPolicy, Import, ImportError, ImportedHost, ImportedPolicy, ImportedUser, LeftOut,
+    Withheld,
 };
 pub use pattern::{BadPattern, Pattern};
+pub use policy::{BadPolicy, Policy};
 pub use queue::{ConsumerRules, DEFAULT_TYPE_LABEL, Queue, QueueType, parse_age};
 pub use virtual_host::{namespace_of, virtual_host_of};
 

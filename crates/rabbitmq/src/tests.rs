@@ -1,10 +1,10 @@
 //! The rules that need no node. `tests/amqp/behaviour` has those that do.
 
 use serde_json::{Value, json};
-use ticketrail_api::v1::{QueueKind, QueueSettings};
+use ticketrail_api::v1::{self, PolicyScope, QueueKind, QueueSettings};
 
 use crate::queue::arguments::{EFFECTIVE, from_settings};
-use crate::{Import, ImportedHost, Labels, Queue};
+use crate::{Import, ImportedHost, Labels, Policy, Queue};
 
 fn queue(arguments: Value) -> Queue {
     Queue {
@@ -134,7 +134,7 @@ fn a_default_type_is_only_for_lasting_queues_that_name_none() {
 fn only_the_route_that_closes_a_cycle_is_left_out() {
     let host = imported(json!({
         "exchanges": [{ "name": "events" }, { "name": "rest" }],
-        "policies": [{ "pattern": ".*", "definition": { "alternate-exchange": "rest" } }],
+        "policies": [{ "name": "p", "pattern": ".*", "apply-to": "exchanges", "definition": { "alternate-exchange": "rest" } }],
         "bindings": [{ "source": "rest", "destination": "events", "destination_type": "exchange" }],
     }));
     assert_eq!(host.topology.exchanges.len(), 2);
@@ -143,7 +143,68 @@ fn only_the_route_that_closes_a_cycle_is_left_out() {
         left_out,
         [
             "alternate `rest` of exchange `rest`",
-            "binding of `rest` to `events`"
+            "binding of `rest` to `events`",
+            "policy `p` for later exchanges"
         ]
     );
+}
+
+fn rules(definition: &Value) -> Vec<v1::Policy> {
+    let json = json!({ "name": "p", "pattern": "^a", "definition": definition });
+    let policy: Policy = serde_json::from_value(json).unwrap();
+    policy.translate().unwrap()
+}
+
+#[test]
+fn a_policy_reaches_the_types_that_take_all_its_keys_and_is_shown_as_it_was_given() {
+    use PolicyScope::{ClassicQueues, Queues, QuorumQueues, Streams};
+    for (definition, scopes) in [
+        (json!({ "max-length": 5 }), vec![Queues]),
+        (json!({ "max-length-bytes": 5 }), vec![Queues, Streams]),
+        (json!({ "max-age": "7D" }), vec![Streams]),
+        (json!({ "delivery-limit": -1 }), vec![QuorumQueues]),
+        (json!({ "ha-mode": "all" }), vec![ClassicQueues]),
+    ] {
+        let rules = rules(&definition);
+        assert_eq!(
+            Vec::from_iter(rules.iter().map(v1::Policy::applies_to)),
+            scopes
+        );
+        let shown = Policy::all_of(&rules);
+        for rule in &rules {
+            let json = shown[&rule.name].json("/");
+            assert_eq!(json["name"], "p");
+            assert_eq!(json["apply-to"], "all");
+            assert_eq!(json["definition"], definition);
+        }
+    }
+}
+
+#[test]
+fn a_rule_that_was_changed_is_shown_as_it_is() {
+    let mut rules = rules(&json!({ "max-length": 5 }));
+    rules[0].settings.as_mut().unwrap().max_deliveries = Some(10);
+    let json = Policy::all_of(&rules)["p"].json("/");
+    assert_eq!(json["apply-to"], "queues");
+    assert_eq!(
+        json["definition"],
+        json!({ "max-length": 5, "overflow": "drop-head", "delivery-limit": 9 })
+    );
+}
+
+#[test]
+fn under_its_rules_a_queue_keeps_only_what_they_cannot_give() {
+    let host = imported(json!({
+        "queues": [{ "name": "q" }],
+        "policies": [{ "name": "p", "pattern": "", "definition": { "max-length": 5, "dead-letter-exchange": "" } }],
+    }));
+    let values = |settings: &Option<QueueSettings>| {
+        let settings = settings.as_ref().unwrap();
+        (settings.max_messages, settings.dead_letter.is_some())
+    };
+    let policy = &host.policies[0];
+    let rule = &policy.rules.as_ref().unwrap()[0];
+    assert_eq!(values(&host.topology.queues[0].settings), (Some(5), true));
+    assert_eq!(values(&rule.settings), (Some(5), false));
+    assert_eq!(values(&policy.queues[0].settings), (None, true));
 }

@@ -51,7 +51,7 @@ def test_a_whole_export_is_previewed_imported_and_repeated(new_cluster):
     assert done["applied"]
     assert preview == done | {"applied": False}
     changes = {one["namespace"]: len(one["changes"]) for one in done["namespaces"]}
-    assert changes == {"default": 1, "empty": 1, "shop": 19}
+    assert changes == {"default": 1, "empty": 1, "shop": 22}
     with cluster.client("shop") as client:
         assert settings_of(client) == IN_EFFECT
 
@@ -65,7 +65,8 @@ def test_a_whole_export_is_previewed_imported_and_repeated(new_cluster):
         "binding of `events` to `strict`",
         "`x-team` of queue `größe`",
         "`ha-mode` of policy `mirrored`",
-        "policies for later queues",
+        "policy `cap` for later queues",
+        "policy `unrouted` for later exchanges",
     ]:
         assert f"left out: {left_out}" in again
     assert EXPORT["users"][0]["password_hash"] not in again
@@ -109,7 +110,7 @@ def test_a_quorum_queue_keeps_the_default_limit_of_its_release(cli, client, chan
 
 
 def test_a_policy_gives_a_consumer_timeout(cli, channel):
-    policy = {"pattern": "jobs", "definition": {"consumer-timeout": 50}}
+    policy = {"name": "quick", "pattern": "jobs", "definition": {"consumer-timeout": 50}}
     cli("topology", "import", "-", input=json.dumps({"queues": [{"name": "jobs"}], "policies": [policy]}))
     channel.basic_publish("", "jobs", b"")
     get(channel, "jobs", auto_ack=False)

@@ -201,7 +201,7 @@ def test_bad_requests_change_nothing(api, channel):
         ("POST", "exchanges/*//publish", MESSAGE | {"routing_key": "q" * 256}, 400),
         ("POST", "queues/*/q/get", GET | {"ackmode": "maybe"}, 400),
         ("POST", "queues/*/q/get", GET | {"count": -1}, 400),
-        ("PUT", "vhosts/*-new", {"default_queue_type": "quorum"}, 400),
+        ("PUT", "vhosts/*-new", {"default_queue_type": "other"}, 400),
         ("GET", "vhosts/*-new", 404),
         ("DELETE", "vhosts/%2F", 400),
         ("PUT", "users/mallory", {}, 405),

@@ -32,17 +32,27 @@ def test_a_policy_sets_the_delivery_limit_of_one_queue(node, vhost, channel, own
     channel.queue_declare("Sales.Orders", durable=True, arguments=QUORUM | own)
 
 
-def test_any_other_policy_is_refused(node, vhost, channel, client):
-    channel.queue_declare("Sales.Orders", durable=True, arguments=QUORUM)
-    channel.queue_declare("classic")
+def test_only_that_policy_needs_neither_the_setting_nor_more_than_configure(new_cluster):
+    cluster = new_cluster()
+    node = cluster.leader()
+    with node.connect("/") as connection:
+        connection.channel().queue_declare("Sales.Orders", durable=True, arguments=QUORUM)
+        connection.channel().queue_declare("classic")
+    token = cluster.cli("user", "create", "sales").stdout.strip()
+    cluster.cli("user", "allow", "sales", "configure,watch", "*")
+
+    def limit():
+        return node.api("/api/queues/%2F/Sales.Orders", "sales", token)[1]["delivery_limit"]
+
     for other, status in [
-        ({"pattern": "^Sales.Orders$"}, 400),
-        ({"pattern": r"^Sales\.Orders"}, 400),
-        ({"pattern": "^classic$"}, 400),
+        ({"pattern": "^Sales.Orders$"}, 405),
+        ({"pattern": r"^Sales\.Orders"}, 405),
+        ({"pattern": "^classic$"}, 405),
         ({"pattern": "^missing$"}, 404),
-        ({"apply-to": "exchanges"}, 400),
-        ({"definition": {"delivery-limit": 5, "max-length": 5}}, 400),
-        ({"padding": "x" * 5_000}, 400),
+        ({"apply-to": "exchanges"}, 405),
+        ({"definition": {"delivery-limit": 5, "max-length": 5}}, 405),
     ]:
-        assert node.api(f"/api/policies/{vhost}/p", method="PUT", body=POLICY | other)[0] == status, other
-    assert client.get_queue("Sales.Orders").settings.max_deliveries == 21
+        assert node.api("/api/policies/%2F/p", "sales", token, "PUT", POLICY | other)[0] == status, other
+    assert limit() == 20
+    assert node.api("/api/policies/%2F/p", "sales", token, "PUT", POLICY)[0] == 204
+    assert limit() == 100_000

@@ -55,6 +55,16 @@ pub(super) fn not_found(reason: &str) -> Answer {
     error(StatusCode::NOT_FOUND, "Object Not Found", reason)
 }
 
+pub(super) fn not_allowed(reason: &str) -> Answer {
+    error(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason)
+}
+
+pub(super) fn writes_are_off() -> Answer {
+    not_allowed(
+        "changes through this API are turned off; set `amqp.management_writes` on the nodes",
+    )
+}
+
 pub(super) fn refusal(exception: &Exception, method: &Method) -> Answer {
     let (status, word) = match (exception.reason, exception.reason.code()) {
         (_, Code::NotFound) if matches!(*method, Method::PUT | Method::POST) => {

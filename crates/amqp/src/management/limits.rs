@@ -4,9 +4,7 @@ use std::time::Duration;
 
 /// The size of a request's line and headers.
 pub(super) const HEAD_BYTES_MAX: usize = 16 << 10;
-/// The size of a policy.
-pub(super) const BODY_BYTES_MAX: usize = 4 << 10;
-/// The size of any other request's body, beside a payload. JSON's escapes make a payload up to so many times larger.
+/// The size of a request's body, beside a payload. JSON's escapes make a payload up to so many times larger.
 pub(super) const FIELDS_BYTES_MAX: usize = 256 << 10;
 pub(super) const PAYLOAD_GROWTH_MAX: usize = 3;
 /// The bytes of a body that are neither strings nor spaces, and the most memory that each of them takes once it is parsed.

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 use super::answer::{self, Answer};
 use super::fields::short;
 use super::listing::Listing;
+use super::policies::Policies;
 use super::request::{Cursor, Request, unless_deleted};
 use crate::exception::Exception;
 use crate::wire::Method;
@@ -30,17 +31,20 @@ impl Request<'_> {
     }
 
     pub(super) async fn queue(&self, virtual_host: &str, name: &str) -> Result<Answer, Problem> {
-        let name = Name::new(namespace_of(virtual_host), name, "name")?;
+        let namespace = namespace_of(virtual_host);
+        let name = Name::new(namespace, name, "name")?;
         if let Some(group) = self.group_as_queue(name).await? {
-            return Ok(answer::ok(
-                &self.query.columns_of(self.describe_queue(&group)),
-            ));
+            let described = self.describe_queue(&group, &Policies::new());
+            return Ok(answer::ok(&self.query.columns_of(described)));
         }
         let mut queue = self.broker.queue(name, self.deadline).await?;
         queue.stats = Some(self.broker.queue_stats(name.into(), self.deadline).await?);
-        Ok(answer::ok(
-            &self.query.columns_of(self.describe_queue(&queue)),
-        ))
+        let policies = match queue.policy.is_some() {
+            true => self.visible_policies(namespace).await?,
+            false => Policies::new(),
+        };
+        let described = self.describe_queue(&queue, &policies);
+        Ok(answer::ok(&self.query.columns_of(described)))
     }
 
     pub(super) async fn put_queue(
@@ -109,18 +113,24 @@ impl Request<'_> {
     }
 
     async fn list_queues(&self, namespace: &str, listing: &mut Listing) -> Result<(), Problem> {
-        let mut cursor = Cursor::default();
+        let (mut cursor, mut policies) = (Cursor::default(), Policies::new());
         while !cursor.is_done {
             for queue in self.next_queues(namespace, &mut cursor).await? {
+                if queue.policy.is_some() && policies.is_empty() {
+                    policies = self.visible_policies(namespace).await?;
+                }
                 listing
-                    .add(&queue.name, || self.describe_queue(&queue))
+                    .add(&queue.name, || self.describe_queue(&queue, &policies))
                     .await?;
             }
         }
         Ok(())
     }
 
-    fn describe_queue(&self, queue: &v1::Queue) -> Value {
+    fn describe_queue(&self, queue: &v1::Queue, policies: &Policies) -> Value {
+        let followed = queue.policy.as_ref().map(|policy| &policy.name);
+        let policy = followed.and_then(|name| policies.get(name));
+        let definition = policy.map(|policy| policy.definition.clone());
         let declared = Queue::of(queue);
         let counts = self.api.history.counts(queue, Instant::now());
         let mut described = counts.with_lengths(json!({
@@ -133,9 +143,9 @@ impl Request<'_> {
             "arguments": declared.arguments,
             "node": self.node(),
             "state": "running",
-            "policy": null,
+            "policy": policy.map(|policy| &policy.name).or(followed),
             "operator_policy": null,
-            "effective_policy_definition": {},
+            "effective_policy_definition": definition.unwrap_or_default(),
             "consumers": counts.consumers,
             "message_bytes": queue.stats.unwrap_or_default().bytes,
             "message_stats": counts.message_stats(),

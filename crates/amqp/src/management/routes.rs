@@ -73,13 +73,9 @@ pub(super) async fn answer(
                 "a web page may not make changes; use a tool such as `rabbitmqadmin` or `curl`";
             return answer::error(StatusCode::FORBIDDEN, "forbidden", reason);
         }
-        // NServiceBus sets a delivery limit at its start, which has never needed the setting.
+        // NServiceBus sets a delivery limit at its start, which has never needed the setting. The handler checks it for other policies.
         (&Method::PUT, &["policies", _, _]) => CallKind::Topology,
-        _ if !api.allows_writes => {
-            return not_allowed(
-                "changes through this API are turned off; set `amqp.management_writes` on the nodes",
-            );
-        }
+        _ if !api.allows_writes => return answer::writes_are_off(),
         (&Method::POST, &["exchanges", _, _, "publish"]) => CallKind::Publish,
         (&Method::POST, &["queues", _, _, "get"]) => CallKind::Consume,
         _ => CallKind::Topology,
@@ -166,8 +162,9 @@ async fn read(request: &Request<'_>, path: &[&str]) -> Result<Answer, Problem> {
         ["nodes", name] => request.node_named(name).await,
         ["overview"] => request.overview().await,
         ["feature-flags"] => Ok(feature_flags()),
-        // Policies become settings, so none is kept.
-        ["policies"] | ["policies", _] => Ok(answer::ok(&serde_json::json!([]))),
+        ["policies"] => request.policies(None).await,
+        ["policies", host] => request.policies(Some(host)).await,
+        ["policies", host, name] => request.policy(host, name).await,
         ["whoami"] => Ok(request.who_am_i()),
         ["vhosts"] => request.virtual_hosts().await,
         ["vhosts", host] => request.virtual_host(host).await,
@@ -201,7 +198,8 @@ async fn write(
             let ends = Ends::to(kind, name).of(source);
             request.unbind(host, ends, key).await
         }
-        ("PUT", &["policies", host, _]) => Ok(request.put_policy(host, body).await?),
+        ("PUT", &["policies", host, name]) => Ok(request.put_policy(host, name, body).await?),
+        ("DELETE", &["policies", host, name]) => Ok(request.delete_policy(host, name).await?),
         _ => Ok(unknown_write()),
     }
 }
@@ -225,11 +223,7 @@ fn unknown_path() -> Answer {
 }
 
 fn unknown_write() -> Answer {
-    not_allowed(
+    answer::not_allowed(
         "this API changes only virtual hosts, queues, exchanges, bindings and policies; make other changes with the `ticketrail` command",
     )
-}
-
-fn not_allowed(reason: &str) -> Answer {
-    answer::error(StatusCode::METHOD_NOT_ALLOWED, "method_not_allowed", reason)
 }

@@ -7,7 +7,7 @@ use ticketrail_broker::{Name, Namespace, Problem, Valid};
 use ticketrail_core::limits::DEFAULT_NAMESPACE;
 use ticketrail_gateway::http::RequestBody;
 use ticketrail_proto::error::Reason;
-use ticketrail_rabbitmq::{namespace_of, virtual_host_of};
+use ticketrail_rabbitmq::{DEFAULT_TYPE_LABEL, QueueType, namespace_of, virtual_host_of};
 
 use super::answer::{self, Answer};
 use super::fields::Fields;
@@ -121,11 +121,12 @@ impl Request<'_> {
         let label = |key: &str| labels.get(key).cloned().unwrap_or_default();
         let tags = label(TAGS_LABEL);
         let tags = tags.split(',').map(str::trim).filter(|tag| !tag.is_empty());
+        let default_type = QueueType::from_word(&label(DEFAULT_TYPE_LABEL)).unwrap_or_default();
         Ok(totals.with_lengths(json!({
             "name": virtual_host_of(namespace),
             "description": label(DESCRIPTION_LABEL),
             "tags": Value::from_iter(tags),
-            "default_queue_type": "classic",
+            "default_queue_type": default_type.word(),
             "tracing": false,
             "cluster_state": { (self.node()): "running" },
             "message_stats": totals.message_stats(),
@@ -133,20 +134,22 @@ impl Request<'_> {
     }
 }
 
-/// Keeps what only describes a virtual host, and refuses what would change its behaviour.
+/// The labels that keep the fields of a virtual host.
 fn labels(mut fields: Fields) -> Result<BTreeMap<String, String>, Problem> {
     if fields.flag("tracing")? {
         let must = "false: there is no `amq.rabbitmq.trace` here";
         return Err(Problem::invalid_field("tracing", must));
     }
-    for name in ["default_queue_type", "defaultqueuetype"] {
-        let kind = fields.text(name)?.unwrap_or_default();
-        if !["", "classic", "undefined"].contains(&kind.as_str()) {
-            let must = "`classic`, which is replicated like a quorum queue here; for another type, declare queues with `x-queue-type`";
+    let mut labels = BTreeMap::new();
+    for name in ["defaultqueuetype", "default_queue_type"] {
+        let word = fields.text(name)?.unwrap_or_default();
+        if QueueType::from_word(&word).is_some() {
+            labels.insert(DEFAULT_TYPE_LABEL.to_owned(), word);
+        } else if !["", "undefined"].contains(&word.as_str()) {
+            let must = "`classic`, `quorum` or `stream`";
             return Err(Problem::invalid_field(name, must));
         }
     }
-    let mut labels = BTreeMap::new();
     if let Some(description) = fields.text("description")? {
         labels.insert(DESCRIPTION_LABEL.to_owned(), description);
     }

@@ -160,7 +160,8 @@ impl Caller {
     }
 
     /// Whether the caller has the right on all names and groups in the namespace.
-    pub(crate) fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
+    #[must_use]
+    pub fn may_everywhere(&self, right: Right, namespace: &str) -> bool {
         self.holds(|row| row.may_everywhere(right, namespace_or_default(namespace)))
     }
 

@@ -1,9 +1,9 @@
-//! The one policy that a program can set while it runs. NServiceBus sets it for each of its queues when it starts.
+//! The policy that NServiceBus sets for each of its queues when it starts, often without the permissions for policies.
 
 use serde_json::Value;
 
-use super::file::RawPolicy;
-use super::policy::{covers, lower};
+use super::policy::lower;
+use crate::policy::Policy;
 use crate::queue::arguments::{DELIVERY_LIMIT, deliveries_within};
 use crate::queue::{Queue, QueueType};
 
@@ -16,13 +16,12 @@ pub struct DeliveryLimitPolicy {
 }
 
 impl DeliveryLimitPolicy {
-    /// Reads a policy from the body of a request. `None` if it is not of this kind.
+    /// `None` if the policy is not of this kind.
     #[must_use]
-    pub fn read(json: &[u8]) -> Option<Self> {
-        let raw: RawPolicy = serde_json::from_slice(json).ok()?;
+    pub fn of(raw: &Policy) -> Option<Self> {
         let limit = raw.definition.get("delivery-limit")?.as_i64()?;
         let queue = only_match(&raw.pattern)?;
-        (raw.definition.len() == 1 && covers(raw.apply_to, Some(QueueType::Quorum)))
+        (raw.definition.len() == 1 && raw.covers(Some(QueueType::Quorum)))
             .then_some(Self { queue, limit })
     }
 

@@ -1,10 +1,10 @@
 //! The JSON that `rabbitmqctl export_definitions` and the management plugin write.
 
-use serde::de::Error;
-use serde::{Deserialize, Deserializer};
+use serde::Deserialize;
 use serde_json::Value;
 
-use crate::declaration::Arguments;
+use crate::declaration::{Arguments, table};
+use crate::policy::Policy;
 
 #[derive(Default, Deserialize)]
 #[serde(default, expecting = "a JSON object")]
@@ -13,7 +13,7 @@ pub(super) struct RawFile {
     pub(super) queues: Vec<RawObject>,
     pub(super) exchanges: Vec<RawObject>,
     pub(super) bindings: Vec<RawBinding>,
-    pub(super) policies: Vec<RawPolicy>,
+    pub(super) policies: Vec<Policy>,
     pub(super) parameters: Vec<RawParameter>,
     /// Users, permissions, versions, and whatever a later release adds.
     #[serde(flatten)]
@@ -63,34 +63,6 @@ pub(super) enum DestinationType {
     Exchange,
 }
 
-#[derive(Deserialize)]
-pub(super) struct RawPolicy {
-    pub(super) vhost: Option<String>,
-    #[serde(default)]
-    pub(super) name: String,
-    pub(super) pattern: String,
-    #[serde(default, rename = "apply-to")]
-    pub(super) apply_to: ApplyTo,
-    #[serde(default)]
-    pub(super) priority: i64,
-    #[serde(deserialize_with = "table")]
-    pub(super) definition: Arguments,
-    #[serde(skip)]
-    pub(super) is_of_operator: bool,
-}
-
-#[derive(Clone, Copy, Default, PartialEq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(super) enum ApplyTo {
-    #[default]
-    All,
-    Exchanges,
-    Queues,
-    ClassicQueues,
-    QuorumQueues,
-    Streams,
-}
-
 /// An operator policy, a shovel, a federation upstream, or the like.
 #[derive(Deserialize)]
 pub(super) struct RawParameter {
@@ -99,15 +71,4 @@ pub(super) struct RawParameter {
     pub(super) name: String,
     #[serde(default)]
     pub(super) value: Value,
-}
-
-/// Some releases write a table as a list of pairs.
-fn table<'de, D: Deserializer<'de>>(from: D) -> Result<Arguments, D::Error> {
-    match Value::deserialize(from)? {
-        Value::Object(table) => Ok(table),
-        Value::Null => Ok(Arguments::new()),
-        pairs => Vec::<(String, Value)>::deserialize(pairs)
-            .map(Arguments::from_iter)
-            .map_err(|_| Error::custom("expected an object of keys and values")),
-    }
 }

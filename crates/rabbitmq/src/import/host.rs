@@ -6,13 +6,14 @@ use serde_json::Value;
 use ticketrail_api::v1::binding::Destination;
 use ticketrail_api::v1::{self, ExchangeType, header_value};
 
-use super::file::{DestinationType, RawBinding, RawObject, RawPolicy};
+use super::file::{DestinationType, RawBinding, RawObject};
 use super::policy::Policies;
 use super::{ImportError, ImportedHost, LeftOut};
 use crate::binding::{arguments_as_headers, headers_rule};
-use crate::declaration::Translation;
+use crate::declaration::{Labels, Translation};
 use crate::error::Refusal;
 use crate::exchange::Exchange;
+use crate::policy::Policy;
 use crate::queue::arguments::{CONSUMER_TIMEOUT, DELIVERY_LIMIT, TYPE};
 use crate::queue::{CONSUMER_TIMEOUT_LABEL, DEFAULT_TYPE_LABEL, Queue, QueueType};
 
@@ -25,7 +26,7 @@ pub(super) struct Definitions {
     pub(super) queues: BTreeMap<String, RawObject>,
     pub(super) exchanges: BTreeMap<String, RawObject>,
     pub(super) bindings: Vec<RawBinding>,
-    pub(super) policies: Vec<RawPolicy>,
+    pub(super) policies: Vec<Policy>,
 }
 
 struct Translator {
@@ -94,8 +95,10 @@ impl Definitions {
                 queues: host.queues.into_values().collect(),
                 exchanges: exchanges.collect(),
                 bindings,
+                labels: default_type_label(self.default_type),
                 ..v1::Topology::default()
             },
+            policies: host.policies.into_imported(),
             left_out: host.left_out,
         })
     }
@@ -122,33 +125,26 @@ impl Translator {
                     .insert(TYPE.to_owned(), other.word().into()),
             };
         }
+        let applied = self
+            .policies
+            .apply(&raw.name, declared.queue_type(), &declared.arguments)?;
         let with_policies = Queue {
-            arguments: self.policies.apply(
-                &raw.name,
-                declared.queue_type(),
-                declared.arguments.clone(),
-            )?,
+            arguments: applied.arguments,
             ..declared
         };
         // Only the settings get the policies. The labels must stay what a program declares.
         let translated = declared.translate().and_then(|own| {
-            let settings = with_policies.translate()?.settings;
+            let settings = self.settings_of(&with_policies)?;
             Ok(Translation { settings, ..own })
         });
         let Some(Translation {
-            mut settings,
+            settings,
             mut labels,
             ..
         }) = self.accept("queue", &raw.name, translated)
         else {
             return Ok(());
         };
-        if self.is_before_4 {
-            settings.priority_threshold = None;
-            if !with_policies.arguments.contains_key(DELIVERY_LIMIT) {
-                settings.max_deliveries = None;
-            }
-        }
         if let Some(ms) = with_policies.arguments.get(CONSUMER_TIMEOUT)
             && Some(ms) != declared.arguments.get(CONSUMER_TIMEOUT)
         {
@@ -157,12 +153,7 @@ impl Translator {
         if let Some(why) = with_policies.missing_priorities() {
             self.leave_out(format!("some priorities of queue `{}`", raw.name), why);
         }
-        if default_type != QueueType::Classic {
-            labels.insert(
-                DEFAULT_TYPE_LABEL.to_owned(),
-                default_type.word().to_owned(),
-            );
-        }
+        labels.extend(default_type_label(default_type));
         if let Some(target) = &settings.dead_letter {
             self.add_if_built_in(&target.exchange)?;
         }
@@ -172,8 +163,29 @@ impl Translator {
             labels,
             groups: Vec::new(),
         };
+        if let Some((place, arguments)) = applied.under_rules
+            && let Ok(settings) = self.settings_of(&Queue {
+                arguments,
+                ..declared
+            })
+        {
+            let mut under_rules = queue.clone();
+            under_rules.settings = Some(settings);
+            self.policies.add_queue(place, under_rules);
+        }
         self.queues.insert(raw.name, queue);
         Ok(())
+    }
+
+    fn settings_of(&self, queue: &Queue) -> Result<v1::QueueSettings, Refusal> {
+        let mut settings = queue.translate()?.settings;
+        if self.is_before_4 {
+            settings.priority_threshold = None;
+            if !queue.arguments.contains_key(DELIVERY_LIMIT) {
+                settings.max_deliveries = None;
+            }
+        }
+        Ok(settings)
     }
 
     fn add_exchange(&mut self, name: &str, declared: &Exchange) -> Result<(), ImportError> {
@@ -296,6 +308,11 @@ impl Translator {
     fn leave_out(&mut self, what: String, why: impl Into<String>) {
         self.left_out.push(LeftOut::new(what, why));
     }
+}
+
+fn default_type_label(kind: QueueType) -> Labels {
+    let label = (DEFAULT_TYPE_LABEL.to_owned(), kind.word().to_owned());
+    Labels::from_iter((kind != QueueType::Classic).then_some(label))
 }
 
 fn header((key, value): (&String, &Value)) -> Result<v1::HeaderMatch, String> {

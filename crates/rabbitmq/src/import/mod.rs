@@ -13,9 +13,10 @@ use serde_json::Value;
 use ticketrail_api::v1;
 
 pub use self::delivery_limit::DeliveryLimitPolicy;
-use self::file::{RawFile, RawParameter, RawPolicy};
+use self::file::{RawFile, RawParameter};
 use self::host::Definitions;
 pub use self::users::{ImportedUser, Withheld};
+use crate::policy::{BadPolicy, Policy};
 use crate::queue::QueueType;
 use crate::virtual_host::{namespace_of, virtual_host_of};
 
@@ -35,10 +36,25 @@ pub struct Import {
 pub struct ImportedHost {
     /// The namespace that it becomes.
     pub namespace: String,
-    /// Its queues, exchanges and bindings, with the policies applied.
+    /// Its labels, queues, exchanges and bindings. They have the values of their policies as their own.
     pub topology: v1::Topology,
+    /// Its policies for queues, the highest priority first.
+    pub policies: Vec<ImportedPolicy>,
     /// What is left out of it.
     pub left_out: Vec<LeftOut>,
+}
+
+/// A policy for queues.
+#[derive(Debug)]
+pub struct ImportedPolicy {
+    /// Its name.
+    pub name: String,
+    /// Its priority.
+    pub priority: i64,
+    /// The policies of Ticketrail that it becomes.
+    pub rules: Result<Vec<v1::Policy>, BadPolicy>,
+    /// Its queues without the values that `rules` give them. They replace those of the topology if the namespace has `rules`.
+    pub queues: Vec<v1::DeclaredQueue>,
 }
 
 /// Something of an export that is not imported. It never quotes a password or an address.
@@ -97,10 +113,6 @@ impl Import {
                 format!("{} `{}`", parameter.component, parameter.name),
                 why,
             ));
-        }
-        if !file.policies.is_empty() {
-            let why = "policies become settings of the imported queues only; change others with `ticketrail queue update`";
-            left_out.push(LeftOut::new("policies for later queues", why));
         }
         let is_before_4 = is_before_4(&file);
         let hosts = by_virtual_host(file, namespace);
@@ -161,6 +173,11 @@ fn by_virtual_host(file: RawFile, namespace: &str) -> BTreeMap<String, Definitio
         given.unwrap_or(virtual_host_of(namespace)).to_owned()
     };
     let mut hosts = BTreeMap::<String, Definitions>::new();
+    let metadata = file.rest.get("metadata").filter(|_| !has_names);
+    let word = metadata.and_then(|metadata| metadata["default_queue_type"].as_str());
+    if let Some(kind) = word.and_then(QueueType::from_word) {
+        hosts.entry(name(&None)).or_default().default_type = kind;
+    }
     for host in file.vhosts {
         let word = host
             .default_queue_type
@@ -188,12 +205,12 @@ fn by_virtual_host(file: RawFile, namespace: &str) -> BTreeMap<String, Definitio
     hosts
 }
 
-fn operator_policy(parameter: RawParameter) -> Result<RawPolicy, ImportError> {
+fn operator_policy(parameter: RawParameter) -> Result<Policy, ImportError> {
     let RawParameter {
         vhost, name, value, ..
     } = parameter;
-    let policy = RawPolicy::deserialize(value).map_err(|why| ImportError::policy(&name, why))?;
-    Ok(RawPolicy {
+    let policy = Policy::deserialize(value).map_err(|why| ImportError::policy(&name, why))?;
+    Ok(Policy {
         vhost,
         name,
         is_of_operator: true,

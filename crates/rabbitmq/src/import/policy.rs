@@ -3,39 +3,49 @@
 use std::cmp::Reverse;
 
 use serde_json::Value;
+use ticketrail_api::v1;
 
-use super::file::{ApplyTo, RawPolicy};
-use super::{ImportError, LeftOut};
+use super::{ImportError, ImportedPolicy, LeftOut};
 use crate::declaration::Arguments;
 use crate::exchange::ALTERNATE;
 use crate::pattern::Pattern;
-use crate::queue::QueueType;
-use crate::queue::arguments::{
-    CONSUMER_TIMEOUT, DEAD_LETTER_EXCHANGE, DEAD_LETTER_KEY, EFFECTIVE, OVERFLOW, STORAGE_HINTS,
+use crate::policy::{
+    ApplyTo, Policy, argument_of, is_about_storage, is_reject_publish_dlx, supported_value,
 };
+use crate::queue::QueueType;
+use crate::queue::arguments::{DEAD_LETTER_EXCHANGE, DEAD_LETTER_KEY};
 
 /// The policies of a virtual host, the highest priority first.
-pub(super) struct Policies(Vec<Policy>);
+pub(super) struct Policies(Vec<Candidate>);
 
-struct Policy {
-    raw: RawPolicy,
+/// The arguments of a queue together with those that its policy and its operator policy stand for.
+pub(super) struct Applied {
+    pub(super) arguments: Arguments,
+    /// The place of its policy, and the arguments without those that the policy's rules give.
+    pub(super) under_rules: Option<(usize, Arguments)>,
+}
+
+struct Candidate {
+    raw: Policy,
     pattern: Pattern,
     is_used: bool,
     /// The first queue that matched but was of the wrong type, and the key that it does not take.
     passed_over: Option<(String, String)>,
+    queues: Vec<v1::DeclaredQueue>,
 }
 
 impl Policies {
-    pub(super) fn new(mut all: Vec<RawPolicy>) -> Result<Self, ImportError> {
+    pub(super) fn new(mut all: Vec<Policy>) -> Result<Self, ImportError> {
         all.sort_by_cached_key(|raw| (Reverse(raw.priority), raw.name.clone()));
         let compiled = all.into_iter().map(|raw| {
             let pattern =
                 Pattern::new(&raw.pattern).map_err(|why| ImportError::policy(&raw.name, why))?;
-            Ok(Policy {
+            Ok(Candidate {
                 raw,
                 pattern,
                 is_used: false,
                 passed_over: None,
+                queues: Vec::new(),
             })
         });
         compiled.collect::<Result<_, _>>().map(Self)
@@ -43,50 +53,43 @@ impl Policies {
 
     /// The alternate exchange that a policy gives to an exchange.
     pub(super) fn alternate(&mut self, exchange: &str) -> Result<Option<String>, ImportError> {
-        let definition = self.choose(exchange, None, false)?;
-        Ok(definition
-            .get(ALTERNATE)
-            .and_then(Value::as_str)
-            .map(str::to_owned))
+        let place = self.choose(exchange, None, false)?;
+        let value = place.and_then(|place| self.0[place].raw.definition.get(ALTERNATE));
+        Ok(value.and_then(Value::as_str).map(str::to_owned))
     }
 
-    /// The arguments of a queue together with those that its policy and its operator policy stand for.
     pub(super) fn apply(
         &mut self,
         queue: &str,
         kind: QueueType,
-        mut arguments: Arguments,
-    ) -> Result<Arguments, ImportError> {
-        let mut definition = self.choose(queue, Some(kind), false)?;
-        for (key, value) in self.choose(queue, Some(kind), true)? {
-            let value = lower(definition.get(&key), &value).unwrap_or(value);
-            definition.insert(key, value);
-        }
-        for (key, mut value) in definition {
-            let Some(name) = argument_of(&key) else {
-                continue;
-            };
-            if is_reject_publish_dlx(&key, &value) {
-                value = "reject-publish".into();
-            }
-            let value = match arguments.get(name) {
-                Some(own) if kind != QueueType::Stream => {
-                    lower(Some(own), &value).unwrap_or_else(|| own.clone())
-                }
-                _ => value,
-            };
-            arguments.insert(name.to_owned(), value);
-        }
-        if !arguments.contains_key(DEAD_LETTER_EXCHANGE) {
-            arguments.remove(DEAD_LETTER_KEY);
-        }
-        Ok(arguments)
+        own: &Arguments,
+    ) -> Result<Applied, ImportError> {
+        let place = self.choose(queue, Some(kind), false)?;
+        let of_operator = self.choose(queue, Some(kind), true)?;
+        let definition = |place: Option<usize>| {
+            let found = place.map(|place| self.0[place].raw.definition.clone());
+            found.unwrap_or_default()
+        };
+        let under_rules = place.map(|place| {
+            let mut rest = definition(Some(place));
+            rest.retain(|key, _| self.0[place].raw.why_not_in_rule(key).is_some());
+            (place, merged(own, kind, rest, definition(of_operator)))
+        });
+        Ok(Applied {
+            arguments: merged(own, kind, definition(place), definition(of_operator)),
+            under_rules,
+        })
     }
 
-    /// What was not applied. Call it after all queues and exchanges.
+    /// Records a queue as it is under the rules of the policy at `place`.
+    pub(super) fn add_queue(&mut self, place: usize, queue: v1::DeclaredQueue) {
+        self.0[place].queues.push(queue);
+    }
+
+    /// What was not applied, or is applied only to what the file has. Call it after all queues and exchanges.
     pub(super) fn left_out(&self) -> Vec<LeftOut> {
         let mut all = Vec::new();
-        for Policy {
+        for Candidate {
             raw,
             is_used,
             passed_over,
@@ -100,92 +103,111 @@ impl Policies {
                     format!("{policy} for queues such as `{queue}`"),
                     why,
                 ));
-            } else if !is_used {
-                all.push(LeftOut::new(&policy, "it applies to nothing in the file"));
+            }
+            if !is_for_queues(raw)
+                && let Err(why) = raw.rules()
+            {
+                let what = match (*is_used, raw.is_of_operator) {
+                    (false, _) => policy.clone(),
+                    (true, false) => format!("{policy} for later exchanges"),
+                    (true, true) => format!("{policy} for later queues"),
+                };
+                all.push(LeftOut::new(what, why.to_string()));
             }
             for (key, value) in &raw.definition {
+                let mut what = format!("`{key}` of {policy}");
                 let why = if is_reject_publish_dlx(key, value) {
                     "`reject-publish-dlx` is not supported, so its queues get `reject-publish`"
                 } else if key == ALTERNATE && value == "" {
                     "the default exchange cannot be an alternate"
+                } else if let Some(why) = raw.why_not_in_rule(key).filter(|_| is_for_queues(raw)) {
+                    what.push_str(" for what is declared later");
+                    why
                 } else if key == ALTERNATE || argument_of(key).is_some() {
                     continue;
-                } else if key.starts_with("ha-") || STORAGE_HINTS.contains(&&*format!("x-{key}")) {
+                } else if is_about_storage(key) {
                     "every queue is stored on every node"
                 } else {
                     "Ticketrail has no such setting"
                 };
-                all.push(LeftOut::new(format!("`{key}` of {policy}"), why));
+                all.push(LeftOut::new(what, why));
             }
         }
         all
     }
 
-    /// The definition of the one policy that applies, or an empty one. An exchange has no `kind`.
+    pub(super) fn into_imported(self) -> Vec<ImportedPolicy> {
+        let all = self.0.into_iter().filter(|one| is_for_queues(&one.raw));
+        all.map(|Candidate { raw, queues, .. }| ImportedPolicy {
+            rules: raw.rules(),
+            name: raw.name,
+            priority: raw.priority,
+            queues,
+        })
+        .collect()
+    }
+
+    /// The place of the one policy that applies. An exchange has no `kind`.
     fn choose(
         &mut self,
         name: &str,
         kind: Option<QueueType>,
         is_of_operator: bool,
-    ) -> Result<Arguments, ImportError> {
-        for Policy {
-            raw,
-            pattern,
-            is_used,
-            passed_over,
-        } in &mut self.0
-        {
+    ) -> Result<Option<usize>, ImportError> {
+        for (place, one) in self.0.iter_mut().enumerate() {
+            let raw = &one.raw;
             let failed = |why| ImportError::policy(&raw.name, why);
             if raw.is_of_operator != is_of_operator
-                || !covers(raw.apply_to, kind)
-                || !pattern.matches(name).map_err(failed)?
+                || !raw.covers(kind)
+                || !one.pattern.matches(name).map_err(failed)?
             {
                 continue;
             }
-            let mut keys = raw.definition.keys();
-            if let Some(key) = kind.and_then(|kind| keys.find(|key| !suits(key, kind))) {
-                passed_over.get_or_insert_with(|| (name.to_owned(), key.clone()));
+            if let Some(key) = kind.and_then(|kind| raw.unsuitable_key(kind)) {
+                one.passed_over
+                    .get_or_insert_with(|| (name.to_owned(), key.clone()));
                 continue;
             }
-            *is_used = true;
-            return Ok(raw.definition.clone());
+            one.is_used = true;
+            return Ok(Some(place));
         }
-        Ok(Arguments::new())
+        Ok(None)
     }
 }
 
-pub(super) fn covers(apply_to: ApplyTo, kind: Option<QueueType>) -> bool {
-    match apply_to {
-        ApplyTo::All => true,
-        ApplyTo::Exchanges => kind.is_none(),
-        ApplyTo::Queues => kind.is_some(),
-        ApplyTo::ClassicQueues => kind == Some(QueueType::Classic),
-        ApplyTo::QuorumQueues => kind == Some(QueueType::Quorum),
-        ApplyTo::Streams => kind == Some(QueueType::Stream),
+/// Whether it competes with the other ordinary policies for queues.
+fn is_for_queues(policy: &Policy) -> bool {
+    !policy.is_of_operator && policy.apply_to != ApplyTo::Exchanges
+}
+
+fn merged(
+    own: &Arguments,
+    kind: QueueType,
+    mut definition: Arguments,
+    of_operator: Arguments,
+) -> Arguments {
+    for (key, value) in of_operator {
+        let value = lower(definition.get(&key), &value).unwrap_or(value);
+        definition.insert(key, value);
     }
-}
-
-/// RabbitMQ passes over a whole policy if one of its keys is for another type of queue.
-fn suits(key: &str, kind: QueueType) -> bool {
-    match key {
-        "delivery-limit" | "dead-letter-strategy" => kind == QueueType::Quorum,
-        "stream-max-segment-size-bytes" | "initial-cluster-size" => kind == QueueType::Stream,
-        "queue-mode" | "queue-master-locator" => kind == QueueType::Classic,
-        "consumer-timeout" => true,
-        _ if key.starts_with("ha-") => kind == QueueType::Classic,
-        _ => argument_of(key).is_none_or(|name| kind.takes(name)),
+    let mut arguments = own.clone();
+    for (key, value) in &definition {
+        let Some(name) = argument_of(key) else {
+            continue;
+        };
+        let value = supported_value(key, value);
+        let value = match own.get(name) {
+            Some(own) if kind != QueueType::Stream => {
+                lower(Some(own), &value).unwrap_or_else(|| own.clone())
+            }
+            _ => value,
+        };
+        arguments.insert(name.to_owned(), value);
     }
-}
-
-fn argument_of(key: &str) -> Option<&'static str> {
-    EFFECTIVE
-        .into_iter()
-        .chain([CONSUMER_TIMEOUT])
-        .find(|name| name.strip_prefix("x-") == Some(key))
-}
-
-fn is_reject_publish_dlx(key: &str, value: &Value) -> bool {
-    argument_of(key) == Some(OVERFLOW) && value == "reject-publish-dlx"
+    if !arguments.contains_key(DEAD_LETTER_EXCHANGE) {
+        arguments.remove(DEAD_LETTER_KEY);
+    }
+    arguments
 }
 
 /// The lower of two limits, if both are numbers. A negative one means no limit.

@@ -85,7 +85,9 @@ impl QueueType {
         }
     }
 
-    pub(crate) fn from_word(word: &str) -> Option<Self> {
+    /// The type of this name.
+    #[must_use]
+    pub fn from_word(word: &str) -> Option<Self> {
         let mut all = [Self::Classic, Self::Quorum, Self::Stream].into_iter();
         all.find(|kind| kind.word() == word)
     }

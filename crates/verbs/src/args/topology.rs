@@ -13,11 +13,11 @@ pub(crate) enum Topology {
     Import(ImportFile),
 }
 
-/// Create the virtual hosts, queues, exchanges and bindings that RabbitMQ has exported
+/// Create the virtual hosts, queues, exchanges, bindings and policies that RabbitMQ has exported
 ///
-/// Each virtual host becomes a namespace, and `/` is `default`. Only the export of a single virtual host goes to --namespace. Policies
-/// become settings of the queues and exchanges that they match. The command lists what it leaves out, such as shovels. It changes
-/// nothing that exists, so you can repeat it.
+/// Each virtual host becomes a namespace, and `/` is `default`. Only the export of a single virtual host goes to --namespace. What
+/// cannot be a policy here becomes a setting of the imported queues and exchanges. The command lists what it leaves out, such as
+/// shovels. It changes no existing queue, exchange or policy, so you can repeat it.
 #[derive(Debug, Clone, Args)]
 #[command(after_help = "Example:\n  ticketrail topology import definitions.json --dry-run")]
 pub(crate) struct ImportFile {
@@ -26,7 +26,7 @@ pub(crate) struct ImportFile {
     /// Show what would be created and left out, without creating anything
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Exit with 1 if a queue, exchange or binding, or one of their settings, is left out. The rest is still created, unless you give
+    /// Exit with 1 if a queue, exchange, binding or policy, or one of their settings, is left out. The rest is still created, unless you give
     /// --dry-run. Shovels and tags do not count; users and their permissions count only with --users
     #[arg(long)]
     pub(crate) strict: bool,

@@ -11,7 +11,9 @@ use ticketrail_client::proto::{
     Binding, ChangeKind, DeclaredExchange, DeclaredQueue, Topology, TopologyChange,
 };
 use ticketrail_client::{Client, Error, Reason};
-use ticketrail_rabbitmq::{Exchange, Import, ImportedHost, LeftOut, Queue};
+use ticketrail_rabbitmq::{
+    DEFAULT_TYPE_LABEL, Exchange, Import, ImportedHost, ImportedPolicy, LeftOut, Queue,
+};
 use ticketrail_views::json;
 use ticketrail_views::text::read_text;
 use ticketrail_views::text::units::count_of;
@@ -46,9 +48,9 @@ enum Object {
 }
 
 /// What the import did in one namespace, or would do.
-struct Outcome {
-    created: Vec<TopologyChange>,
-    left_out: Vec<LeftOut>,
+pub(super) struct Outcome {
+    pub(super) created: Vec<TopologyChange>,
+    pub(super) left_out: Vec<LeftOut>,
 }
 
 pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
@@ -69,6 +71,7 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
     for ImportedHost {
         namespace,
         topology,
+        policies,
         left_out,
     } in import.hosts
     {
@@ -77,7 +80,9 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
             created: Vec::new(),
             left_out,
         };
-        let imported = outcome.import(&client, topology, args.dry_run).await;
+        let imported = outcome
+            .import(&client, topology, policies, args.dry_run)
+            .await;
         print(context, outcome.lines(&namespace))?;
         let changes = Vec::from_iter(outcome.created.iter().map(change::json));
         namespaces.push(
@@ -118,7 +123,7 @@ pub(super) async fn run(context: &Context, args: &ImportFile) -> Result {
         context.show.note(hint);
     }
     if args.strict && !is_complete {
-        let text = "a queue, exchange, binding, setting, user or permission is left out, which --strict does not allow: the output says which, and why";
+        let text = "a queue, exchange, binding, policy, setting, user or permission is left out, which --strict does not allow: the output says which, and why";
         return Err(Failure::Refused(text.to_owned()));
     }
     Ok(())
@@ -129,20 +134,40 @@ impl Outcome {
         &mut self,
         client: &Client,
         mut topology: Topology,
+        policies: Vec<ImportedPolicy>,
         dry_run: bool,
     ) -> Result<(), Error> {
         let identity = |binding: &Binding| json::binding::json(binding).to_string();
         let mut bound = BTreeSet::new();
-        match client.list_bindings(None).await {
+        let is_new = match client.list_bindings(None).await {
             Err(error) if error.is(Reason::NamespaceNotFound) => {
                 if !dry_run {
                     client.create_namespace(client.namespace()).await?;
                 }
                 self.add(Subject::NamespaceItself(true));
+                true
             }
             bindings => {
                 bound.extend(bindings?.iter().map(identity));
-                self.remove_existing(client, &mut topology).await?;
+                false
+            }
+        };
+        if let Some(word) = topology.labels.get(DEFAULT_TYPE_LABEL) {
+            self.import_default_type(client, word, is_new, dry_run)
+                .await?;
+        }
+        // Policies come before their queues, so an import that is interrupted leaves no queue without its values.
+        let under_policies = self.import_policies(client, policies, dry_run).await?;
+        let under_policies = under_policies.into_iter();
+        let mut under_policies =
+            BTreeMap::from_iter(under_policies.map(|queue| (queue.name.clone(), queue)));
+        if !is_new {
+            self.remove_existing(client, &mut topology, &under_policies)
+                .await?;
+        }
+        for queue in &mut topology.queues {
+            if let Some(under_policy) = under_policies.remove(&queue.name) {
+                *queue = under_policy;
             }
         }
         topology
@@ -207,11 +232,13 @@ impl Outcome {
         Ok(())
     }
 
-    /// Takes the queues and exchanges that exist out of `topology`, and names those that differ from it.
+    /// Takes the queues and exchanges that exist out of `topology`, and names those that differ from it. A queue may have the values of
+    /// its policy as its own, or be as in `under_policies`.
     async fn remove_existing(
         &mut self,
         client: &Client,
         topology: &mut Topology,
+        under_policies: &BTreeMap<String, DeclaredQueue>,
     ) -> Result<(), Error> {
         let mut differs = |kind: &str, name: &str, setting: Option<&str>| {
             self.left_out.extend(setting.map(|setting| {
@@ -223,11 +250,11 @@ impl Outcome {
         let queues = BTreeMap::from_iter(queues.iter().map(|queue| (queue.name.as_str(), queue)));
         topology.queues.retain(|wanted| {
             let there = queues.get(wanted.name.as_str());
-            differs(
-                "queue",
-                &wanted.name,
-                there.and_then(|there| Queue::difference(wanted, there)),
-            );
+            let under_policy = under_policies.get(&wanted.name).unwrap_or(wanted);
+            let setting = there.and_then(|there| {
+                Queue::difference(wanted, there).and(Queue::difference(under_policy, there))
+            });
+            differs("queue", &wanted.name, setting);
             there.is_none()
         });
         let exchanges = client.list_exchanges().await?;
@@ -244,7 +271,7 @@ impl Outcome {
         Ok(())
     }
 
-    fn add(&mut self, subject: Subject) {
+    pub(super) fn add(&mut self, subject: Subject) {
         self.created.push(TopologyChange {
             kind: ChangeKind::Create.into(),
             subject: Some(subject),
@@ -301,12 +328,16 @@ impl Object {
     }
 }
 
-/// As in `created: 2 queues, 1 user`; `None` if nothing is created.
+/// As in `created: 2 queues, 1 user`; `None` if nothing is done.
 fn summary(created: &[TopologyChange], users: usize) -> Option<String> {
     let mut parts = vec![change::counted(created, ChangeKind::Create)];
     parts.extend((users > 0).then(|| count_of(users as u64, "user")));
     parts.retain(|part| !part.is_empty());
-    (!parts.is_empty()).then(|| format!("created: {}", parts.join(", ")))
+    let changed = change::counted(created, ChangeKind::Update);
+    let all = [("created", parts.join(", ")), ("changed", changed)];
+    let all = all.into_iter().filter(|(_, what)| !what.is_empty());
+    let all = Vec::from_iter(all.map(|(verb, what)| format!("{verb}: {what}")));
+    (!all.is_empty()).then(|| all.join("; "))
 }
 
 /// The failure of an import that has `done` a part of its work.

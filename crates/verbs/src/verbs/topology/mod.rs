@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod completeness;
 mod import;
+mod import_policies;
 mod import_users;
 
 use std::path::Path;
