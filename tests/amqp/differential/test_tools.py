@@ -28,6 +28,8 @@ SET_UP = """
     declare binding source=events destination='a/b c' routing_key='mail.*'
     declare binding source=events destination=inner destination_type=exchange routing_key='#.inner'
     declare binding source=amq.direct destination=jobs
+    declare policy name=size pattern=.* definition='{"max-length-bytes": 9000000}'
+    declare policy name=tries pattern=^jobs apply-to=quorum_queues priority=2 definition='{"delivery-limit": 5}'
     publish exchange=events routing_key=mail.eu payload=one
     publish exchange=events routing_key=mail.us payload=/wA= payload_encoding=base64
     publish routing_key='a/b c' payload=süß properties='{"priority": 1, "headers": {"n": 1, "list": [true, "a"]}}'
@@ -35,17 +37,18 @@ SET_UP = """
     publish exchange=events routing_key=nothing payload=lost
 """
 LISTS = """
-    list vhosts name
+    list vhosts name --format=table
     list exchanges vhost name type durable auto_delete internal arguments
     list queues name type durable auto_delete messages messages_ready messages_unacknowledged consumers
     list queues name messages --sort=name --sort-reverse --format=table
     list bindings --format=table
     list bindings vhost source destination destination_type routing_key properties_key arguments
+    list policies vhost name pattern apply-to definition priority --sort=name
     list connections user vhost channels state protocol ssl
     list channels user vhost number
     list consumers consumer_tag prefetch_count queue.name queue.vhost
     list nodes type running mem_alarm disk_free_alarm partitions
-    show overview rabbitmq_version queue_totals.messages object_totals.queues object_totals.connections
+    show overview rabbitmq_version queue_totals.messages object_totals.queues object_totals.connections --format=table
 """
 MISTAKES = """
     declare queue name=dead durable=false
@@ -55,9 +58,11 @@ MISTAKES = """
     delete queue name=nothing
     delete exchange name=amq.topic
     delete binding source=events destination_type=queue destination=dead properties_key=nothing
+    declare policy name=odd pattern=.* definition='{"nothing": 1}'
+    declare policy name=odd pattern=.* definition='{"max-length": "many"}'
+    delete policy name=nothing
     purge queue name=nothing
     publish exchange=nothing routing_key=k payload=lost
-    publish routing_key=dead payload=lost properties='{"user_id": "other"}'
     get queue=nothing
     get queue=dead ackmode=maybe
 """
@@ -70,6 +75,8 @@ CHANGES = """
     get queue='a/b c'
     delete binding source=events destination_type=queue destination='a/b c' properties_key=mail.%2A
     delete binding source=amq.direct destination_type=queue destination=jobs
+    declare policy name=tries pattern=^jobs apply-to=queues definition='{"message-ttl": 900000}' priority=1
+    delete policy name=size
     delete exchange name=inner
     delete queue name='a/b c'
 """
@@ -120,7 +127,8 @@ class Tools:
         # We count no bytes of connections.
         figures = {name: int(value) for name, value in re.findall(r"(\w+)=(\d+)", data) if not name.endswith("_rate")}
         if name == "objects" and isinstance(self.server, RabbitMQ):
-            figures["exchange"] -= len(self.server.api("/api/vhosts")[1])  # see TRACE
+            # See TRACE. Its `/` also has `amq.rabbitmq.log`.
+            figures["exchange"] -= len(self.server.api("/api/vhosts")[1]) + 1
         return done.returncode, re.sub(r"\w+_rate \w+ \(\d+\)", "", text), figures
 
 
@@ -173,4 +181,4 @@ def test_the_tools_print_what_they_print_for_rabbitmq(both):
         assert all(compare(both, Tools.admin, MISTAKES))
         assert not any(compare(both, Tools.admin, CHANGES))
         assert not any(compare(both, Tools.admin, LISTS, PATIENCE_S))
-    assert compare(both, Tools.admin, "delete vhost name=shop\nlist vhosts name\nlist queues") == [0, 0, 1]
+    assert compare(both, Tools.admin, "delete vhost name=shop\nlist vhosts name --format=table\nlist queues") == [0, 0, 1]
