@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use ticketrail_core::command::ChangePolicies;
+use ticketrail_core::command::{ChangePolicies, DELAY_QUEUE_PREFIX};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{
@@ -93,7 +93,9 @@ impl Queue {
             PolicyScope::Streams => self.stream.is_some(),
             PolicyScope::Groups => self.group.is_some() && !self.has_positions(),
         };
-        let is_the_brokers = is_reserved(name) || name.starts_with("amq.rabbitmq.reply-to.");
+        let is_the_brokers = is_reserved(name)
+            || name.starts_with("amq.rabbitmq.reply-to.")
+            || name.starts_with(DELAY_QUEUE_PREFIX);
         is_in_scope && !is_the_brokers && pattern.matches(name)
     }
 

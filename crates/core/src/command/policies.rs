@@ -19,7 +19,8 @@ use crate::data::policy::Policy;
 ///
 /// A queue, stream or group follows the first of the [`crate::Policies`] whose scope has it and whose pattern matches its name, or for a group
 /// its stream's name. A work queue is a quorum queue if its label `tr.amqp.arguments` contains `"x-queue-type":"quorum"`. A group with
-/// positions follows none, and neither does anything with a name that [is reserved](crate::is_reserved) or begins with `amq.rabbitmq.reply-to.`.
+/// positions follows none, and neither does anything with a name that [is reserved](crate::is_reserved) or begins with `amq.rabbitmq.reply-to.`
+/// or [`super::DELAY_QUEUE_PREFIX`].
 ///
 /// # The settings in effect
 ///

@@ -215,8 +215,8 @@ fn a_policy_applies_only_to_its_kind_and_not_to_the_brokers_own_queues() {
         of("streams", PolicyScope::Streams),
     ];
     script.run(change(all, &[]));
-    let reply = "amq.rabbitmq.reply-to.1";
-    for (name, arguments) in [("q", QUORUM), ("c", "{}"), (reply, "{}")] {
+    let (reply, delay) = ("amq.rabbitmq.reply-to.1", "amq.delayed.later");
+    for (name, arguments) in [("q", QUORUM), ("c", "{}"), (reply, "{}"), (delay, "{}")] {
         script.run(declare(name, arguments, |_| {}));
     }
     script.run(group("g", StreamPosition::Earliest, impatient()));
@@ -225,6 +225,7 @@ fn a_policy_applies_only_to_its_kind_and_not_to_the_brokers_own_queues() {
     }
     assert_eq!(script.queue(&of_s("g")).policy, Some("groups"));
     assert_eq!(script.queue(reply).policy, None);
+    assert_eq!(script.queue(delay).policy, None);
 }
 
 #[test]

@@ -6,6 +6,7 @@
 use alloc::vec::Vec;
 
 use crate::apply::settings::check_value;
+use crate::command::DELAY_QUEUE_PREFIX;
 use crate::data::group_name::split_group;
 use crate::data::labels::Labels;
 use crate::data::policy::{Policies, Policy, PolicyScope, PolicyValueStatus};
@@ -46,8 +47,10 @@ impl Subject<'_> {
     /// The policy that it follows.
     pub(super) fn policy_among<'p>(&self, policies: &'p Policies) -> Option<&'p Policy> {
         let name = self.name();
-        if is_reserved(name) || name.starts_with(DIRECT_REPLY_PREFIX) || self.queue.has_positions()
-        {
+        let is_the_brokers = is_reserved(name)
+            || name.starts_with(DIRECT_REPLY_PREFIX)
+            || name.starts_with(DELAY_QUEUE_PREFIX);
+        if is_the_brokers || self.queue.has_positions() {
             return None;
         }
         policies.first_match(name, self.scope())
