@@ -59,6 +59,9 @@ impl Model {
             let queue = self.queue_mut(id);
             if queue.group.is_some() && !queue.settings.paused {
                 queue.settings.paused = true;
+                if let Some((_, own)) = &mut queue.policy {
+                    own.paused = true;
+                }
                 queue.revision += 1;
             }
         }

@@ -111,6 +111,9 @@ impl State {
         if queue.is_group() && !queue.settings.paused {
             // Pause the group. Otherwise its consumers would lease new messages after each deletion step, until the stream is exhausted.
             Arc::make_mut(&mut queue.settings).paused = true;
+            if let Some(policy) = &mut queue.policy {
+                Arc::make_mut(policy).own_settings.paused = true;
+            }
             queue.revision = queue.revision.saturating_add(1);
         }
         let mut left = saturating_u32(PART);

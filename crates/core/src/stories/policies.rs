@@ -336,6 +336,32 @@ fn a_change_reaches_many_queues_in_steps_and_across_a_restart() {
 }
 
 #[test]
+fn a_partly_deleted_group_stays_paused_until_it_is_resumed() {
+    let mut script = Script::with_stream(for_ever(), &["g"]);
+    let lease = |ms| Policy {
+        applies_to: PolicyScope::Groups,
+        ..policy("lease", "", |it| it.lease_ms = Some(ms))
+    };
+    let name = of_s("g");
+    script.run(set(lease(60_000)));
+    for attempt in 0..=limits::DELETED_PER_COMMAND_MAX / 1_000 {
+        script.run(publish("s", 1_000));
+        script.receive(&name, 1_000, &format!("{attempt}"));
+    }
+    let outcome = script.run(delete(&name));
+    assert!(matches!(outcome, Outcome::PartlyDeleted { .. }));
+    script.run(set(lease(70_000)));
+    assert!(script.queue(&name).settings.paused);
+
+    let resume = QueueChanges {
+        paused: Some(false),
+        ..QueueChanges::default()
+    };
+    script.run(update(&name, resume));
+    assert!(!script.queue(&name).settings.paused);
+}
+
+#[test]
 fn policies_go_with_their_namespace() {
     let mut script = Script::newest();
     let namespace = || String::from("shop");
