@@ -3,9 +3,12 @@
 import grpc
 import pika
 import pytest
+import rdkafka
 import ticketrail
 from adapters import Access, new_name
 from adapters.amqp import Amqp
+from adapters.kafka import Kafka
+from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from support import PATIENCE_S
 from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
@@ -48,6 +51,17 @@ def test_a_new_queue_gets_the_limit_and_can_be_declared_again(protocol, node, ch
     request = ticketrail.GetQueueStatsRequest(queue=queue)
     stats = QueueAdminServiceStub(channel).GetQueueStats(request, timeout=PATIENCE_S).stats
     assert stats.ready + stats.kept == 2
+
+
+def test_a_topic_keeps_a_retention_that_equals_that_of_its_policy(node, topology, policy):
+    policy(pattern="^jobs-", applies_to="POLICY_SCOPE_STREAMS", settings={"max_age": {"seconds": 3600}})
+    topic = Kafka.create(Access(node))
+    entry = ConfigEntry("retention.ms", "3600000", incremental_operation=AlterConfigOpType.SET)
+    resource = ConfigResource("topic", topic, incremental_configs=[entry])
+    admin = rdkafka.admin(node)
+    admin.incremental_alter_configs([resource])[resource].result(PATIENCE_S)
+    queue = topology.GetQueue(ticketrail.GetQueueRequest(name=topic), timeout=PATIENCE_S).queue
+    assert queue.policy.own_settings.max_age.seconds == 3600
 
 
 def test_amqp_declares_the_default_type_of_its_namespace(node, topology, policy):

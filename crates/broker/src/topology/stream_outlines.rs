@@ -20,6 +20,8 @@ pub struct StreamOutline {
     pub name: String,
     /// The settings that a topic has.
     pub shape: StreamShape,
+    /// Those that it would have without its policy. A change concerns these.
+    pub own_shape: StreamShape,
     /// Its labels.
     pub labels: Labels,
     /// The size of its messages.
@@ -144,6 +146,7 @@ fn outline(state: &State, view: &QueueView<'_>) -> Option<StreamOutline> {
         id: view.id,
         name: view.name.to_owned(),
         shape: view.settings.into(),
+        own_shape: view.own_settings.into(),
         labels: state.labels(&LabelsOf::Queue(view.id)),
         bytes: view.bytes,
     })

@@ -180,7 +180,7 @@ impl<'a> Topics<'a> {
         let (set, mut remove) = changes.labels();
         let set = Valid::labels(&set, "configs")?;
         remove.retain(|key| topic.labels.iter().any(|(there, _)| there == key));
-        if changes.apply(topic.shape) != topic.shape {
+        if changes.apply(topic.own_shape) != topic.own_shape {
             self.reshape(&topic.name, &|shape| changes.apply(shape))
                 .await?;
         }
