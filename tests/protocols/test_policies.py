@@ -8,6 +8,7 @@ import ticketrail
 from adapters import Access, new_name
 from adapters.amqp import Amqp
 from adapters.kafka import Kafka
+from adapters.sqs import Sqs
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
 from support import PATIENCE_S
 from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
@@ -51,6 +52,24 @@ def test_a_new_queue_gets_the_limit_and_can_be_declared_again(protocol, node, ch
     request = ticketrail.GetQueueStatsRequest(queue=queue)
     stats = QueueAdminServiceStub(channel).GetQueueStats(request, timeout=PATIENCE_S).stats
     assert stats.ready + stats.kept == 2
+
+
+def test_a_dry_run_judges_policies_by_the_declared_settings(node, topology, policy):
+    name = new_name("jobs")
+    topology.CreateQueue(ticketrail.CreateQueueRequest(name=name, settings={"max_messages": 99}), timeout=PATIENCE_S)
+    with Sqs(Access(node), name) as client:
+        client.calls.send_all(*range(10))
+
+    def remove_limit(*policies):
+        declared = {"queues": [{"name": name}], "policies": policies}
+        request = ticketrail.ApplyTopologyRequest(topology=declared, validate_only=True)
+        return topology.ApplyTopology(request, timeout=PATIENCE_S).changes
+
+    short = {"pattern": f"^{name}$", "settings": {"max_messages": 3, "overflow": "OVERFLOW_POLICY_DROP_HEAD"}}
+    assert remove_limit({"name": "short", **short})[-1].messages == 7
+    policy(**short)
+    with pytest.raises(grpc.RpcError, match="at least 10"):
+        remove_limit()
 
 
 def test_a_topic_keeps_a_retention_that_equals_that_of_its_policy(node, topology, policy):

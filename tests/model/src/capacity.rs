@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use ticketrail_core::outcome::Rejection;
-use ticketrail_core::{DeathReason, Offset, Overflow, QueueId, limits};
+use ticketrail_core::{DeathReason, Offset, Overflow, QueueId, QueueSettings, limits};
 
 use super::state::{Message, Model, Queue};
 
@@ -185,21 +185,21 @@ impl Queue {
     /// A limit that it gets must not be below what it contains.
     pub(super) fn check_limits(
         &self,
-        max_messages: Option<u64>,
-        max_bytes: Option<u64>,
+        before: &QueueSettings,
+        after: &QueueSettings,
     ) -> Result<(), Rejection> {
         let held = self.load(|_| true);
         let limits = [
             (
                 "settings.max_messages",
-                self.own().max_messages,
-                max_messages,
+                before.max_messages,
+                after.max_messages,
                 held.messages,
             ),
             (
                 "settings.max_bytes",
-                self.own().max_bytes,
-                max_bytes,
+                before.max_bytes,
+                after.max_bytes,
                 held.bytes,
             ),
         ];

@@ -51,22 +51,42 @@ impl Model {
     }
 
     pub(super) fn set_own(&mut self, id: QueueId, own: QueueSettings) {
-        let queue = &self.queues[&id];
+        let (name, settings) = self.in_effect(&self.queues[&id], &own);
+        self.queue_mut(id).policy = name.map(|name| (name, own));
+        self.put_into_effect(id, settings);
+    }
+
+    /// An update must not make a policy evict.
+    pub(super) fn check_limits_in_effect(
+        &self,
+        queue: &Queue,
+        own: &QueueSettings,
+    ) -> Result<(), Rejection> {
+        let (Some(_), after) = self.in_effect(queue, own) else {
+            return Ok(());
+        };
+        let evicts = |settings: &QueueSettings| settings.overflow != Overflow::RejectPublish;
+        match evicts(&after) && !evicts(&queue.settings) {
+            true => queue.check_limits(&QueueSettings::default(), &after),
+            false => queue.check_limits(&queue.settings, &after),
+        }
+    }
+
+    /// The name of a queue's policy, and its settings under it.
+    fn in_effect(&self, queue: &Queue, own: &QueueSettings) -> (Option<String>, QueueSettings) {
         let labelled = (queue.namespace.clone(), Labelled::Queue(queue.name.clone()));
         let labels = self.labels.get(&labelled);
         let arguments = labels.and_then(|all| all.get("tr.amqp.arguments"));
         let arguments = arguments.map_or("", String::as_str);
         let mut policies = self.policies.get(&queue.namespace).into_iter().flatten();
         let found = policies.find(|(policy, pattern)| queue.follows(policy, pattern, arguments));
-        let (policy, settings) = match found {
-            Some((policy, _)) => {
-                let settings = queue.under(policy, &own, arguments);
-                (Some((policy.name.clone(), own)), settings)
-            }
-            None => (None, own),
-        };
-        self.queue_mut(id).policy = policy;
-        self.put_into_effect(id, settings);
+        match found {
+            Some((policy, _)) => (
+                Some(policy.name.clone()),
+                queue.under(policy, own, arguments),
+            ),
+            None => (None, own.clone()),
+        }
     }
 }
 

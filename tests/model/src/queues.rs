@@ -285,7 +285,8 @@ impl Model {
             queue.need_positions(false)?;
         }
         if queue.stream.is_none() {
-            queue.check_limits(settings.max_messages, settings.max_bytes)?;
+            queue.check_limits(queue.own(), &settings)?;
+            self.check_limits_in_effect(queue, &settings)?;
         }
         let (id, keeps_declarations) = (queue.id, self.version >= 4);
         let queue = self.queue_mut(id);

@@ -8618,6 +8618,8 @@ pub mod topology_service_client {
         ///
         /// Errors:
         ///
+        /// * INVALID_ARGUMENT INVALID_FIELD, also if a work queue holds more than a new or lowered limit allows, or if it would begin to
+        ///  evict what it holds under its policy.
         /// * NOT_FOUND QUEUE_NOT_FOUND.
         /// * ABORTED ETAG_MISMATCH: the queue was changed since `etag` was read. Read it again. The metadata `current_etag` has the new
         ///  value.
@@ -9259,6 +9261,8 @@ pub mod topology_service_server {
         ///
         /// Errors:
         ///
+        /// * INVALID_ARGUMENT INVALID_FIELD, also if a work queue holds more than a new or lowered limit allows, or if it would begin to
+        ///  evict what it holds under its policy.
         /// * NOT_FOUND QUEUE_NOT_FOUND.
         /// * ABORTED ETAG_MISMATCH: the queue was changed since `etag` was read. Read it again. The metadata `current_etag` has the new
         ///  value.

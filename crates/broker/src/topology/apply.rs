@@ -112,9 +112,11 @@ impl AuthorizedBroker {
         self.require_for_plan(&changes).await?;
         self.check_schedules(&changes)?;
         dry_run::check(namespace, &known, &changes)?;
+        self.check_limits_in_effect(&changes).await?;
         let policies = self.plan_policies(
             namespace,
             &declared.policies,
+            &changes,
             options.delete_others,
             deadline,
         );

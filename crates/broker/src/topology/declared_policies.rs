@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::command::ChangePolicies;
-use ticketrail_core::{Command, Policies, Policy, PolicyPreview};
-use ticketrail_proto::error::Problem;
+use ticketrail_core::{Command, Policies, Policy, PolicyPreview, State};
+use ticketrail_proto::error::{Problem, Problems};
 use ticketrail_proto::v1::ChangeKind;
 use tokio::time::Instant;
 
 use super::changes::{Changed, TopologyChange};
+use super::planned_change::PlannedChange;
 use super::setting_changes::policy_changes;
 use crate::broker::authorized::AuthorizedBroker;
 
@@ -21,11 +22,34 @@ pub(super) struct PolicyPlan {
 }
 
 impl AuthorizedBroker {
-    /// Compares the declared policies with those that exist, and checks all that could refuse the change.
+    /// Checks the limits that the planned updates would put into effect. Queues are updated under the policies from before.
+    pub(super) async fn check_limits_in_effect(
+        &self,
+        planned: &[PlannedChange],
+    ) -> Result<(), Problem> {
+        let mut problems = Problems::default();
+        for one in planned {
+            let Command::UpdateQueue(update) = &one.command else {
+                continue;
+            };
+            let too_low = |state: &State| {
+                let queue = state.queue(&update.namespace, &update.queue)?;
+                state.limit_too_low(queue.id, &queue.own_settings.changed(&update.changes))
+            };
+            if let Some(rejection) = self.replica().with_state(too_low) {
+                problems.add(Problem::from(&rejection).inside(&one.declared_at));
+            }
+            tokio::task::coop::consume_budget().await;
+        }
+        problems.check()
+    }
+
+    /// Compares the declared policies with those that exist, and checks all that could refuse the change. It follows those `planned`.
     pub(super) async fn plan_policies(
         &self,
         namespace: &str,
         declared: &[Policy],
+        planned: &[PlannedChange],
         deletes_others: bool,
         deadline: Instant,
     ) -> Result<PolicyPlan, Problem> {
@@ -56,7 +80,14 @@ impl AuthorizedBroker {
                 *sum += preview.deleted;
             }
         };
-        self.preview(&before, &change, count, deadline).await?;
+        let mut updates = BTreeMap::new();
+        for one in planned {
+            if let Command::UpdateQueue(update) = &one.command {
+                updates.insert(update.queue.as_str(), &update.changes);
+            }
+        }
+        self.preview(&before, &change, &updates, count, deadline)
+            .await?;
         let told = |name: &String, kind, settings| TopologyChange {
             kind,
             subject: Changed::Policy(name.clone()),

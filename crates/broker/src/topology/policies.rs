@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ticketrail_core::command::ChangePolicies;
-use ticketrail_core::{Act, Command, Policies, Policy, PolicyPreview, Position, Right, State};
+use ticketrail_core::{
+    Act, Command, Policies, Policy, PolicyPreview, Position, QueueChanges, Right, State,
+};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
@@ -126,7 +128,8 @@ impl AuthorizedBroker {
         }
         let mut tally = Tally::default();
         let count = |queue: PolicyPreview<'_>| tally.add(name, &queue);
-        self.preview(&before, change, count, deadline).await?;
+        self.preview(&before, change, &BTreeMap::new(), count, deadline)
+            .await?;
         let (effect, mut position) = (tally.into_effect(), None);
         if !validate_only {
             let (act, deleted) = (self.act_of(&command), effect.deleted_messages);
@@ -136,11 +139,12 @@ impl AuthorizedBroker {
         Ok(Committed { position, value })
     }
 
-    /// Shows `each` what a change would do to every queue and group of its namespace. The state is unlocked between steps.
+    /// Shows `each` what a change would do to every queue and group of its namespace, after their `updates`. The state is unlocked between steps.
     pub(super) async fn preview(
         &self,
         before: &Policies,
         change: &ChangePolicies,
+        updates: &BTreeMap<&str, &QueueChanges>,
         mut each: impl FnMut(PolicyPreview<'_>),
         deadline: Instant,
     ) -> Result<(), Problem> {
@@ -150,7 +154,7 @@ impl AuthorizedBroker {
         let (now, mut after) = (self.log().wall_now(), String::new());
         loop {
             let step = |state: &State| {
-                state.preview_policies(namespace, &policies, &after, now, &mut each)
+                state.preview_policies(namespace, &policies, updates, &after, now, &mut each)
             };
             match self.replica().with_state(step) {
                 Some(last) => after = last,

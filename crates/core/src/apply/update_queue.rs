@@ -5,7 +5,7 @@ use crate::command::UpdateQueue;
 use crate::data::group_name::split_group;
 use crate::data::id::QueueId;
 use crate::data::outcome::{Outcome, Rejection};
-use crate::data::settings::QueueSettings;
+use crate::data::settings::{Overflow, QueueSettings};
 use crate::data::version::{CAREFUL_DELIVERY, EARLIER_DECLARATIONS};
 use crate::state::State;
 
@@ -55,7 +55,7 @@ impl State {
                 created: false,
             });
         }
-        if let Some(rejection) = queue.limit_too_low(&self.context.messages, &settings) {
+        if let Some(rejection) = self.limit_too_low(id, &settings) {
             return Err(rejection);
         }
         check(
@@ -76,6 +76,23 @@ impl State {
             revision,
             created: false,
         })
+    }
+
+    /// The `LimitTooLow` with which [`UpdateQueue`] would refuse to make `own` the queue's own settings.
+    #[must_use]
+    pub fn limit_too_low(&self, id: QueueId, own: &QueueSettings) -> Option<Rejection> {
+        let (queue, store) = (self.queues.get(&id)?, &self.context.messages);
+        let too_low = queue.limit_too_low(store, queue.own_settings(), own);
+        let (policy, after) = self.settings_with(queue, own);
+        if too_low.is_some() || policy.is_none() {
+            return too_low;
+        }
+        let (_, mut before) = self.settings_with(queue, queue.own_settings());
+        // A limit that begins to evict counts as new.
+        if before.overflow == Overflow::RejectPublish && after.overflow != Overflow::RejectPublish {
+            (before.max_messages, before.max_bytes) = (None, None);
+        }
+        queue.limit_too_low(store, &before, &after)
     }
 
     /// Replaces the settings that are in effect in a queue.

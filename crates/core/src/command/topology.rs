@@ -48,7 +48,8 @@ pub struct CreateQueue {
 /// Changes a queue's settings from now on. Existing leases, delays and expiry times are unaffected. A message that is over a lowered
 /// `max_deliveries` is dead-lettered or parked at its next failure. If the dead-letter target changes, parked messages move to the new target
 /// if it exists. If the target is removed, they stay (version 1 dropped them). A new or lowered limit must fit the queue's current content,
-/// else `LimitTooLow`. The revision is incremented if anything changed. Answer: `Queue`.
+/// else `LimitTooLow`. Under a policy, the same then holds for the limits in effect, which count as new if the queue begins to evict.
+/// The revision is incremented if anything changed. Answer: `Queue`.
 ///
 /// The new settings are validated as in [`CreateQueue`], or in [`crate::command::CreateGroup`] for a group. A stream accepts any limit, and
 /// removes the excess messages. Pausing a stream fails with `GroupRequired`, which is checked after the revision and before the settings.

@@ -255,16 +255,17 @@ impl Queue {
         excess.min(held.ready.saturating_sub(last))
     }
 
-    /// Returns a `LimitTooLow` rejection if `wanted` lowers one of the queue's own limits below what the queue currently holds.
+    /// Returns a `LimitTooLow` rejection if `wanted` lowers a limit of `before` below what the queue currently holds.
     pub(crate) fn limit_too_low(
         &self,
         store: &MessageStore,
+        before: &QueueSettings,
         wanted: &QueueSettings,
     ) -> Option<Rejection> {
         if self.is_stream() {
             return None;
         }
-        let (holds, before) = (self.load(store), self.own_settings());
+        let holds = self.load(store);
         let bytes = u64::try_from(holds.bytes).unwrap_or(u64::MAX);
         let too_low = |field, max_of: fn(&QueueSettings) -> Option<u64>, there| {
             let max = max_of(wanted)?;

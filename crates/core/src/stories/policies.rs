@@ -1,5 +1,6 @@
 //! Policies: which one a queue follows, which of its values win, and how a change reaches the queues.
 
+use std::collections::BTreeMap;
 use std::string::String;
 use std::vec::Vec;
 use std::{format, vec};
@@ -76,6 +77,7 @@ impl Script {
         state.preview_policies(
             "default",
             &policies.unwrap(),
+            &BTreeMap::new(),
             "",
             state.wall_now(),
             &mut note,
@@ -159,6 +161,36 @@ fn declarations_and_updates_concern_the_queues_own_settings() {
     }
     script.run(change(vec![], &["limit"]));
     assert_eq!(script.queue("q").settings.max_messages, Some(9));
+}
+
+#[test]
+fn an_update_does_not_let_a_policy_evict() {
+    let mut script = Script::newest_with(own(|it| it.max_messages = Some(99)));
+    script.run(publish("q", 10));
+    let mut short = limit(3);
+    short.settings.overflow = Some(Overflow::DropHead);
+    script.run(set(short));
+    let unlimited = QueueChanges {
+        max_messages: Some(None),
+        ..QueueChanges::default()
+    };
+    let (field, there) = ("settings.max_messages", 10);
+    assert_eq!(
+        script.refused(update("q", unlimited.clone())),
+        Rejection::LimitTooLow { field, there }
+    );
+    let unrelated = QueueChanges {
+        lease_ms: Some(5_000),
+        ..QueueChanges::default()
+    };
+    script.run(update("q", unrelated));
+    assert_eq!(script.queue("q").settings.lease_ms, 5_000);
+
+    // A limit that only refuses publishes may stay below what the queue holds.
+    script.run(set(limit(3)));
+    script.run(update("q", unlimited));
+    assert_eq!(script.queue("q").own_settings.max_messages, None);
+    assert_eq!(script.counts("q"), [10, 0, 0, 0]);
 }
 
 #[test]

@@ -151,7 +151,8 @@ pub(super) fn limit_too_low(field: &str, there: u64) -> Problem {
         false => ("messages", "messages"),
     };
     let must = format!(
-        "be at least {there}, since the queue contains that many {what}; lower it when consumers have acknowledged some, or remove some first"
+        "be at least {there}, since the queue contains that many {what}; lower it when consumers have acknowledged some, or remove some first \
+         (under a policy, this also holds for the limit that would be in effect)"
     );
     Problem::field_must(field, must).with(key, there)
 }

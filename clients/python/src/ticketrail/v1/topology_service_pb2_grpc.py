@@ -253,6 +253,8 @@ class TopologyServiceServicer(object):
 
         Errors:
 
+        * INVALID_ARGUMENT INVALID_FIELD, also if a work queue holds more than a new or lowered limit allows, or if it would begin to
+        evict what it holds under its policy.
         * NOT_FOUND QUEUE_NOT_FOUND.
         * ABORTED ETAG_MISMATCH: the queue was changed since `etag` was read. Read it again. The metadata `current_etag` has the new
         value.

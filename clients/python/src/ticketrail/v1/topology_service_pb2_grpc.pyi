@@ -118,6 +118,8 @@ class TopologyServiceStub:
 
     Errors:
 
+    * INVALID_ARGUMENT INVALID_FIELD, also if a work queue holds more than a new or lowered limit allows, or if it would begin to
+      evict what it holds under its policy.
     * NOT_FOUND QUEUE_NOT_FOUND.
     * ABORTED ETAG_MISMATCH: the queue was changed since `etag` was read. Read it again. The metadata `current_etag` has the new
       value.
@@ -414,6 +416,8 @@ class TopologyServiceAsyncStub:
 
     Errors:
 
+    * INVALID_ARGUMENT INVALID_FIELD, also if a work queue holds more than a new or lowered limit allows, or if it would begin to
+      evict what it holds under its policy.
     * NOT_FOUND QUEUE_NOT_FOUND.
     * ABORTED ETAG_MISMATCH: the queue was changed since `etag` was read. Read it again. The metadata `current_etag` has the new
       value.
@@ -728,6 +732,8 @@ class TopologyServiceServicer(metaclass=abc.ABCMeta):
 
         Errors:
 
+        * INVALID_ARGUMENT INVALID_FIELD, also if a work queue holds more than a new or lowered limit allows, or if it would begin to
+          evict what it holds under its policy.
         * NOT_FOUND QUEUE_NOT_FOUND.
         * ABORTED ETAG_MISMATCH: the queue was changed since `etag` was read. Read it again. The metadata `current_etag` has the new
           value.

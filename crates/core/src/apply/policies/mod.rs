@@ -85,13 +85,7 @@ impl State {
         let Some(queue) = self.queues.get(&id) else {
             return;
         };
-        let policies = self.policies(&queue.namespace);
-        let subject = self.subject_of_policies(queue, &own);
-        let found = policies.and_then(|policies| subject.policy_among(policies));
-        let mut settings = found.map_or_else(|| own.clone(), |it| subject.settings_under(it).0);
-        if queue.is_too_busy_for(&settings) {
-            settings.max_bytes = own.max_bytes;
-        }
+        let (found, settings) = self.settings_with(queue, &own);
         let policy = found.map(|found| AppliedPolicy {
             name: found.name.clone(),
             own_settings: own.clone(),
@@ -107,6 +101,22 @@ impl State {
             self.put_into_effect(id, settings);
         }
         self.share_settings(id);
+    }
+
+    /// The policy that a queue would follow with these settings of its own, and the settings that would be in effect.
+    pub(crate) fn settings_with(
+        &self,
+        queue: &Queue,
+        own: &QueueSettings,
+    ) -> (Option<&Policy>, QueueSettings) {
+        let policies = self.policies(&queue.namespace);
+        let subject = self.subject_of_policies(queue, own);
+        let found = policies.and_then(|policies| subject.policy_among(policies));
+        let mut settings = found.map_or_else(|| own.clone(), |it| subject.settings_under(it).0);
+        if queue.is_too_busy_for(&settings) {
+            settings.max_bytes = own.max_bytes;
+        }
+        (found, settings)
     }
 
     /// The effort to give a queue its policy, unless it exists.

@@ -1,12 +1,13 @@
 //! Tells what policies do to queues, or would do, without changing anything.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::data::id::{QueueId, WallTime};
 use crate::data::limits::POLICY_STEP_EFFORT_MAX;
 use crate::data::policy::{Policies, Policy, PolicyValueStatus};
-use crate::data::settings::{Overflow, QueueSettings, Setting};
+use crate::data::settings::{Overflow, QueueChanges, QueueSettings, Setting};
 use crate::data::view::QueueView;
 use crate::queue::Queue;
 use crate::state::State;
@@ -28,11 +29,12 @@ pub struct PolicyPreview<'a> {
 
 impl State {
     /// Shows `each` what these policies would do to the queues and groups whose names sort after `after`, as far as one step goes. Returns
-    /// the name after which to go on, if more are left.
+    /// the name after which to go on, if more are left. `updates` has, by name, the changes that queues get before the policies.
     pub fn preview_policies(
         &self,
         namespace: &str,
         policies: &Policies,
+        updates: &BTreeMap<&str, &QueueChanges>,
         after: &str,
         now: WallTime,
         each: &mut dyn FnMut(PolicyPreview<'_>),
@@ -44,7 +46,10 @@ impl State {
             }
             after = &queue.name;
             effort += policies.effort_for(after);
-            let own = queue.own_settings();
+            let updated = updates
+                .get(after)
+                .map(|it| queue.own_settings().changed(it));
+            let own = updated.as_ref().unwrap_or(queue.own_settings());
             let subject = self.subject_of_policies(queue, own);
             let policy = subject.policy_among(policies);
             let settings = policy.map_or_else(|| own.clone(), |it| subject.settings_under(it).0);
