@@ -1,5 +1,6 @@
 """A policy reaches the queues that a protocol creates later, and makes no declaration fail."""
 
+import aws
 import grpc
 import pika
 import pytest
@@ -7,9 +8,12 @@ import rdkafka
 import ticketrail
 from adapters import Access, new_name
 from adapters.amqp import Amqp
-from adapters.kafka import Kafka
+from adapters.kafka import Kafka, RawKafka
 from adapters.sqs import Sqs
+from botocore.exceptions import ClientError
+from confluent_kafka import KafkaError
 from confluent_kafka.admin import AlterConfigOpType, ConfigEntry, ConfigResource
+from raw import ok
 from support import PATIENCE_S
 from ticketrail.v1.queue_admin_service_pb2_grpc import QueueAdminServiceStub
 from ticketrail.v1.topology_service_pb2_grpc import TopologyServiceStub
@@ -81,6 +85,40 @@ def test_a_topic_keeps_a_retention_that_equals_that_of_its_policy(node, topology
     admin.incremental_alter_configs([resource])[resource].result(PATIENCE_S)
     queue = topology.GetQueue(ticketrail.GetQueueRequest(name=topic), timeout=PATIENCE_S).queue
     assert queue.policy.own_settings.max_age.seconds == 3600
+
+
+def test_kafka_confirms_no_retention_that_a_policy_shortens(node, policy):
+    retention = {"max_age": {"seconds": 3600}, "max_bytes": 1_000_000}
+    policy(pattern="^jobs-", applies_to="POLICY_SCOPE_STREAMS", settings=retention)
+    topic = new_name("jobs")
+    with RawKafka(Access(node), topic) as client:
+        raw = client.raw
+        for validate_only in (True, False):
+            created = ok(raw.try_create(topic, 3, {"retention.ms": 7_200_000}, validate_only=validate_only))
+            shown = {it.name: it.value for it in created.configs if it.name.startswith("retention.")}
+            assert shown == {"retention.ms": "3600000", "retention.bytes": "333334"}
+        before = raw.configs(topic)
+        for longer in ({"retention.ms": 3_600_001}, {"retention.ms": -1}, {"retention.bytes": 333_335}):
+            refused = raw.alter(topic, {"segment.ms": 2_000_000, **longer})
+            assert refused.error_code == KafkaError.POLICY_VIOLATION
+            assert "the policy `policy-" in refused.error_message
+        assert raw.configs(topic) == before
+        for allowed in ({"segment.ms": 2_000_000}, shown, {"retention.ms": None}):
+            ok(raw.alter(topic, allowed))
+
+
+def test_sqs_confirms_no_limit_that_a_policy_lowers(node, policy):
+    policy(pattern="^jobs-", settings={"message_ttl": {"seconds": 3600}, "max_deliveries": 3})
+    target = aws.arn(Sqs.create(Access(node)))
+    with Sqs(Access(node), Sqs.create(Access(node))) as client:
+        queue, redrive = client.calls, {"deadLetterTargetArn": target, "maxReceiveCount": 3}
+        before = queue.attributes()
+        for higher in ({"MessageRetentionPeriod": 3601}, {"RedrivePolicy": redrive | {"maxReceiveCount": 4}}):
+            with pytest.raises(ClientError, match=r"InvalidAttributeValue.*policy `policy-"):
+                queue.set(DelaySeconds=5, **higher)
+        assert queue.attributes() == before
+        queue.set(DelaySeconds=5)
+        queue.set(MessageRetentionPeriod=3600, RedrivePolicy=redrive)
 
 
 def test_amqp_declares_the_default_type_of_its_namespace(node, topology, policy):

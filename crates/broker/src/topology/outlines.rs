@@ -73,6 +73,25 @@ impl AuthorizedBroker {
         self.broker().read(deadline, look).await
     }
 
+    /// The name of a queue's policy, if it follows one, and the settings that would be in effect if `own` were its own.
+    ///
+    /// # Errors
+    /// The caller may not watch it.
+    pub async fn settings_under_policy(
+        &self,
+        queue: Name<'_>,
+        own: &QueueSettings,
+    ) -> Result<Option<(String, QueueSettings)>, Problem> {
+        let (namespace, name) = queue.parts();
+        self.require(Right::Watch, namespace, name).await?;
+        let look = |state: &State| {
+            let id = state.queue(namespace, name)?.id;
+            let (policy, settings) = state.settings_under_policy(id, own)?;
+            Some((policy.name.clone(), settings))
+        };
+        Ok(self.replica().with_state(look))
+    }
+
     /// The first `count` names after `after` that begin with `prefix`, of the shared work queues whose settings `fit`. A prefix that
     /// reaches the group's part of [a queue name](crate::group_queue_name) also finds groups.
     ///

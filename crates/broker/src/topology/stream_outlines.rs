@@ -96,6 +96,20 @@ impl StreamOutlines<'_> {
         }
     }
 
+    /// The name of the policy for a stream, which need not exist, and the shape that it makes of `own`.
+    #[must_use]
+    pub fn under_policy(&self, name: &str, own: StreamShape) -> Option<(String, StreamShape)> {
+        self.broker.replica().with_state(|state| {
+            let policy = state.policy_for_stream(self.namespace, name)?;
+            let shape = StreamShape {
+                max_age_ms: policy.settings.max_age_ms.unwrap_or(own.max_age_ms),
+                max_bytes: policy.settings.max_bytes.unwrap_or(own.max_bytes),
+                ..own
+            };
+            Some((policy.name.clone(), shape))
+        })
+    }
+
     /// The stream with this id, if the caller may watch it.
     #[must_use]
     pub fn by_id(&self, id: QueueId) -> Option<StreamOutline> {

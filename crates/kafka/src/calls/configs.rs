@@ -157,6 +157,7 @@ async fn alter(
             return Err(Error::new(Code::InvalidRequest, text));
         }
         let (topic, changes) = (topics.by_name(&name, Right::Configure)?, changes?);
+        topics.check_retention(&topic, &changes)?;
         match validate_only {
             true => Ok(()),
             false => topics.configure(&topic, &changes).await.map_err(refusal),

@@ -186,7 +186,7 @@ async fn create_one(
     let mut created = CreatedTopic {
         partitions: partitions as i32,
         configs: configs
-            .show(shape, &labels)
+            .show(topics.in_effect(&new.name, shape), &labels)
             .into_iter()
             .map(config)
             .collect(),

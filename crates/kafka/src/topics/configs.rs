@@ -170,6 +170,23 @@ impl Changes {
         shape
     }
 
+    /// The first retention that these changes set, and that is lower `in_effect` than `asked`, with its value in effect.
+    pub(super) fn shortened(
+        &self,
+        asked: StreamShape,
+        in_effect: StreamShape,
+    ) -> Option<(&'static str, u64)> {
+        let is_set = |name: &&str| matches!(self.values.get(*name), Some(Some(_)));
+        let mut set = [RETENTION_MS, RETENTION_BYTES].into_iter().filter(is_set);
+        set.find_map(|name| {
+            let limit = |shape| retention(shape, name)?.parse::<u64>().ok();
+            let max = limit(in_effect)?;
+            limit(asked)
+                .is_none_or(|it| max < it)
+                .then_some((name, max))
+        })
+    }
+
     /// The labels to set, and those to remove. Retention gets a label only if the stream's settings would not tell what was asked for.
     pub(crate) fn labels(&self) -> (BTreeMap<String, String>, Vec<String>) {
         let default = StreamShape {

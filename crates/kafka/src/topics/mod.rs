@@ -171,6 +171,30 @@ impl<'a> Topics<'a> {
             .map(drop)
     }
 
+    /// The shape that is in effect in a topic whose own is `own`. The topic need not exist.
+    pub(crate) fn in_effect(&self, name: &str, own: StreamShape) -> StreamShape {
+        let found = self.streams.under_policy(name, own);
+        found.map_or(own, |(_, shape)| shape)
+    }
+
+    /// Refuses a retention that the topic's policy would shorten.
+    pub(crate) fn check_retention(
+        &self,
+        topic: &StreamOutline,
+        changes: &Changes,
+    ) -> Result<(), Error> {
+        let asked = changes.apply(topic.own_shape);
+        if let Some((policy, in_effect)) = self.streams.under_policy(&topic.name, asked)
+            && let Some((config, max)) = changes.shortened(asked, in_effect)
+        {
+            let text = format!(
+                "the policy `{policy}` sets `{config}` of this topic to {max}, so a higher value would have no effect; change the policy first"
+            );
+            return Err(Error::new(Code::PolicyViolation, text));
+        }
+        Ok(())
+    }
+
     /// Changes the retention, and then the labels. After an error, the client repeats the call.
     pub(crate) async fn configure(
         &self,

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use ticketrail_core::DeadLetter;
 use ticketrail_core::limits::LEASE_MS_DEFAULT;
 use ticketrail_proto::v1;
 
@@ -197,6 +198,42 @@ impl Changes {
         {
             let why = "perMessageGroupId is allowed only when DeduplicationScope is messageGroup";
             return Err(invalid_attribute("FifoThroughputLimit", why));
+        }
+        Ok(())
+    }
+
+    /// Refuses a value if the queue's policy would expire or dead-letter messages sooner.
+    pub(super) async fn check_in_effect(&self, context: &Context<'_>, queue: &Queue) -> Result<()> {
+        const PERIOD: &str = "MessageRetentionPeriod";
+        const REDRIVE: &str = "RedrivePolicy";
+        let Some(mut own) = queue.outline.own_settings.clone() else {
+            return Ok(());
+        };
+        let given = |name: &str| self.given.iter().find(|(one, _)| one.name == name);
+        let period = given(PERIOD).and_then(|(_, text)| text.parse::<u64>().ok());
+        let (sets_redrive, redrive) = (given(REDRIVE).is_some(), self.redrive.as_ref());
+        own.message_ttl_ms = period.map(|time| time * 1_000);
+        own.max_deliveries = redrive.map(|it| it.receives);
+        own.dead_letter = redrive.map(|it| DeadLetter::queue(&it.target));
+        let name = queue.valid_name(context)?;
+        let found = context.broker.settings_under_policy(name, &own).await?;
+        let Some((policy, settings)) = found else {
+            return Ok(());
+        };
+        let refuse = |attribute: &str, limit: String| {
+            let why = format!(
+                "The Ticketrail policy `{policy}` limits this queue to {limit}. Change that policy first"
+            );
+            Err(invalid_attribute(attribute, why))
+        };
+        if let Some(kept) = settings.message_ttl_ms.map(|ms| ms.div_ceil(1_000))
+            && period.is_some_and(|asked| kept < asked)
+        {
+            return refuse(PERIOD, format!("{kept} seconds"));
+        }
+        let receives = settings.deliveries_max();
+        if sets_redrive && receives > 0 && redrive.is_none_or(|asked| receives < asked.receives) {
+            return refuse(REDRIVE, format!("{receives} receives of a message"));
         }
         Ok(())
     }

@@ -185,6 +185,7 @@ pub(crate) async fn set_attributes(context: &Context<'_>, params: Params<'_>) ->
     if let Some(policy) = &changes.redrive {
         policy.check_target(context, &queue.name).await?;
     }
+    changes.check_in_effect(context, &queue).await?;
     let now = SystemTime::UNIX_EPOCH
         .elapsed()
         .unwrap_or_default()

@@ -31,7 +31,20 @@ pub(super) struct Subject<'a> {
     labels: Labels,
 }
 
+fn is_the_brokers(name: &str) -> bool {
+    is_reserved(name)
+        || name.starts_with(DIRECT_REPLY_PREFIX)
+        || name.starts_with(DELAY_QUEUE_PREFIX)
+}
+
 impl State {
+    /// The policy for a stream of this name, which need not exist. Its retention always wins.
+    #[must_use]
+    pub fn policy_for_stream(&self, namespace: &str, name: &str) -> Option<&Policy> {
+        let policies = self.policies(namespace).filter(|_| !is_the_brokers(name))?;
+        policies.first_match(name, PolicyScope::Streams)
+    }
+
     /// `own` stands in for the queue's own settings.
     pub(super) fn subject_of_policies<'a>(
         &self,
@@ -47,10 +60,7 @@ impl Subject<'_> {
     /// The policy that it follows.
     pub(super) fn policy_among<'p>(&self, policies: &'p Policies) -> Option<&'p Policy> {
         let name = self.name();
-        let is_the_brokers = is_reserved(name)
-            || name.starts_with(DIRECT_REPLY_PREFIX)
-            || name.starts_with(DELAY_QUEUE_PREFIX);
-        if is_the_brokers || self.queue.has_positions() {
+        if is_the_brokers(name) || self.queue.has_positions() {
             return None;
         }
         policies.first_match(name, self.scope())

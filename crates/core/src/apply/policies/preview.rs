@@ -82,6 +82,17 @@ impl State {
         Some((policy, statuses))
     }
 
+    /// The policy that a queue would follow if `own` were its own settings, and the settings that would be in effect.
+    #[must_use]
+    pub fn settings_under_policy(
+        &self,
+        id: QueueId,
+        own: &QueueSettings,
+    ) -> Option<(&Policy, QueueSettings)> {
+        let (policy, settings) = self.settings_with(self.queues.get(&id)?, own);
+        Some((policy?, settings))
+    }
+
     /// How many messages other settings would delete, and how many they would make dead letters.
     fn losses_with(&self, queue: &Queue, settings: &QueueSettings, now: WallTime) -> (u64, u64) {
         let store = &self.context.messages;
