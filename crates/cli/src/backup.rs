@@ -307,9 +307,15 @@ fn states(overdue: Overdue, keep: bool) -> String {
 /// Describes what happens to restored messages that are past their stream's age limit; `None` if there are none.
 fn past_age(overdue: Overdue, keep: bool) -> Option<String> {
     let messages = count_of(overdue.cut, "message");
+    let policies = match overdue.policies {
+        0 => "",
+        _ => {
+            "\n  the policies of such streams now have a max_age of 100 years, for all their streams, until you set them again"
+        }
+    };
     (overdue.cut > 0).then(|| match keep {
         true => format!(
-            "kept: {messages} past the age limit of a stream; such a stream has no age limit until: ticketrail queue update NAME --keep-age DURATION"
+            "kept: {messages} past the age limit of a stream; such a stream has no age limit until: ticketrail queue update NAME --keep-age DURATION{policies}"
         ),
         false => format!(
             "warning: when the node starts, it cuts {messages} past the age limit of a stream\n  \

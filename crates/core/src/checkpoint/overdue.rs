@@ -1,8 +1,11 @@
 //! Handles messages whose time to live ran out after a backup was taken. They would expire as soon as the restored cluster starts.
 
+use alloc::collections::BTreeSet;
+use alloc::string::String;
 use alloc::sync::Arc;
 
-use crate::data::id::{Offset, WallTime};
+use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::limits::AGE_MS_MAX;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
 use crate::state::State;
@@ -16,6 +19,17 @@ pub struct Overdue {
     pub without_target: u64,
     /// Stream messages older than their stream's `max_age_ms`, which retention will remove. Not included in `messages`.
     pub cut: u64,
+    /// How many policies give those streams their `max_age_ms`.
+    pub policies: u64,
+}
+
+/// The stream messages that are older than their `max_age_ms`.
+#[derive(Default)]
+struct PastAge {
+    messages: u64,
+    streams: BTreeSet<QueueId>,
+    /// The policies that give those streams their `max_age_ms`, as (namespace, name).
+    policies: BTreeSet<(String, String)>,
 }
 
 impl State {
@@ -23,9 +37,13 @@ impl State {
     #[must_use]
     pub fn overdue(&self, now: WallTime) -> Overdue {
         let now = now.max(self.wall_now());
-        let mut overdue = Overdue::default();
+        let past_age = self.past_age(now);
+        let mut overdue = Overdue {
+            cut: past_age.messages,
+            policies: past_age.policies.len() as u64,
+            ..Overdue::default()
+        };
         for queue in self.queues.values() {
-            overdue.cut += queue.past_age(&self.context.messages, now);
             let mut from = Offset(0);
             while let Some((first, count)) = queue.next_overdue(&self.context.messages, from, now) {
                 from = first.plus(count);
@@ -40,11 +58,17 @@ impl State {
     }
 
     /// Clears the time to live of the messages that are overdue at `now`, so that they stay until consumed. Also clears `max_age_ms` on each
-    /// stream with older messages. This bypasses the log, so call it only on a state that is not replicated yet, before [`State::take_over`].
+    /// stream with older messages, and raises that of its policy to the maximum.
+    ///
+    /// This bypasses the log, so call it only on a state that is not replicated yet, before [`State::take_over`].
     pub fn keep_overdue(&mut self, now: WallTime) {
         let now = now.max(self.wall_now());
+        let past_age = self.past_age(now);
+        for (namespace, name) in &past_age.policies {
+            self.raise_max_age(namespace, name);
+        }
         for (id, queue) in &mut self.queues {
-            if queue.past_age(&self.context.messages, now) > 0 {
+            if past_age.streams.contains(id) {
                 Arc::make_mut(&mut queue.settings).max_age_ms = None;
                 if let Some(policy) = &mut queue.policy {
                     Arc::make_mut(policy).own_settings.max_age_ms = None;
@@ -63,17 +87,46 @@ impl State {
             }
         }
     }
+
+    /// What the retention of streams would remove at `now`, also once a pending change of policies has reached them.
+    fn past_age(&self, now: WallTime) -> PastAge {
+        let mut past = PastAge::default();
+        for queue in self.queues.values() {
+            let Some(kept) = queue.kept.map(|kept| &self.context.messages[kept]) else {
+                continue;
+            };
+            let (policy, coming) = self.settings_with(queue, queue.own_settings());
+            let mut settings = (*queue.settings).clone();
+            let ages = settings.max_age_ms.into_iter().chain(coming.max_age_ms);
+            settings.max_age_ms = ages.min();
+            let count = kept.first_to_keep(&settings, now).0 - kept.first_offset.0;
+            if count == 0 {
+                continue;
+            }
+            past.messages += count;
+            past.streams.insert(queue.id);
+            if let Some(policy) = policy.filter(|it| it.settings.max_age_ms.is_some()) {
+                past.policies
+                    .insert((String::from(&*queue.namespace), policy.name.clone()));
+            }
+        }
+        past
+    }
+
+    /// Removing the value instead would put the own `max_age_ms` of the policy's other streams into effect, which may be lower.
+    fn raise_max_age(&mut self, namespace: &str, name: &str) {
+        let raised = self.policies(namespace).and_then(|policies| {
+            let mut policy = policies.get(name)?.clone();
+            policy.settings.max_age_ms = Some(Some(AGE_MS_MAX));
+            policies.changed(&[policy], &[]).ok()
+        });
+        if let Some(raised) = raised {
+            self.policies.set(namespace, raised, Some(String::new()));
+        }
+    }
 }
 
 impl Queue {
-    /// How many messages the stream's retention would remove at `now`.
-    fn past_age(&self, store: &MessageStore, now: WallTime) -> u64 {
-        let kept = self.kept.map(|kept| &store[kept]);
-        kept.map_or(0, |kept| {
-            kept.first_to_keep(&self.settings, now).0 - kept.first_offset.0
-        })
-    }
-
     /// The first range of overdue messages at or after `from`, in any state, as (first offset, count).
     fn next_overdue(
         &self,

@@ -394,6 +394,34 @@ fn a_partly_deleted_group_stays_paused_until_it_is_resumed() {
 }
 
 #[test]
+fn what_a_restore_keeps_is_not_cut_by_a_policy() {
+    // With many queues before them, the policy has not reached the streams at the time of the backup.
+    for others in [0, 150] {
+        let mut script = Script::with_stream(for_ever(), &[]);
+        script.run(create("t", keeping(Some(2_000), None, None)));
+        for n in 0..others {
+            script.run(create(&format!("q{n}"), QueueSettings::default()));
+        }
+        script.run(publish("s", 2));
+        script.run(set(Policy {
+            applies_to: PolicyScope::Streams,
+            ..policy("age", "", |it| it.max_age_ms = Some(Some(5_000)))
+        }));
+        assert_eq!(script.state.has_pending_policies("default"), others > 0);
+        let overdue = script.state.overdue(WallTime(6_000));
+        assert_eq!((overdue.cut, overdue.policies), (2, 1));
+
+        script.state.keep_overdue(WallTime(6_000));
+        script.pass(9_000);
+        script.run(set(limit(5)));
+        catch_up(&mut script);
+        assert_eq!(script.kept(), (0, 2));
+        let ages = ["s", "t"].map(|name| script.queue(name).settings.max_age_ms);
+        assert_eq!(ages, [Some(limits::AGE_MS_MAX); 2]);
+    }
+}
+
+#[test]
 fn policies_go_with_their_namespace() {
     let mut script = Script::newest();
     let namespace = || String::from("shop");
