@@ -36,7 +36,7 @@ their manuals:
 - **All** keep many messages under way, and await confirms later. Their connections are spread over all nodes. Bodies are random
   bytes, so compression gains nothing.
 - **Ticketrail**'s producers and small calls find the leader by themselves, and so do active consumers while the cluster is quiet.
-  Producers are idempotent: a message that is sent again is stored once. \"Ticketrail, before\" gets the same library.
+  Producers are idempotent: a message that is sent again is stored once.
 - **RabbitMQ**'s clients connect to the node that leads the queue, because that is faster. They acknowledge with `multiple`.
 - **NATS**'s consumers pull in batches from one durable consumer.
 - **Redis** gets pipelines of XADD, and of XACK with XREADGROUP. WAIT follows each batch; larger batches are no faster. Once a
