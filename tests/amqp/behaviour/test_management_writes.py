@@ -64,6 +64,9 @@ def test_a_group_is_shown_and_consumed_by_its_queue_name_but_not_changed(api, vh
 
 def test_declares_have_the_rules_of_amqp(api, channel):
     queue = {"durable": "true", "arguments": {"x-max-length": 5}}
+    for method, body, status in [("PUT", queue, 405), ("GET", None, 404)]:
+        answer = api(method, "queues///q", body)
+        assert (answer[0], "`%2F`" in answer[1]["reason"]) == (status, True)
     check(
         api,
         ("PUT", "queues/*/a%2Fb", queue, 201),

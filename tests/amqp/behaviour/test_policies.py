@@ -89,7 +89,7 @@ def test_a_user_without_the_permissions_imports_only_the_values(new_cluster):
         assert (status, "amqp.management_writes" in answer["reason"]) == (405, True)
 
 
-def test_a_policy_is_set_shown_replaced_and_deleted(api, vhost, channel, client):
+def test_a_policy_is_set_shown_replaced_and_deleted(api, vhost, channel, client, cli):
     def followed():
         return [(one["policy"], one["effective_policy_definition"]) for one in api("queues/*")[1]]
 
@@ -106,6 +106,10 @@ def test_a_policy_is_set_shown_replaced_and_deleted(api, vhost, channel, client)
     assert api("policies/*/p", "PUT", size)[0] == 204
     assert [api("policies/*/p", method)[0] for method in ("DELETE", "DELETE", "GET")] == [204, 404, 404]
     assert followed() == [(None, {})] * 2
+
+    cli("policy", "set", "p", ".*", "--dead-letter", "dead", "--max-messages", "5")
+    dead, jobs, _ = followed()
+    assert (dead, jobs[1]["max-length"]) == (("p", {}), 5)
 
 
 def test_a_policy_without_an_effect_here_still_keeps_lower_ones_away(api, channel, client):

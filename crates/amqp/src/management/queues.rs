@@ -130,7 +130,11 @@ impl Request<'_> {
     fn describe_queue(&self, queue: &v1::Queue, policies: &Policies) -> Value {
         let followed = queue.policy.as_ref().map(|policy| &policy.name);
         let policy = followed.and_then(|name| policies.get(name));
-        let definition = policy.map(|policy| policy.definition.clone());
+        // A policy gives nothing to its own dead-letter queue.
+        let mut values = queue.policy.iter().flat_map(|policy| &policy.values);
+        let is_exempt = values.any(|value| value.status() == v1::PolicyValueStatus::Exempt);
+        let in_effect = policy.filter(|_| !is_exempt);
+        let definition = in_effect.map(|policy| policy.definition.clone());
         let declared = Queue::of(queue);
         let counts = self.api.history.counts(queue, Instant::now());
         let mut described = counts.with_lengths(json!({

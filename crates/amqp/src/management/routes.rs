@@ -62,8 +62,8 @@ pub(super) async fn answer(
     let is_read = matches!(head.method, Method::GET | Method::HEAD);
     let (resource, path) = match parts[..] {
         ["api", resource, ..] if RESOURCES.contains(&resource) => (resource, &parts[1..]),
-        _ if is_read => return unknown_path(),
-        _ => return unknown_write(),
+        _ if is_read => return unknown_path(&[]),
+        _ => return unknown_write(&[]),
     };
     let kind = match (&head.method, path) {
         _ if is_read => CallKind::Read,
@@ -171,7 +171,7 @@ async fn read(request: &Request<'_>, path: &[&str]) -> Result<Answer, Problem> {
         ["aliveness-test", host] => request.aliveness(host).await,
         ["health", "checks", ref check @ ..] => request.health_check(check).await,
         ["healthchecks", "node"] => request.health_check(&["is-in-service"]).await,
-        _ => Ok(unknown_path()),
+        _ => Ok(unknown_path(path)),
     }
 }
 
@@ -200,7 +200,7 @@ async fn write(
         }
         ("PUT", &["policies", host, name]) => Ok(request.put_policy(host, name, body).await?),
         ("DELETE", &["policies", host, name]) => Ok(request.delete_policy(host, name).await?),
-        _ => Ok(unknown_write()),
+        _ => Ok(unknown_write(path)),
     }
 }
 
@@ -215,15 +215,25 @@ fn too_late(is_read: bool) -> Exception {
     problem.into()
 }
 
-fn unknown_path() -> Answer {
-    let served = RESOURCES.join(", ");
+/// `path` is what follows `/api`. It is empty for an unknown resource.
+fn unknown_path(path: &[&str]) -> Answer {
+    let (hint, served) = (slash_hint(path), RESOURCES.join(", "));
     answer::not_found(&format!(
-        "Ticketrail serves only a part of RabbitMQ's API, below /api: {served}"
+        "{hint}Ticketrail serves only a part of RabbitMQ's API, below /api: {served}"
     ))
 }
 
-fn unknown_write() -> Answer {
-    answer::not_allowed(
-        "this API changes only virtual hosts, queues, exchanges, bindings and policies; make other changes with the `ticketrail` command",
-    )
+fn unknown_write(path: &[&str]) -> Answer {
+    let hint = slash_hint(path);
+    answer::not_allowed(&format!(
+        "{hint}this API changes only virtual hosts, queues, exchanges, bindings and policies; make other changes with the `ticketrail` command"
+    ))
+}
+
+/// An empty part usually comes from the virtual host `/`, written as it is.
+fn slash_hint(path: &[&str]) -> &'static str {
+    match path.contains(&"") {
+        true => "the path has an empty part: write `/` in a name or a virtual host as `%2F`; ",
+        false => "",
+    }
 }
