@@ -191,6 +191,9 @@ def test_no_declare_hides_a_group_and_an_existing_queue_wins(protocol, cluster, 
         client.publish("for the queue")
         assert client.receive() == ["for the queue"]
     assert f"none until the queue `{name}` is deleted" in cluster.cli("group", "show", topic, "billing").stdout
+    cluster.cli("queue", "create", f"{topic}--group--late")
+    created = cluster.cli("group", "create", topic, "late", "--from", "earliest")
+    assert f"none until the queue `{topic}--group--late` is deleted" in created.stderr
 
 
 @both

@@ -148,6 +148,10 @@ fn a_dry_run_and_the_question_count_alike(dev: &Dev, folder: &Path) {
         &says(dev, "queue update log --keep-age 1d --dry-run"),
         "no message would be deleted",
     );
+    has(
+        &says(dev, "queue update jobs --max-messages 1 --dry-run"),
+        "refused if the queue holds more than its new capacity",
+    );
 }
 
 fn a_lower_retention_deletes_what_its_dry_run_says(dev: &Dev, folder: &Path) {
@@ -210,7 +214,9 @@ fn a_script_at_a_terminal_is_not_asked(dev: &Dev, folder: &Path) {
 fn a_policy_is_explained_and_deletes_only_with_consent(dev: &Dev, folder: &Path) {
     let ready = |queue: &str| dev.json(&["queue", "show", queue])[0]["stats"]["ready"].clone();
     let set = "policy set careful ^mail --priority 1 --dead-letter mail.dead --max-deliveries 10";
-    has(&says(dev, set), "queue `mail.dead` created");
+    let told = says(dev, set);
+    has(&told, "queue `mail.dead` created");
+    assert!(!told.contains("tried first"), "{told}");
     says(dev, "queue create mail --max-deliveries 3");
     let shown = says(dev, "queue show mail");
     has(&shown, "dead_letter; the other settings are its own");
@@ -227,7 +233,9 @@ fn a_policy_is_explained_and_deletes_only_with_consent(dev: &Dev, folder: &Path)
 
     // `short` deletes nothing while `careful` comes first. Each of these lines would uncover it.
     let short = "policy set short ^mail$ --max-messages 1 --overflow drop-head";
-    has(&says(dev, short), "no existing queue follows it");
+    let told = says(dev, short);
+    has(&told, "no existing queue follows it");
+    has(&told, "these are tried first: `careful`;");
     let exported = dev.ok(&words("topology export"));
     let own = &dev.json(&words("topology export"))[0]["queues"]["mail"];
     assert_eq!(own["max_deliveries"], 20);

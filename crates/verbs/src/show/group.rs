@@ -155,7 +155,8 @@ pub(super) fn lag_time(group: &Group) -> String {
     )
 }
 
-fn queue_name(group: &Group) -> String {
+/// The name by which AMQP and SQS reach the group, or why there is none.
+pub(crate) fn queue_name(group: &Group) -> String {
     let shown = name(&group.queue_name);
     match group.queue_name_is_taken {
         true => format!("none until the queue `{shown}` is deleted"),

@@ -1,5 +1,6 @@
 //! `ticketrail policy ...`. The cluster carries out any valid change, so each one is tried first, to show and confirm its losses.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
@@ -20,6 +21,8 @@ use crate::show;
 
 /// The maximum number of a file's dead-letter targets that are looked up.
 const TARGETS_CHECKED_MAX: usize = 10;
+/// The maximum number of policies that a remark names.
+const POLICIES_NAMED_MAX: usize = 5;
 
 pub(super) async fn run(context: &Context, verb: Policy) -> Result {
     match verb {
@@ -106,10 +109,43 @@ async fn set(context: &Context, args: SetPolicy) -> Result {
     if effect.matched_queues == 0 {
         context.advise("no existing queue follows it: none matches, or other policies come first");
     }
+    tell_earlier(context, &policy).await;
     if missing.is_none() {
         look_at_target(context, &policy).await;
     }
     Ok(())
+}
+
+/// Names the policies that may keep queues from following this one. Says nothing if the user may not list them.
+async fn tell_earlier(context: &Context, policy: &proto::Policy) {
+    let policies = context.client.policies().await.unwrap_or_default();
+    let earlier = policies.iter().filter(|other| {
+        other.name != policy.name
+            && (Reverse(other.priority), &other.name) < (Reverse(policy.priority), &policy.name)
+            && overlap(other.applies_to(), policy.applies_to())
+    });
+    let mut names = Vec::from_iter(earlier.map(|other| format!("`{}`", show::name(&other.name))));
+    if names.is_empty() {
+        return;
+    }
+    if names.len() > POLICIES_NAMED_MAX {
+        let more = names.split_off(POLICIES_NAMED_MAX).len();
+        names.push(format!("and {more} more"));
+    }
+    context.advise(&format!(
+        "a queue follows only one policy, and these are tried first: {}; to give their queues these values, set them in those policies too",
+        names.join(", ")
+    ));
+}
+
+/// Whether some kind of queue is in both scopes.
+fn overlap(one: PolicyScope, other: PolicyScope) -> bool {
+    use PolicyScope::{ClassicQueues, Queues, QuorumQueues};
+    one == other
+        || matches!(
+            (one, other),
+            (Queues, ClassicQueues | QuorumQueues) | (ClassicQueues | QuorumQueues, Queues)
+        )
 }
 
 /// The values that the options give. Retention and capacity share their fields in the API, so the cluster cannot tell them apart.

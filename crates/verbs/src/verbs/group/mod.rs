@@ -85,6 +85,10 @@ async fn create(
     object["tuned"] = drift::json(&response.tuned);
     context.done(&sentence, &object)?;
     drift::advise(context, source, &response.tuned);
+    if group.queue_name_is_taken {
+        let name = show::group::queue_name(&group);
+        context.advise(&format!("its queue name for AMQP and SQS: {name}"));
+    }
     look_at_target(context, &group).await;
     queue::keys::explain_hold(context, options, group.settings.as_ref());
     Ok(())

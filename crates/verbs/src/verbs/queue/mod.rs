@@ -262,6 +262,12 @@ async fn update(
     let Update { settings, fields } = planned_update(context, &source, &changes).await?;
     let change = Change::to(context, &[(source.clone(), &settings)], consent).await?;
     if !change.confirm(context).await? {
+        // `UpdateQueue` has no `validate_only`, so only the real call shows whether the cluster accepts it.
+        if changes.settings.has_capacity {
+            context.advise(
+                "a dry run only counts losses: the real command is refused if the queue holds more than its new capacity",
+            );
+        }
         return Ok(());
     }
     let has_new_target = settings.dead_letter.is_some();
