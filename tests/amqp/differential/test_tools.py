@@ -181,4 +181,5 @@ def test_the_tools_print_what_they_print_for_rabbitmq(both):
         assert all(compare(both, Tools.admin, MISTAKES))
         assert not any(compare(both, Tools.admin, CHANGES))
         assert not any(compare(both, Tools.admin, LISTS, PATIENCE_S))
-    assert compare(both, Tools.admin, "delete vhost name=shop\nlist vhosts name --format=table\nlist queues") == [0, 0, 1]
+    last = "delete vhost name=shop\nlist vhosts name --format=table\nlist queues"
+    assert compare(both, Tools.admin, last) == [0, 0, 1]
