@@ -87,7 +87,7 @@ def test_a_topic_keeps_a_retention_that_equals_that_of_its_policy(node, topology
     assert queue.policy.own_settings.max_age.seconds == 3600
 
 
-def test_kafka_confirms_no_retention_that_a_policy_shortens(node, policy):
+def test_kafka_confirms_no_retention_that_a_policy_overrides(node, policy):
     retention = {"max_age": {"seconds": 3600}, "max_bytes": 1_000_000}
     policy(pattern="^jobs-", applies_to="POLICY_SCOPE_STREAMS", settings=retention)
     topic = new_name("jobs")
@@ -98,8 +98,9 @@ def test_kafka_confirms_no_retention_that_a_policy_shortens(node, policy):
             shown = {it.name: it.value for it in created.configs if it.name.startswith("retention.")}
             assert shown == {"retention.ms": "3600000", "retention.bytes": "333334"}
         before = raw.configs(topic)
-        for longer in ({"retention.ms": 3_600_001}, {"retention.ms": -1}, {"retention.bytes": 333_335}):
-            refused = raw.alter(topic, {"segment.ms": 2_000_000, **longer})
+        longer = [{"retention.ms": 3_600_001}, {"retention.ms": -1}, {"retention.bytes": 333_335}]
+        for other in [*longer, {"retention.ms": 1000}, {"retention.bytes": 1}]:
+            refused = raw.alter(topic, {"segment.ms": 2_000_000, **other})
             assert refused.error_code == KafkaError.POLICY_VIOLATION
             assert "the policy `policy-" in refused.error_message
         assert raw.configs(topic) == before

@@ -170,21 +170,16 @@ impl Changes {
         shape
     }
 
-    /// The first retention that these changes set, and that is lower `in_effect` than `asked`, with its value in effect.
-    pub(super) fn shortened(
+    /// The first retention that these changes set, and that is not `in_effect` as `asked`, with its value in effect.
+    pub(super) fn overridden(
         &self,
         asked: StreamShape,
         in_effect: StreamShape,
-    ) -> Option<(&'static str, u64)> {
+    ) -> Option<(&'static str, String)> {
         let is_set = |name: &&str| matches!(self.values.get(*name), Some(Some(_)));
         let mut set = [RETENTION_MS, RETENTION_BYTES].into_iter().filter(is_set);
-        set.find_map(|name| {
-            let limit = |shape| retention(shape, name)?.parse::<u64>().ok();
-            let max = limit(in_effect)?;
-            limit(asked)
-                .is_none_or(|it| max < it)
-                .then_some((name, max))
-        })
+        let name = set.find(|name| retention(asked, name) != retention(in_effect, name))?;
+        Some((name, retention(in_effect, name)?))
     }
 
     /// The labels to set, and those to remove. Retention gets a label only if the stream's settings would not tell what was asked for.

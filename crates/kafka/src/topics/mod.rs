@@ -177,7 +177,7 @@ impl<'a> Topics<'a> {
         found.map_or(own, |(_, shape)| shape)
     }
 
-    /// Refuses a retention that the topic's policy would shorten.
+    /// Refuses a retention that the topic's policy would override.
     pub(crate) fn check_retention(
         &self,
         topic: &StreamOutline,
@@ -185,10 +185,10 @@ impl<'a> Topics<'a> {
     ) -> Result<(), Error> {
         let asked = changes.apply(topic.own_shape);
         if let Some((policy, in_effect)) = self.streams.under_policy(&topic.name, asked)
-            && let Some((config, max)) = changes.shortened(asked, in_effect)
+            && let Some((config, value)) = changes.overridden(asked, in_effect)
         {
             let text = format!(
-                "the policy `{policy}` sets `{config}` of this topic to {max}, so a higher value would have no effect; change the policy first"
+                "the policy `{policy}` sets `{config}` of this topic to {value}, so another value would have no effect; change the policy first"
             );
             return Err(Error::new(Code::PolicyViolation, text));
         }
