@@ -29,7 +29,7 @@ use ticketrail_storage::{
 };
 use tokio::sync::Notify;
 
-use super::fetch::Opened;
+use super::remote::Opened;
 use super::serving::crc_of;
 use super::{FetchError, Fetcher};
 use crate::checkpoint::restore::{CheckpointOpener, restore};

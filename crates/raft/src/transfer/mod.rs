@@ -3,6 +3,7 @@
 //! * `source`: an open snapshot, read locally (`Replica::export`) or by a peer (`serving`).
 //! * `offer`: the leader offers a snapshot to a peer that needs purged entries, and waits until the peer has caught up.
 //! * `fetch`: the receiver downloads and verifies the rows and bodies, and stores the snapshot file in its own folder.
+//! * `remote`: the receiver's calls to the peer, with their timeouts and retries.
 //! * `own_bodies`: a node that only lags keeps the bodies that it has, and fetches the later ones.
 //! * `space`: a fetch that does not fit the disk does not start.
 //! * `receive`: allows one fetch at a time. `node/install_snapshot.rs` starts the fetch on an offer, and installs the result.
@@ -19,6 +20,7 @@ mod offer;
 mod own_bodies;
 mod receive;
 mod rejoin;
+mod remote;
 mod serving;
 mod source;
 mod space;
