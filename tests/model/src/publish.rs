@@ -419,16 +419,18 @@ impl Model {
                         ..self.new_message(id, BodyRef { position, item }, stored.bytes)
                     };
                     for queue in &queues {
-                        let ready_at = match &stored.options.routing {
-                            Some(extra) if self.is_delay_queue(*queue) => {
+                        let routing = stored.options.routing.as_ref();
+                        let at_exchange = routing.filter(|_| self.is_delay_queue(*queue));
+                        let ready_at = match at_exchange {
+                            Some(extra) => {
                                 self.reached("waits in a delay queue");
                                 self.after_delay(extra.delay_ms)
                             }
-                            _ => self.ready_in(*queue, stored),
+                            None => self.ready_in(*queue, stored),
                         };
                         let expires_at = self.end_of(*queue, ready_at, stored.ttl_ms);
                         let (message, offset) = (message.clone(), self.queues[queue].end());
-                        if stored.is_up_to_queue && ready_at.is_some() {
+                        if stored.is_up_to_queue && at_exchange.is_none() && ready_at.is_some() {
                             self.delay(*queue, offset, stored);
                         }
                         self.append(

@@ -1,9 +1,10 @@
 //! Tests of a queue's `delivery_delay_ms`: which messages wait, and what the wait means for capacity, keys and statuses.
 
+use std::boxed::Box;
 use std::vec;
 use std::vec::Vec;
 
-use super::keys::{ACK, REJECT, keyed, with_q};
+use super::keys::{ACK, REJECT, keyed, keyed_with, with_q};
 use super::routing::{bind, exchange, publish_to, run_to};
 use super::statuses::{publish_delayed, with_results};
 use super::streams::{purge, update};
@@ -190,4 +191,19 @@ fn a_purge_ends_the_wait_for_an_older_delay() {
     script.run(purge("q", true));
     script.run(keyed("q", "a"));
     assert_eq!(script.counts("q"), [1, 0, 0, 0]);
+}
+
+#[test]
+fn a_wait_at_an_exchange_delays_no_later_message() {
+    let name = delay_queue_of("later");
+    let mut script = with_q(impatient());
+    script.run(create(&name, impatient()));
+    script.run(keyed_with(&name, "a", |publish| {
+        publish.runs[0].options.routing = Some(Box::new(ExtraRouting {
+            delay_ms: 5_000,
+            ..ExtraRouting::default()
+        }));
+    }));
+    script.run(publish(&name, 1));
+    assert_eq!(script.counts(&name), [1, 1, 0, 0]);
 }

@@ -253,13 +253,16 @@ impl State {
             let now = context.wall_now;
             arrival.ready_at = match &run.options.routing {
                 Some(extra) if queue.is_delay_queue() => delayed_until(extra.delay_ms, now),
-                _ => queue.ready_at(piece.readiness),
+                _ => {
+                    let ready_at = queue.ready_at(piece.readiness);
+                    if let (Some(_), Readiness::ByQueue(_)) = (ready_at, piece.readiness) {
+                        queue.note_delayed(context.messages[queue.source].next_offset, keys);
+                    }
+                    ready_at
+                }
             };
             let from = arrival.ready_at.unwrap_or(now);
             arrival.expires_at = queue.expires_at(run.timing.ttl_ms, from);
-        }
-        if let (Some(_), Readiness::ByQueue(_)) = (arrival.ready_at, piece.readiness) {
-            queue.note_delayed(context.messages[queue.source].next_offset, keys);
         }
         queue.remember_ids(piece, context);
         if queue.settings.keep_results_ms.is_some() {
