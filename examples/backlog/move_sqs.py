@@ -62,7 +62,10 @@ def move(source: Any, source_url: str, target: Any, target_url: str, visibility_
             target.send_message(QueueUrl=target_url, **copy_of(message, target_url.endswith(".fifo")))
         entries = [{"Id": str(n), "ReceiptHandle": message["ReceiptHandle"]} for n, message in enumerate(messages)]
         if failed := source.delete_message_batch(QueueUrl=source_url, Entries=entries).get("Failed"):
-            sys.exit(f"\nthe source did not delete messages that the target has: {failed}")
+            sys.exit(
+                f"\nthe source did not delete {len(failed)} messages that the target has: {failed[0].get('Message')}\n"
+                f"if sending them took over {visibility_s} s, start again with a higher --visibility"
+            )
         moved += len(messages)
         print(f"\r{moved} moved", end="", flush=True)
 

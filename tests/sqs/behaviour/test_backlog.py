@@ -8,11 +8,12 @@ import fence
 import pytest
 from moto_sqs import Moto
 from queues import Queue, attribute, bodies
-from support import wait_for
+from support import PATIENCE_S, wait_for
 from support.movers import Mover, first_copies
 
 pytestmark = pytest.mark.parametrize("protocol", ["json"])
 
+# How long the messages of a mover that is killed or refused stay hidden. One that is to finish gets more time.
 VISIBILITY_S = 5
 ATTRIBUTES = {
     "text": attribute("größe <&>"),
@@ -35,9 +36,9 @@ def mover(tmp_path):
     keys = f"aws_access_key_id = {fence.KEY}\naws_secret_access_key = {fence.SECRET}\n"
     (tmp_path / "credentials").write_text(f"[old]\n{keys}[new]\n{keys}")
 
-    def mover(source, target):
+    def mover(source, target, visibility_s=PATIENCE_S):
         assert all(url.startswith("http://127.0.0.1:") for url in (source, target))
-        options = ["--source-profile", "old", "--target-profile", "new", "--visibility", VISIBILITY_S]
+        options = ["--source-profile", "old", "--target-profile", "new", "--visibility", visibility_s]
         env = {"AWS_SHARED_CREDENTIALS_FILE": str(tmp_path / "credentials")}
         return Mover("move_sqs.py", source, target, *options, env=env)
 
@@ -89,7 +90,7 @@ def test_every_message_arrives_although_the_mover_is_killed(amazon, sqs, mover, 
     source, target = queues if way == "here" else reversed(queues)
     sent = fill(source, 400)
     for kill in range(2):
-        mover(source.url, target.url).kill_when(lambda kill=kill: target.counts()[0] > 100 * kill + 12)
+        mover(source.url, target.url, VISIBILITY_S).kill_when(lambda kill=kill: target.counts()[0] > 100 * kill + 12)
         if kind:
             # moto returns the messages of one receive one after the other, so a later one could overtake.
             wait_for(lambda: source.counts()[1] == 0)
@@ -119,7 +120,7 @@ def test_a_refused_message_stays_and_a_delayed_one_is_waited_for(create, mover):
     assert "both or neither" in mover(source.url, f"{target.url}.fifo").fail()
     assert "does not exist" in mover(source.url, f"{target.url}-misspelt").fail()
     assert source.counts() == (1, 0, 0)
-    assert "1024 bytes" in mover(source.url, target.url).fail()
+    assert "1024 bytes" in mover(source.url, target.url, VISIBILITY_S).fail()
     assert sum(source.counts()) == 1
 
     target.set(MaximumMessageSize=4096)
