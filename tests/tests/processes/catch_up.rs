@@ -1,6 +1,7 @@
 //! A node that was away for longer than the log goes back comes back by snapshot, and serves, while the
 //! others have a backlog and go on with what they do.
 
+use std::fs;
 use std::time::Instant;
 
 use bytes::Bytes;
@@ -145,6 +146,8 @@ async fn a_node_fetches_the_snapshot_of_a_leader_that_joined_while_it_was_away()
     let away = cluster.follower().await;
     cluster.kill(away);
     cluster.prepare_node(4, Entrance::Join);
+    let file = cluster.settings_file(4);
+    fs::write(&file, fs::read_to_string(&file).unwrap() + KEEP_LITTLE).unwrap();
     cluster.spawn(4);
     cluster.voters_are(&[1, 2, 3, 4]).await;
     let published = outgrow(&cluster, away, &mut producer).await;
