@@ -1,5 +1,6 @@
 """Where we differ from RabbitMQ on purpose, and why. Everything else must be the same."""
 
+import itertools
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -94,6 +95,8 @@ class Referee:
             return False
         if self.sorts_letters(step) or self.mistakes_deliveries(step) or self.limits_unacknowledged(step):
             return False
+        if self.reorders_letters(step):
+            return False
         return self.notes_publish(**step.arguments) if step.verb == "publish" else self.notes_returns(step)
 
     def notes_publish(
@@ -144,6 +147,26 @@ class Referee:
         consumed = {client.consumed for client in clients if client.mode != step.client or step.verb not in CLOSES}
         queues = (self.side.queues[message["queue"]] for message in self.returns(step) if message["queue"] in consumed)
         return any(drops_head(arguments) and not is_quorum(arguments) for arguments in queues)
+
+    def reorders_letters(self, step: Step) -> bool:
+        """Messages that were delivered out of their queue's order may become dead letters in another order here.
+
+        Those of one reject leave in the order of their publishes. A close returns the oldest delivery first, to count
+        it, and a full queue evicts it before the others are back. RabbitMQ does the reverse in both cases.
+        """
+        client, queues = self.side.clients[step.client], self.side.queues
+        if step.arguments.get("how") == "reject" and client.held:
+            tags = client.chosen(step.arguments["place"], step.arguments["multiple"])
+            messages = [client.held[tag] for tag in tags]
+        else:
+            returned = self.returns(step) if step.verb in CLOSES else []
+            messages = [message for message in returned if drops_head(queues[message["queue"]])]
+        return any(
+            self.ranks[Stay.of(first)] > self.ranks[Stay.of(second)]
+            or ("x-max-priority" in queues[first["queue"]] and first.get("priority") != second.get("priority"))
+            for first, second in itertools.combinations(messages, 2)
+            if first["queue"] == second["queue"] and EXCHANGE in queues[first["queue"]]
+        )
 
     def sorts_letters(self, step: Step) -> bool:
         """Letters that move together reach a waiting consumer by priority here. RabbitMQ hands on each as it comes."""
