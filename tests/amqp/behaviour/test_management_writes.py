@@ -129,6 +129,14 @@ def test_a_binding_is_removed_by_the_address_that_its_creation_returns(api, node
     check(api, ("POST", "bindings/*/e/nothing/q/q", {}, 404), ("POST", "bindings/*/e/amq.default/q/q", {}, 401))
 
 
+def test_the_hash_in_a_properties_key_is_the_same_in_every_release(api, vhost, channel):
+    """Tools keep the key as the id of a binding."""
+    channel.queue_declare("q")
+    channel.queue_bind("q", "amq.headers", "", {"x-match": "any", "colour": "red", "n": 1})
+    (listed,) = api("GET", f"bindings/{vhost}/e/amq.headers/q/q")[1]
+    assert listed["properties_key"] == "~e263e5c725618184"
+
+
 def test_a_message_keeps_its_properties_both_ways(api, channel):
     fill(channel)
     headers = {"n": 1, "list": ["a", {"b": True}]}
