@@ -63,7 +63,7 @@ def move(source: Any, source_url: str, target: Any, target_url: str, visibility_
         entries = [{"Id": str(n), "ReceiptHandle": message["ReceiptHandle"]} for n, message in enumerate(messages)]
         if failed := source.delete_message_batch(QueueUrl=source_url, Entries=entries).get("Failed"):
             sys.exit(
-                f"\nthe source did not delete {len(failed)} messages that the target has: {failed[0].get('Message')}\n"
+                f"\nthe source did not delete messages that the target has, so they may arrive twice: {failed[0]}\n"
                 f"if sending them took over {visibility_s} s, start again with a higher --visibility"
             )
         moved += len(messages)

@@ -151,8 +151,9 @@ class Referee:
     def reorders_letters(self, step: Step) -> bool:
         """Messages that were delivered out of their queue's order may become dead letters in another order here.
 
-        Those of one reject leave in the order of their publishes. A close returns the oldest delivery first, to count
-        it, and a full queue evicts it before the others are back. RabbitMQ does the reverse in both cases.
+        Those of one reject leave in the order of their publishes, and in RabbitMQ in that of their deliveries. A close
+        returns the oldest delivery first, to count it, and a full queue evicts it at once. RabbitMQ evicts when all
+        are back. Deliveries with different priorities do not show the order of their publishes.
         """
         client, queues = self.side.clients[step.client], self.side.queues
         if step.arguments.get("how") == "reject" and client.held:

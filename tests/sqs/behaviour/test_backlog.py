@@ -13,7 +13,7 @@ from support.movers import Mover, first_copies
 
 pytestmark = pytest.mark.parametrize("protocol", ["json"])
 
-# How long the messages of a mover that is killed or refused stay hidden. One that is to finish gets more time.
+# How long the messages of a mover that is killed or refused stay hidden. Other movers get `PATIENCE_S`.
 VISIBILITY_S = 5
 ATTRIBUTES = {
     "text": attribute("größe <&>"),

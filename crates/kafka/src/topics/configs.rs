@@ -170,7 +170,7 @@ impl Changes {
         shape
     }
 
-    /// The first retention that these changes set, and that is not `in_effect` as `asked`, with its value in effect.
+    /// The first retention that these changes set, and whose value `in_effect` differs from the one `asked`, with that value.
     pub(super) fn overridden(
         &self,
         asked: StreamShape,
