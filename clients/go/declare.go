@@ -58,7 +58,7 @@ func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSe
 		err = c.checkUpgraded(ctx)
 	}
 	if err == nil && settings.PriorityThreshold != 0 {
-		err = c.checkPriorityThreshold(ctx)
+		err = c.checkRelease050(ctx, "PriorityThreshold")
 	}
 	if err == nil {
 		_, err = c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: wanted})
@@ -107,11 +107,11 @@ func (c *Cluster) checkUpgraded(ctx context.Context) error {
 	return err
 }
 
-// checkPriorityThreshold fails on a cluster of release 0.3.0 or 0.4.0, whose nodes would ignore that setting.
-func (c *Cluster) checkPriorityThreshold(ctx context.Context) error {
+// checkRelease050 fails on a cluster of release 0.3.0 or 0.4.0, whose nodes would ignore these settings.
+func (c *Cluster) checkRelease050(ctx context.Context, settings string) error {
 	answer, err := pb.NewClusterServiceClient(c.conn).GetCluster(ctx, &pb.GetClusterRequest{})
 	if version := answer.GetStateMachineVersion(); version == 3 || version == 4 {
-		return notYetBefore("0.5.0", "PriorityThreshold")
+		return notYetBefore("0.5.0", settings)
 	}
 	return err
 }

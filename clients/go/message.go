@@ -47,6 +47,11 @@ type Message struct {
 	typeLabels map[string]string
 }
 
+// Tombstone is a message without a body that deletes its GroupKey in a stream with [Retention.Compact].
+func Tombstone(key string) Message {
+	return Message{GroupKey: key, Extra: &pb.ExtraProperties{Tombstone: true}}
+}
+
 // Headers have strings, integers, floats, booleans, []byte and time.Time as values. Integers arrive as int64, and floats as float64.
 type Headers map[string]any
 

@@ -93,8 +93,8 @@ type GroupSettings struct {
 	NoIsolation          bool
 }
 
-// Retention limits what a stream keeps: set a limit, or Forever. The stream deletes its oldest messages as soon as one limit is exceeded,
-// whether its groups have read them or not.
+// Retention limits what a stream keeps: set a limit, Compact or Forever. The stream deletes its oldest messages as soon as one limit is
+// exceeded, whether its groups have read them or not.
 type Retention struct {
 	MaxAge      time.Duration
 	MaxBytes    uint64
@@ -105,6 +105,15 @@ type Retention struct {
 	DeduplicationWindow time.Duration
 	// Partitions is the number that Kafka's clients see: up to 10,000; by default 1. Zero accepts an existing stream with any number.
 	Partitions uint64
+	// MaxPartitionBytes is the size that each partition keeps.
+	MaxPartitionBytes uint64
+	// Compact keeps only the last message of each GroupKey in each partition, and refuses messages without one. A [Tombstone] deletes a key.
+	Compact bool
+	// A message is safe from compaction for MinCompactionLag, and makes one due after MaxCompactionLag at the latest.
+	MinCompactionLag time.Duration
+	MaxCompactionLag time.Duration
+	// TombstoneRetention is how long a tombstone outlasts the messages that it replaces; by default a day.
+	TombstoneRetention time.Duration
 }
 
 func (s QueueSettings) proto() (*pb.QueueSettings, error) {
@@ -175,9 +184,14 @@ func (s GroupSettings) proto() (*pb.QueueSettings, error) {
 	return settings, err
 }
 
-// isEmpty reports whether the retention has neither a limit nor Forever.
+// isEmpty reports whether the retention has no limit, and neither Compact nor Forever.
 func (r Retention) isEmpty() bool {
-	return r.MaxAge == 0 && r.MaxBytes == 0 && r.MaxMessages == 0 && !r.Forever
+	return r.MaxAge == 0 && r.MaxBytes == 0 && r.MaxMessages == 0 && r.MaxPartitionBytes == 0 && !r.Compact && !r.Forever
+}
+
+// needsRelease050 reports whether a node of release 0.4.0 would ignore one of the settings.
+func (r Retention) needsRelease050() bool {
+	return r.MaxPartitionBytes != 0 || r.Compact || r.MinCompactionLag != 0 || r.MaxCompactionLag != 0 || r.TombstoneRetention != 0
 }
 
 func (r Retention) proto() *pb.QueueSettings {
@@ -185,5 +199,7 @@ func (r Retention) proto() *pb.QueueSettings {
 		Kind:   pb.QueueKind_QUEUE_KIND_STREAM,
 		MaxAge: duration(r.MaxAge), MaxBytes: optional(r.MaxBytes), MaxMessages: optional(r.MaxMessages), KeepForever: r.Forever,
 		DeduplicationWindow: duration(r.DeduplicationWindow), Partitions: optional(r.Partitions),
+		MaxPartitionBytes: optional(r.MaxPartitionBytes), Compact: r.Compact, TombstoneRetention: duration(r.TombstoneRetention),
+		MinCompactionLag: duration(r.MinCompactionLag), MaxCompactionLag: duration(r.MaxCompactionLag),
 	}
 }

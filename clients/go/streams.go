@@ -11,10 +11,15 @@ import (
 // It succeeds if the stream exists with this retention, so a program may call it at each start. It fails with [ErrAlreadyExists] otherwise.
 func (c *Cluster) CreateStream(ctx context.Context, name string, keep Retention) error {
 	if keep.isEmpty() {
-		return invalid("the Retention of `%s` is empty: set MaxAge, MaxBytes, MaxMessages or Forever", name)
+		return invalid("the Retention of `%s` is empty: set MaxAge, MaxBytes, MaxMessages, Compact or Forever", name)
 	}
 	if keep.Partitions != 0 {
 		if err := c.checkUpgraded(ctx); err != nil {
+			return err
+		}
+	}
+	if keep.needsRelease050() {
+		if err := c.checkRelease050(ctx, "MaxPartitionBytes, Compact and its times"); err != nil {
 			return err
 		}
 	}

@@ -597,6 +597,39 @@ tests:
               summary: >-
                 Stream large of default will fill a disk within 3 days, and then no queue accepts messages: give it `--keep-bytes`, or enlarge the disks
 
+  - name: a forgotten transaction is named until it ends, and those that are committed every five minutes are not
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_stream_held_back_seconds{job="ticketrail",instance="a",namespace="default",queue="forgotten"}', values: "0+60x15 0x5"}
+      - {series: 'ticketrail_stream_held_back_seconds{job="ticketrail",instance="a",namespace="default",queue="checkpoints"}', values: "0+60x4 0+60x4 0+60x4 0+60x4"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: TicketrailReadersHeldBack}
+      - eval_time: 14m
+        alertname: TicketrailReadersHeldBack
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: forgotten}
+            exp_annotations:
+              summary: >-
+                An open transaction has held back the readers of forgotten of default for 14m 0s:
+                `ticketrail transaction list` shows whose it is. Start that producer again, or use `ticketrail transaction abort`
+      - {eval_time: 17m, alertname: TicketrailReadersHeldBack}
+
+  - name: a compaction that stays overdue is named, and one that is done soon after it became due is not
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_stream_compaction_overdue_seconds{job="ticketrail",instance="a",namespace="default",queue="stalled"}', values: "0+60x40 0x5"}
+      - {series: 'ticketrail_stream_compaction_overdue_seconds{job="ticketrail",instance="a",namespace="default",queue="quiet"}', values: "0x32 86400+60x3 0x9"}
+    alert_rule_test:
+      - {eval_time: 25m, alertname: TicketrailCompactionOverdue}
+      - eval_time: 35m
+        alertname: TicketrailCompactionOverdue
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, namespace: default, queue: stalled}
+            exp_annotations:
+              summary: >-
+                The compaction of stalled of default is 35m 0s overdue, so replaced messages still take space: check the leader's log, disk and CPU
+      - {eval_time: 42m, alertname: TicketrailCompactionOverdue}
+
   - name: a blocked ordering key is named with its queue or group, and its message is not taken for one without a dead-letter queue
     interval: 1m
     input_series:

@@ -476,6 +476,26 @@ groups:
             Stream {{ $labels.queue }} of {{ $labels.namespace }} will fill a disk within 3 days, and then no queue accepts messages: give it
             `--keep-bytes`, or enlarge the disks
 
+      - alert: TicketrailReadersHeldBack
+        # Messages that are held back are in no group's lag, so no other alert sees them. Raise it above Flink's checkpoint interval.
+        expr: max by (job, namespace, queue) (ticketrail_stream_held_back_seconds) > 600
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            An open transaction has held back the readers of {{ $labels.queue }} of {{ $labels.namespace }} for {{ $value | humanizeDuration }}:
+            `ticketrail transaction list` shows whose it is. Start that producer again, or use `ticketrail transaction abort`
+
+      - alert: TicketrailCompactionOverdue
+        expr: max by (job, namespace, queue) (ticketrail_stream_compaction_overdue_seconds) > 900
+        # On a quiet stream, a compaction counts as long overdue from the moment at which it becomes due.
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The compaction of {{ $labels.queue }} of {{ $labels.namespace }} is {{ $value | humanizeDuration }} overdue, so replaced messages
+            still take space: check the leader's log, disk and CPU
+
   - name: ticketrail-tls
     rules:
       # cert-manager and certbot renew a certificate when a third of its life is left: 30 of 90 days, or 8 of 24 hours. So the warning

@@ -642,7 +642,8 @@ type ExtraProperties struct {
 	// The key of a Kafka record, if it is no valid `group_key` because it is binary or too long. It orders messages as a `group_key`
 	// does, and cannot be combined with one.
 	Key []byte `protobuf:"bytes,10,opt,name=key,proto3" json:"key,omitempty"`
-	// The value of the Kafka record is null, which differs from empty. The body must be empty.
+	// The value of the Kafka record is null, which differs from empty. The body must be empty. In a stream with `compact`, such a
+	// message deletes its key.
 	Tombstone bool `protobuf:"varint,11,opt,name=tombstone,proto3" json:"tombstone,omitempty"`
 	// The time that a Kafka producer gave the record, in milliseconds since 1970.
 	RecordTimeMs *int64 `protobuf:"varint,12,opt,name=record_time_ms,json=recordTimeMs,proto3,oneof" json:"record_time_ms,omitempty"`

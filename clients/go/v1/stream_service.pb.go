@@ -1,8 +1,9 @@
 // Streams: queues that keep their messages, and the consumer groups that read them.
 //
 // A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges
-// publish to it as to any queue. Its messages get offsets from 0, without gaps. They stay until the
-// stream's retention deletes them, oldest first.
+// publish to it as to any queue. Its messages get rising offsets from 0. They stay until the
+// stream's retention deletes them, oldest first. Compaction, a limit of each partition and aborted
+// transactions of Kafka's producers leave gaps among the offsets, which readers and groups pass over.
 //
 // A consumer group reads a stream at its own pace. Each group gets every message, and gives each
 // message to one of its consumers. Consumers name the stream in `queue`, and their group in
@@ -288,11 +289,11 @@ type PartitionPosition struct {
 	Partition uint32 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	// The committed offset: that of the next record to read, or -1 before the first commit. A consumer may commit one that is out of range.
 	Offset int64 `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
-	// The offset of the partition's oldest record.
+	// The partition's first offset that retention has not deleted. That may be in a gap.
 	FirstOffset uint64 `protobuf:"varint,3,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
 	// The offset that the partition's next record gets.
 	EndOffset uint64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
-	// The number of retained records from `offset` on; 0 before the first commit.
+	// The number of retained offsets from `offset` on, including gaps; 0 before the first commit.
 	Lag uint64 `protobuf:"varint,5,opt,name=lag,proto3" json:"lag,omitempty"`
 }
 
@@ -1461,14 +1462,13 @@ type ReadStreamResponse struct {
 	sizeCache     protoimpl.SizeCache
 	unknownFields protoimpl.UnknownFields
 
-	// In the order of their offsets. Only those that a Redis client has deleted are missing. Their `state` is KEPT.
+	// In the order of their offsets. Gaps among those are no error, so continue at `next_offset`. Their `state` is KEPT.
 	Messages []*PeekedMessage `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
 	// The offset at which to continue.
 	NextOffset uint64 `protobuf:"varint,2,opt,name=next_offset,json=nextOffset,proto3" json:"next_offset,omitempty"`
-	// The offset of the oldest message that the stream retains. Equal to `end_offset` if it keeps
-	// none.
+	// As in StreamState.
 	FirstOffset uint64 `protobuf:"varint,3,opt,name=first_offset,json=firstOffset,proto3" json:"first_offset,omitempty"`
-	// The offset that the next published message gets.
+	// As in StreamState.
 	EndOffset uint64 `protobuf:"varint,4,opt,name=end_offset,json=endOffset,proto3" json:"end_offset,omitempty"`
 	// The stream's incarnation.
 	Incarnation uint64 `protobuf:"varint,5,opt,name=incarnation,proto3" json:"incarnation,omitempty"`

@@ -34,6 +34,20 @@ type TransactionServiceClient interface {
 	//   - FAILED_PRECONDITION REQUEST_ID_REUSED: another transaction had this `request_id`.
 	//   - RESOURCE_EXHAUSTED OVERLOADED: also if the cluster remembers the ids of 4,000,000 transactions.
 	Transact(ctx context.Context, in *TransactRequest, opts ...grpc.CallOption) (*TransactResponse, error)
+	// Lists the transactions of Kafka's producers that are open or being aborted, the oldest first. Readers of a stream wait at the first
+	// record of such a transaction. Those of Transact are never open. Linearizable. Since release 0.5.0.
+	//
+	// The caller sees those that have a stream which it may watch, and all if it may watch the whole namespace.
+	//
+	// Errors: NOT_FOUND QUEUE_NOT_FOUND and FAILED_PRECONDITION NOT_A_STREAM, for `stream`.
+	ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error)
+	// Aborts a transaction of a Kafka producer, as its timeout would: its records are removed, its offsets are not committed, and its producer
+	// is fenced. A late or repeated call cannot abort the producer's next transaction. Since release 0.5.0.
+	//
+	// The caller needs `operate` on all streams of the transaction, or on the whole namespace if it has none.
+	//
+	// Errors: FAILED_PRECONDITION TRANSACTION_NOT_OPEN: it has ended, or the caller may not see it.
+	AbortTransaction(ctx context.Context, in *AbortTransactionRequest, opts ...grpc.CallOption) (*AbortTransactionResponse, error)
 }
 
 type transactionServiceClient struct {
@@ -47,6 +61,24 @@ func NewTransactionServiceClient(cc grpc.ClientConnInterface) TransactionService
 func (c *transactionServiceClient) Transact(ctx context.Context, in *TransactRequest, opts ...grpc.CallOption) (*TransactResponse, error) {
 	out := new(TransactResponse)
 	err := c.cc.Invoke(ctx, "/ticketrail.v1.TransactionService/Transact", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionServiceClient) ListTransactions(ctx context.Context, in *ListTransactionsRequest, opts ...grpc.CallOption) (*ListTransactionsResponse, error) {
+	out := new(ListTransactionsResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.TransactionService/ListTransactions", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *transactionServiceClient) AbortTransaction(ctx context.Context, in *AbortTransactionRequest, opts ...grpc.CallOption) (*AbortTransactionResponse, error) {
+	out := new(AbortTransactionResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.TransactionService/AbortTransaction", in, out, opts...)
 	if err != nil {
 		return nil, err
 	}
@@ -74,6 +106,20 @@ type TransactionServiceServer interface {
 	//   - FAILED_PRECONDITION REQUEST_ID_REUSED: another transaction had this `request_id`.
 	//   - RESOURCE_EXHAUSTED OVERLOADED: also if the cluster remembers the ids of 4,000,000 transactions.
 	Transact(context.Context, *TransactRequest) (*TransactResponse, error)
+	// Lists the transactions of Kafka's producers that are open or being aborted, the oldest first. Readers of a stream wait at the first
+	// record of such a transaction. Those of Transact are never open. Linearizable. Since release 0.5.0.
+	//
+	// The caller sees those that have a stream which it may watch, and all if it may watch the whole namespace.
+	//
+	// Errors: NOT_FOUND QUEUE_NOT_FOUND and FAILED_PRECONDITION NOT_A_STREAM, for `stream`.
+	ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error)
+	// Aborts a transaction of a Kafka producer, as its timeout would: its records are removed, its offsets are not committed, and its producer
+	// is fenced. A late or repeated call cannot abort the producer's next transaction. Since release 0.5.0.
+	//
+	// The caller needs `operate` on all streams of the transaction, or on the whole namespace if it has none.
+	//
+	// Errors: FAILED_PRECONDITION TRANSACTION_NOT_OPEN: it has ended, or the caller may not see it.
+	AbortTransaction(context.Context, *AbortTransactionRequest) (*AbortTransactionResponse, error)
 	mustEmbedUnimplementedTransactionServiceServer()
 }
 
@@ -83,6 +129,12 @@ type UnimplementedTransactionServiceServer struct {
 
 func (UnimplementedTransactionServiceServer) Transact(context.Context, *TransactRequest) (*TransactResponse, error) {
 	return nil, status.Errorf(codes.Unimplemented, "method Transact not implemented")
+}
+func (UnimplementedTransactionServiceServer) ListTransactions(context.Context, *ListTransactionsRequest) (*ListTransactionsResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method ListTransactions not implemented")
+}
+func (UnimplementedTransactionServiceServer) AbortTransaction(context.Context, *AbortTransactionRequest) (*AbortTransactionResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method AbortTransaction not implemented")
 }
 func (UnimplementedTransactionServiceServer) mustEmbedUnimplementedTransactionServiceServer() {}
 
@@ -115,6 +167,42 @@ func _TransactionService_Transact_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _TransactionService_ListTransactions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListTransactionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).ListTransactions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.TransactionService/ListTransactions",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).ListTransactions(ctx, req.(*ListTransactionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _TransactionService_AbortTransaction_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AbortTransactionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(TransactionServiceServer).AbortTransaction(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.TransactionService/AbortTransaction",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(TransactionServiceServer).AbortTransaction(ctx, req.(*AbortTransactionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 var _TransactionService_serviceDesc = grpc.ServiceDesc{
 	ServiceName: "ticketrail.v1.TransactionService",
 	HandlerType: (*TransactionServiceServer)(nil),
@@ -122,6 +210,14 @@ var _TransactionService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Transact",
 			Handler:    _TransactionService_Transact_Handler,
+		},
+		{
+			MethodName: "ListTransactions",
+			Handler:    _TransactionService_ListTransactions_Handler,
+		},
+		{
+			MethodName: "AbortTransaction",
+			Handler:    _TransactionService_AbortTransaction_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -44,6 +44,8 @@ reasons! {
     InvalidField = "INVALID_FIELD" => InvalidArgument,
     /// A settlement names a `delivery_id` that was never sent on the stream.
     UnknownDelivery = "UNKNOWN_DELIVERY" => InvalidArgument,
+    /// A message without a key was published to a compacted stream; metadata `queue`.
+    KeyRequired = "KEY_REQUIRED" => InvalidArgument,
     /// The field or call needs a later release.
     NotYet = "NOT_YET" => Unimplemented,
     /// No such namespace.
@@ -68,6 +70,8 @@ reasons! {
     JobNotFound = "JOB_NOT_FOUND" => NotFound,
     /// No such schedule; metadata `nearest_schedule` where one has a similar name.
     ScheduleNotFound = "SCHEDULE_NOT_FOUND" => NotFound,
+    /// The transactional id is not known, or belongs to another producer by now.
+    UnknownTransactionalId = "UNKNOWN_TRANSACTIONAL_ID" => NotFound,
     /// The resource exists with other settings; `PreconditionFailure` names them.
     AlreadyExists = "ALREADY_EXISTS" => AlreadyExists,
     /// The call expects a new producer name, but messages were already stored under it; metadata `last_sequence`.
@@ -118,6 +122,8 @@ reasons! {
     AlreadySettled = "ALREADY_SETTLED" => FailedPrecondition,
     /// Some items of a transaction were refused, so nothing was done; metadata `settlements` and `items`, and a `TransactionRefusal`.
     TransactionRefused = "TRANSACTION_REFUSED" => Aborted,
+    /// A transactional id has no open transaction that the request fits.
+    TransactionNotOpen = "TRANSACTION_NOT_OPEN" => FailedPrecondition,
     /// Another stream took the session over.
     SessionMoved = "SESSION_MOVED" => Aborted,
     /// The queue was made for another consumer.

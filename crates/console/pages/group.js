@@ -105,7 +105,7 @@ function leaseParts(of, seek, activity, params) {
     async show(group) {
       pause.show(group);
       settings.show(group);
-      refill(counts, countList(COUNTS, group.stats));
+      refill(counts, countList(group.stats.compacted > 0 ? { ...COUNTS, compacted: "lost to compaction" } : COUNTS, group.stats));
       refill(asQueue, group.queue_name && queueNameNote(group));
       refill(fate, givenUp(of.namespace, group.settings, "group"), " ", deadLetters(of, group));
       await keys.show(group.stats);

@@ -6,7 +6,7 @@ import { readerName } from "./forms.js";
 
 /** @typedef {[number, "exact" | "about" | "at_most"]} Count */
 /** @typedef {{groups: [string, Count][], more_groups: number}} Unfinished */
-/** @typedef {Unfinished & {queue: string, group?: string | null, messages: Count, unused_seconds?: number | null, auto_delete?: boolean}} Loss */
+/** @typedef {Unfinished & {queue: string, group?: string | null, messages: Count, unused_seconds?: number | null, auto_delete?: boolean, is_later?: boolean}} Loss */
 
 const PRECISION = { exact: "", about: "about ", at_most: "up to " };
 
@@ -15,7 +15,7 @@ export function lossWords(loss) {
   const [name, messages] = [readerName(loss.queue, loss.group), `${PRECISION[loss.messages[1]]}${many(loss.messages[0], "message")}`];
   if (loss.auto_delete) return h("p", { class: "bad" }, "This deletes ", name, ` with its ${messages}, once its last consumer leaves.`);
   if (loss.unused_seconds) return h("p", { class: "bad" }, "This deletes ", name, ` with its ${messages}, once it is unused for ${about(loss.unused_seconds)}.`);
-  return [h("p", { class: "bad" }, `This deletes ${messages} from `, name, " immediately and permanently."), unfinishedList(loss)];
+  return [h("p", { class: "bad" }, `This deletes ${messages} from `, name, loss.is_later ? " soon, and permanently." : " immediately and permanently."), unfinishedList(loss)];
 }
 
 /** @param {Unfinished} unfinished */

@@ -9,7 +9,7 @@ import { live } from "./live.js";
 import { messageLink } from "./message-list.js";
 import { lacks } from "./rights.js";
 
-/** @typedef {"cluster" | "quota" | "full" | "schedule" | "cut" | "near_cut" | "fills_disk" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
+/** @typedef {"cluster" | "quota" | "full" | "schedule" | "cut" | "near_cut" | "fills_disk" | "held_back" | "compaction_overdue" | "no_worker" | "stuck" | "held_keys" | "grows" | "unroutable" | "failing" | "drops" | "dead_letters" | "paused"} Kind */
 /** @typedef {string | {name: string} | {quote: string} | {at: number} | {since: number}} Part */
 /**
  * @typedef {object} Need
@@ -35,6 +35,8 @@ const KINDS = {
   cut: { word: "lost messages", link: "See the group" },
   near_cut: { word: "may lose messages", link: "See its position" },
   fills_disk: { word: "filling the disk", link: "See its retention" },
+  held_back: { word: "held back", link: "See the transaction" },
+  compaction_overdue: { word: "compaction overdue", link: "See the stream" },
   no_worker: { word: "no worker", link: "See the queue" },
   stuck: { word: "stuck", link: "See who holds its messages" },
   held_keys: { word: "blocked keys", link: "See and unblock the keys" },
@@ -172,6 +174,6 @@ function address({ kind, namespace = "", queue, group, exchange, schedule, messa
   if (queue === undefined) return "/cluster";
   if (message) return messageLink(namespace, queue, message.id, message.offset, group);
   if (kind === "dead_letters") return lettersLink({ namespace, queue, group }, {});
-  const page = group === undefined ? path(kind === "fills_disk" ? "streams" : "queues", namespace, queue) : groupPath(namespace, queue, group);
+  const page = group === undefined ? path(["fills_disk", "held_back", "compaction_overdue"].includes(kind) ? "streams" : "queues", namespace, queue) : groupPath(namespace, queue, group);
   return kind === "held_keys" ? `${page}#keys` : page;
 }

@@ -62,8 +62,8 @@ export function lane({ first_offset: first, end_offset: end }, { oldest_pending_
 }
 
 /** What the two ends of a lane are. @param {Kept} stream */
-export function laneEnds({ first_offset: first, end_offset: end, first_at, last_at }) {
-  if (first === end) return h("span", { class: "lane-ends" }, `it is empty; the next offset is ${count(end)}`);
+export function laneEnds({ first_offset: first, end_offset: end, messages, first_at, last_at }) {
+  if (messages === 0) return h("span", { class: "lane-ends" }, `it is empty; the next offset is ${count(end)}`);
   return h("span", { class: "lane-ends" }, h("span", {}, `${count(first)} · ${clock(first_at)}`), " ", h("span", {}, `${count(end - 1)} · ${clock(last_at)}`));
 }
 

@@ -53,11 +53,14 @@ export function givenUp(namespace, settings, owner = "queue") {
 }
 
 /** What a stream keeps. @param {Settings} settings */
-export function retention({ max_age_seconds: age, max_messages: messages, max_bytes: size, keep_forever: forever }) {
+export function retention({ max_age_seconds: age, max_messages: messages, max_bytes: size, max_partition_bytes: each, compact, keep_forever: forever }) {
   const limits = [age && `a message is ${about(age)} old`, messages && `it has more than ${many(messages, "message")}`, size && `it has more than ${bytes(size)}`].filter(Boolean);
+  if (forever && limits.length > 0) return "A stream cannot have a limit and keep all messages: choose one.";
+  if (each) limits.push(`their partition has more than ${bytes(each)}`);
+  const compaction = compact ? "Compaction removes each message that a later one with its key replaces. " : "";
+  if (limits.length === 0 && compact) return `${compaction}The last message of each key stays until a tombstone deletes it.`;
   if (limits.length === 0) return forever ? "It keeps every message, and grows until the disk is full." : "Give it a limit, or let it keep all messages forever.";
-  if (forever) return "A stream cannot have a limit and keep all messages: choose one.";
-  return `Retention deletes its oldest messages when ${limits.join(", or ")}, whether its groups have read them or not.`;
+  return `${compaction}Retention deletes its oldest messages when ${limits.join(", or ")}, whether its groups have read them or not.`;
 }
 
 /** @param {Settings} settings */

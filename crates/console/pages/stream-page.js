@@ -2,7 +2,7 @@
 
 import { bindingsEditor } from "./bindings.js";
 import { action, confirmed, field, fill, form, h, named, path, redirect, refill, scroll } from "./dom.js";
-import { bytes, clock, count, many, rate } from "./format.js";
+import { about, bytes, clock, count, many, rate } from "./format.js";
 import { folded, groupPath, trouble } from "./forms.js";
 import { groupTable } from "./group-table.js";
 import { labelsEditor } from "./labels.js";
@@ -15,6 +15,7 @@ import { publishForm } from "./publish.js";
 import { lacks } from "./rights.js";
 import { get, poll, post } from "./server.js";
 import { newSettings, retention, settingsForm, tunedWords } from "./settings.js";
+import { transactionsSection } from "./transactions.js";
 
 /** @typedef {{namespace: string, queue: string}} QueueName */
 
@@ -22,12 +23,15 @@ const LOOK_EVERY_MS = 2_000;
 
 /** The counts as `/api/queue` names them, each with its words. */
 const COUNTS = { kept: "kept", delayed: "delayed", published: "published", dead_lettered_in: "dead letters in", cut: "deleted by retention", purged: "purged" };
+/** These are shown only if they are above 0. */
+const RARE_COUNTS = { compacted: "compacted", held_back: "held back", aborted: "aborted" };
 
 /** @param {string} namespace @param {string} name @returns {import("./app.js").Page} */
 export function streamPage(namespace, name) {
   const of = { namespace, queue: name };
   const [state, refusal, keeps, counts] = [h("p", { class: "state" }), h("div"), h("p"), h("dl", { class: "counts" })];
   const [needs, groups, bindings, settings, labels] = [needList(), groupTable(true), bindingsEditor(of), settingsForm(of, "stream"), labelsEditor(of)];
+  const transactions = transactionsSection(of);
 
   async function look() {
     try {
@@ -36,10 +40,13 @@ export function streamPage(namespace, name) {
       if (!queue.stream) return queueOf(namespace, name)?.stream ? undefined : redirect(path("queues", namespace, name));
       settings.show(queue);
       labels.show(queue.labels);
-      refill(keeps, retention(queue.settings), queue.settings.partitions > 1 && ` Kafka's clients see ${count(queue.settings.partitions)} partitions, which share its retention.`);
-      refill(counts, Object.entries(COUNTS).map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))));
+      const shares = queue.settings.max_partition_bytes ? "" : ", which share its retention";
+      refill(keeps, retention(queue.settings), queue.settings.partitions > 1 && ` Kafka's clients see ${count(queue.settings.partitions)} partitions${shares}.`, progress(queue));
+      const rare = Object.entries(RARE_COUNTS).filter(([key]) => queue.stats[key] > 0);
+      refill(counts, [...Object.entries(COUNTS), ...rare].map(([key, words]) => h("div", {}, h("dt", {}, words), h("dd", {}, count(queue.stats[key])))));
       refill(refusal);
       whole.hidden = false;
+      await transactions.show(queue.stats);
     } catch (error) {
       const isGone = ["QUEUE_NOT_FOUND", "NAMESPACE_NOT_FOUND"].includes(error.reason);
       refill(refusal, isGone ? h("p", {}, "There is no such stream now. ", h("a", { href: "/queues" }, "See all queues")) : trouble(error));
@@ -56,7 +63,7 @@ export function streamPage(namespace, name) {
 
   const actions = h("p", { class: "bar" }, action("Purge…", () => purge(of), { refused: lacks("operate", of) }),
     action("Delete the stream…", () => remove(of), { refused: lacks("configure", of) }));
-  const whole = h("div", {}, h("div", { class: "queue-head" }, state, actions), needs.element,
+  const whole = h("div", {}, h("div", { class: "queue-head" }, state, actions), needs.element, transactions.element,
     h("h2", {}, "Consumer groups"), groups.element, folded("Create a group", () => newGroupForm(of)),
     h("h2", {}, "Retention"), keeps, counts, settings.element,
     h("h2", {}, "Routing"), h("p", {}, "It receives messages published to its name, and those that match its bindings."), bindings.element,
@@ -70,6 +77,15 @@ export function streamPage(namespace, name) {
 function stateOf(queue, { messages, first_at }) {
   const since = messages > 0 ? ` since ${clock(first_at)}` : "";
   return `It keeps ${many(messages, "message")}${since}; ${rate(queue.came)} in; ${bytes(queue.bytes)}.`;
+}
+
+/** How far compaction is, and whether a transaction holds readers back. @param {any} queue */
+function progress({ settings, stats }) {
+  return [
+    settings.compact && (stats.compacted_at ? ` The last compaction finished at ${clock(stats.compacted_at)}.` : " It has not been compacted yet."),
+    stats.compaction_overdue_seconds >= 1 && ` A compaction has been due for ${about(stats.compaction_overdue_seconds)}.`,
+    stats.held_back > 0 && ` An open transaction has held ${many(stats.held_back, "message")} back from its readers since ${clock(stats.held_since)}.`,
+  ];
 }
 
 /** @param {QueueName} of */
@@ -123,7 +139,7 @@ async function purge(of) {
 /** @param {QueueName} of */
 async function remove(of) {
   const { queue: { stats, stream }, binding_count: bindings } = await get("queue", of);
-  const messages = stats.kept + stats.delayed;
+  const messages = stats.kept + stats.delayed + stats.held_back;
   const question = ["Delete the stream ", named(of.queue), ` with ${many(messages, "message")}, ${many(stream.groups, "group")} and ${many(bindings, "binding")}? This cannot be undone.`,
     stream.groups > 0 && " This cancels the consumers of its groups.", stats.delayed > 0 && ` No group has received its ${many(stats.delayed, "delayed message")}.`,
     unfinishedList(await get("stream/unfinished", of))];

@@ -101,6 +101,7 @@ const FILES: &[(&str, &str)] = files![
     "style.css",
     "table.js",
     "topology.js",
+    "transactions.js",
     "users.css",
     "users.js",
 ];

@@ -82,8 +82,8 @@ pub use data::membership::{
 };
 pub use data::outcome::{Outcome, Rejection, Removal, SettleStatus};
 pub use data::partitions::{
-    KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey, SequenceLosses,
-    SequenceRow, SequencedBatch,
+    Compacted, KeyWait, PartitionRun, PartitionView, Piece, PositionRow, SequenceKey,
+    SequenceLosses, SequenceRow, SequencedBatch,
 };
 pub use data::pattern::Pattern;
 pub use data::permission::{Permission, Right, pattern_matches};
@@ -104,6 +104,10 @@ pub use data::settings::{
 pub use data::status::{Departure, Exit, Output, Progress, StatusDetails, StatusRecord};
 pub use data::tls::{TlsPolicy, TlsRule};
 pub use data::trace::{Happened, MovedTo, ReasonAt, Recipient, Traced};
+pub use data::transactional::{
+    LastRequest, OpenTransaction, PendingPosition, ProducerEpoch, TransactionalId,
+    TransactionalRefusal, TransactionalRow, Written,
+};
 pub use data::user::{ANONYMOUS, NewSecret, Secret, SecretKind, UserRow};
 pub use data::version::STATE_VERSION;
 pub use data::view::{
@@ -115,6 +119,7 @@ pub use data::{
     trace, version, view,
 };
 pub use queries::caps::{CapHolder, CapView};
+pub use queries::compaction::DueCompaction;
 pub use queries::holders::{HolderCount, HolderView};
 pub use queries::places::{NamedView, PendingView};
 pub use queries::runs::MessageRun;

@@ -388,6 +388,9 @@ fn record_batches(n: u64) {
                 bytes: u64::from(count) * 1_000 + random % 500,
                 max_time_ms: 1_700_000_000_000 + k as i64,
                 has_keys: true,
+                lacks_key: false,
+                only_tombstones: false,
+                transaction: None,
                 sequence: producers.then_some(BatchSequence {
                     user: UserId::ANONYMOUS,
                     producer: random,

@@ -1,9 +1,10 @@
 //! [`Call`]: what the handler of a request has at hand.
 
-use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use ticketrail_broker::{AuthorizedBroker, Bound, PartitionRef, Share};
+use ticketrail_broker::{AuthorizedBroker, Bound, PartitionRef, Share, TransactionCall};
+use ticketrail_core::command::{InTransaction, RequestOrigin};
 use ticketrail_gateway::Gateway;
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::listen::Connection;
@@ -30,12 +31,18 @@ pub(crate) struct Session {
     pub(crate) port: Arc<Port>,
     pub(crate) gateway: Arc<Gateway>,
     pub(crate) connection: Arc<Connection>,
-    /// How far the log was applied when the connection began. That orders the connections of a group's member.
+    /// How far the log was applied when the connection began. That orders the connections of a group's member, and of a transactional producer.
     pub(crate) connected_at: u64,
     /// Whether its client has a newer connection, so that this one closes after the current answer.
     pub(crate) is_outdated: AtomicBool,
     /// Whether the current request holds a share of the node's memory.
     pub(crate) is_large: AtomicBool,
+    /// The random number that names the connection in the commands of transactions.
+    number: OnceLock<u64>,
+    /// How many such commands it has submitted.
+    serial: AtomicU64,
+    /// How far the log was applied when it began, or last ended a transaction. Any batch that is read later was sent after that.
+    sent_after: AtomicU64,
     issued_member_id: Mutex<Option<String>>,
     lost_group: Mutex<Option<String>>,
     kept: Mutex<Vec<Share>>,
@@ -65,13 +72,17 @@ impl Port {
 
 impl Session {
     pub(crate) fn new(port: Arc<Port>, gateway: Arc<Gateway>, connection: Arc<Connection>) -> Self {
+        let connected_at = gateway.applied_index();
         Self {
-            connected_at: gateway.applied_index(),
+            connected_at,
             is_outdated: AtomicBool::new(false),
             is_large: AtomicBool::new(false),
             port,
             gateway,
             connection,
+            number: OnceLock::new(),
+            serial: AtomicU64::new(0),
+            sent_after: AtomicU64::new(connected_at),
             issued_member_id: Mutex::default(),
             lost_group: Mutex::default(),
             kept: Mutex::default(),
@@ -117,6 +128,35 @@ impl Call {
             stream: stream_name(topic),
             partition: index as u32,
         }
+    }
+
+    /// The next command of this connection for a transactional id. Such calls run one at a time, so their serials are in their order.
+    pub(crate) fn for_transaction<'a>(&'a self, name: &'a str) -> TransactionCall<'a> {
+        let session = &self.session;
+        let new_number = || self.broker.new_connection_number();
+        TransactionCall {
+            namespace: self.namespace(),
+            name,
+            origin: RequestOrigin {
+                connection: *session.number.get_or_init(new_number),
+                connected_at: session.connected_at,
+                serial: session.serial.fetch_add(1, Ordering::Relaxed) + 1,
+            },
+        }
+    }
+
+    /// What a batch of this connection says about its transaction.
+    pub(crate) fn in_transaction(&self, name: &str) -> InTransaction {
+        InTransaction {
+            name: name.to_owned(),
+            sent_after: self.session.sent_after.load(Ordering::Relaxed),
+        }
+    }
+
+    /// Spares this connection a reconnect after its own abort, since its requests are read in order.
+    pub(crate) fn note_ended_transaction(&self) {
+        let index = self.gateway().applied_index();
+        self.session.sent_after.store(index, Ordering::Relaxed);
     }
 
     /// Keeps a share until the answer is written. Not for Produce, of which many are open at a time.

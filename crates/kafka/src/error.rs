@@ -1,5 +1,6 @@
 //! Kafka's error codes, and the one that each of the broker's problems gets.
 
+use ticketrail_core::TransactionalRefusal;
 use ticketrail_proto::error::{Problem, Reason};
 
 use crate::limits::ERROR_CHARS_MAX;
@@ -49,8 +50,13 @@ pub(crate) enum Code {
     PolicyViolation = 44,
     OutOfOrderSequenceNumber = 45,
     InvalidProducerEpoch = 47,
+    InvalidTxnState = 48,
+    InvalidProducerIdMapping = 49,
+    InvalidTransactionTimeout = 50,
+    ConcurrentTransactions = 51,
     TransactionalIdAuthorizationFailed = 53,
     SecurityDisabled = 54,
+    OperationNotAttempted = 55,
     KafkaStorageError = 56,
     SaslAuthenticationFailed = 58,
     UnknownProducerId = 59,
@@ -65,7 +71,10 @@ pub(crate) enum Code {
     FencedInstanceId = 82,
     GroupSubscribedToTopic = 86,
     InvalidRecord = 87,
+    UnstableOffsetCommit = 88,
+    ProducerFenced = 90,
     UnknownTopicId = 100,
+    TransactionalIdNotFound = 105,
     UnsupportedEndpointType = 115,
 }
 
@@ -80,6 +89,8 @@ pub(crate) enum Subject {
     Topics,
     /// It works on a group.
     Groups,
+    /// It begins, extends or ends a transaction.
+    Transactions,
     /// It names neither a topic nor a group.
     Cluster,
 }
@@ -88,7 +99,7 @@ impl Code {
     /// The code for a problem of the broker.
     pub(crate) fn of(problem: &Problem, subject: Subject) -> Self {
         use Reason::*;
-        use Subject::{Cluster, Groups, Reading, Topics, Writing};
+        use Subject::{Cluster, Groups, Reading, Topics, Transactions, Writing};
         match (problem.reason(), subject) {
             // Any other retriable code would promise that nothing was stored.
             (OutcomeUnknown | DeadlinePassed, Writing | Topics) => Self::RequestTimedOut,
@@ -101,12 +112,13 @@ impl Code {
             ) => match subject {
                 Reading | Writing => Self::NotLeaderOrFollower,
                 Topics => Self::NotController,
-                Groups => Self::NotCoordinator,
+                Groups | Transactions => Self::NotCoordinator,
                 Cluster => Self::CoordinatorLoadInProgress,
             },
             (NotAllowed | NotLoggedIn | TlsRequired, _) => match subject {
                 Reading | Writing | Topics => Self::TopicAuthorizationFailed,
                 Groups => Self::GroupAuthorizationFailed,
+                Transactions => Self::TransactionalIdAuthorizationFailed,
                 Cluster => Self::ClusterAuthorizationFailed,
             },
             (QueueNotFound | NamespaceNotFound, _) => Self::UnknownTopicOrPartition,
@@ -115,15 +127,32 @@ impl Code {
             (WrongGroupType, _) => Self::InconsistentGroupProtocol,
             (QueueInUse, Groups) => Self::NonEmptyGroup,
             (TooManySessions, Groups) => Self::GroupMaxSizeReached,
+            (TooManySessions, Transactions) => Self::PolicyViolation,
             (PositionOutOfRange, _) => Self::OffsetOutOfRange,
             (OutOfSequence, _) => Self::OutOfOrderSequenceNumber,
             (ProducerFenced, _) => Self::InvalidProducerEpoch,
             (UnknownProducer, _) => Self::UnknownProducerId,
+            (UnknownTransactionalId, _) => Self::InvalidProducerIdMapping,
+            (TransactionNotOpen, _) => Self::InvalidTxnState,
+            (KeyRequired, _) => Self::InvalidRecord,
             (QueueTooSmall, _) => Self::MessageTooLarge,
             (InvalidField, _) => Self::InvalidRequest,
             (QueueFull | QuotaExceeded | TooManyQueues | TooManyLabels, _) => Self::PolicyViolation,
             (Corrupt, _) => Self::KafkaStorageError,
             _ => Self::UnknownServerError,
+        }
+    }
+
+    /// The code for a refused call of a transactional producer. `knows_fenced`: its version has PRODUCER_FENCED.
+    pub(crate) fn of_transactional(refusal: TransactionalRefusal, knows_fenced: bool) -> Self {
+        use TransactionalRefusal::*;
+        match refusal {
+            UnknownProducer => Self::InvalidProducerIdMapping,
+            Fenced if knows_fenced => Self::ProducerFenced,
+            Fenced => Self::InvalidProducerEpoch,
+            OldRequest => Self::NotCoordinator,
+            StillAborting => Self::ConcurrentTransactions,
+            NotOpen | NotAdded => Self::InvalidTxnState,
         }
     }
 }

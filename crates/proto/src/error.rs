@@ -12,6 +12,7 @@ mod schedules;
 mod statuses;
 mod streams;
 mod transaction;
+mod transactional;
 mod users;
 
 pub use access::RequiredRight;

@@ -44,7 +44,9 @@ pub fn queue_settings(settings: &core::QueueSettings) -> v1::QueueSettings {
         },
         core::QueueKind::Stream => v1::QueueSettings {
             kind: v1::QueueKind::Stream.into(),
-            keep_forever: !settings.has_retention_limit(),
+            keep_forever: !settings.has_retention_limit()
+                && !settings.compact
+                && settings.max_partition_bytes.is_none(),
             ..scalars_to_public(settings, Role::Stream)
         },
     }

@@ -164,4 +164,9 @@ conversions! {
     no_isolation = true => NoIsolation(no_isolation);
     partitions = Some(12) => Partitions(partitions);
     priority_threshold = Some(9) => PriorityThreshold(priority_threshold);
+    compact = true => Compact(compact);
+    min_compaction_lag = seconds(60) => MinCompactionLag(min_compaction_lag_ms);
+    max_compaction_lag = seconds(3_600) => MaxCompactionLag(max_compaction_lag_ms);
+    tombstone_retention = seconds(7_200) => TombstoneRetention(tombstone_retention_ms);
+    max_partition_bytes = Some(1 << 20) => MaxPartitionBytes(max_partition_bytes);
 }

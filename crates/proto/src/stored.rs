@@ -8,6 +8,7 @@
 mod bodies;
 mod calls;
 mod command;
+mod compaction;
 mod entry;
 mod error;
 mod exchange;
@@ -31,6 +32,7 @@ mod row_statuses;
 mod schedule;
 mod settings;
 mod tls;
+mod transactional;
 mod users;
 
 pub use bodies::{Bodies, StoredBody};

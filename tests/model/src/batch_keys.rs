@@ -48,13 +48,7 @@ impl Model {
     pub(super) fn unload_keys(&mut self, c: &UnloadKeys) -> Answer {
         check_list("count", c.count as usize)?;
         let offsets = self.kept_among(c.stream, c.first, c.count as usize);
-        let needs_any = |id: &QueueId| {
-            let queue = &self.queues[id];
-            let position = queue.group.expect("it is a group").position;
-            offsets
-                .iter()
-                .any(|at| *at < position && queue.message(*at).is_some())
-        };
+        let needs_any = |id: &QueueId| offsets.iter().any(|at| self.queues[id].has_reached(*at));
         if self.groups_of(c.stream).iter().any(needs_any) {
             self.reached("keys that a group still needs");
             return Ok(Outcome::Done);

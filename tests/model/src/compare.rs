@@ -14,6 +14,7 @@ mod producers;
 mod routes;
 mod statuses;
 mod streams;
+mod transactional;
 mod users;
 mod views;
 

@@ -6,7 +6,9 @@ use std::fmt::Write;
 use ticketrail_core::command::{Command, Entry, SettleKind};
 use ticketrail_core::event::{Event, SessionEnd};
 use ticketrail_core::outcome::{Outcome, Rejection, Removal, SettleStatus};
-use ticketrail_core::{DeathReason, MemberRefusal, OccurrenceOutcome, SkipReason, Stage};
+use ticketrail_core::{
+    DeathReason, MemberRefusal, OccurrenceOutcome, SkipReason, Stage, TransactionalRefusal,
+};
 
 /// Everything that a run must have reached.
 const WANTED: &[(&str, &[&str])] = &[
@@ -19,6 +21,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("removal", REMOVALS),
     ("rejection", REJECTIONS),
     ("member refusal", MEMBER_REFUSALS),
+    ("transactional refusal", TRANSACTIONAL_REFUSALS),
     ("event", EVENTS),
     ("session end", SESSION_ENDS),
     ("status", STAGES),
@@ -32,6 +35,7 @@ const WANTED: &[(&str, &[&str])] = &[
     ("place", STATUS_PLACES),
     ("place", SQS_PLACES),
     ("place", KAFKA_PLACES),
+    ("place", GAP_PLACES),
     (
         "check",
         &[
@@ -45,8 +49,11 @@ const WANTED: &[(&str, &[&str])] = &[
     ),
 ];
 
-/// What takes millions of messages. The core's own tests have lower bounds, and reach it.
-const OUT_OF_REACH: [(&str, &str); 2] = [("skip", "Refused"), ("rejection", "TooManyKeys")];
+/// What takes millions of messages, or more than an entry's budget. The core's own tests reach it.
+const OUT_OF_REACH: [(&str, &str); 2] = [
+    ("rejection", "TooManyKeys"),
+    ("transactional refusal", "StillAborting"),
+];
 
 /// Defines the names of all variants of an enum, and a function that gives the name of one. The compiler refuses a list that lacks a variant.
 macro_rules! names {
@@ -70,7 +77,8 @@ names! {
     DeleteUser, SetQuota, Note, NoteDeclaration, Declare, Fetch, Push, Pop, TrimList, TrimStream, DeleteFromStream,
     Expire, AsConsumer, AcknowledgePending, Together, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
-    UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies
+    UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies,
+    RemoveRecords, NoteCompaction, InitTransactional, AddToTransaction, AddPositions, EndTransaction, AbortTransaction
 }
 
 names! {
@@ -87,7 +95,8 @@ names! {
     OUTCOMES, outcome_name, Outcome:
     Done, Rejected, Queue, Declared, Unbound, PartlyDeleted, Deleted, Purged, Job, Moved, Cancelled, LeasesEnded,
     Producer, Published, Received, Attached, Settled, Removed, PositionMoved, Transacted, TransactionRefused, TlsPolicySet,
-    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held, ProgressReported, Schedule, Advanced, Produced, Joined
+    UserChanged, Fetched, Pushed, Popped, ExpirySet, Held, ProgressReported, Schedule, Advanced, Produced, Joined,
+    ProducerInitialized
 }
 
 names! {
@@ -100,7 +109,12 @@ names! {
     SessionNotFound, NodeIdUsed, MessageNotFound, GroupNotFound, GroupRequired, NotAStream, PositionOutOfRange,
     TooManyKeys, TooManyDeduplicationIds, UserNotFound, UserExists, SecretNotFound, LastAdmin, ProducerOfOtherUser,
     QuotaExceeded, QuotaFull, QueueInUse, ScheduleNotFound, ScheduleExists, ScheduleElsewhere, PartitionNotFound,
-    WrongGroupType, Member
+    WrongGroupType, Member, Transactional, KeyRequired
+}
+
+names! {
+    TRANSACTIONAL_REFUSALS, transactional_name, TransactionalRefusal:
+    UnknownProducer, Fenced, OldRequest, StillAborting, NotOpen, NotAdded
 }
 
 names! {
@@ -394,6 +408,30 @@ const KAFKA_PLACES: &[&str] = &[
     "static member replaced without a rebalance",
 ];
 
+/// The same for compaction and transactional producers.
+const GAP_PLACES: &[&str] = &[
+    "deleted message removed",
+    "gap cut",
+    "group gone with an abort",
+    "more transactions were due than one entry may abort",
+    "new epoch asked for again",
+    "pending position of a group that is gone",
+    "pending position overtaken",
+    "pending position set",
+    "records aborted",
+    "records committed",
+    "removed before a group read it",
+    "removed by compaction",
+    "removed from a large partition",
+    "transaction aborted by a new producer",
+    "transaction aborted by an operator",
+    "transaction ended again",
+    "transaction outlives its stream",
+    "transaction timed out",
+    "transactional id forgotten",
+    "transactional request repeated",
+];
+
 /// The same for statuses and schedules.
 const STATUS_PLACES: &[&str] = &[
     "cancelled message in a transaction",
@@ -472,6 +510,9 @@ impl Coverage {
                 self.add("rejection", rejection_name(rejection), 1);
                 if let Rejection::Member(refusal) = rejection {
                     self.add("member refusal", refusal_name(refusal), 1);
+                }
+                if let Rejection::Transactional(refusal) = rejection {
+                    self.add("transactional refusal", transactional_name(refusal), 1);
                 }
             }
             Outcome::Advanced {

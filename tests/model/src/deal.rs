@@ -350,6 +350,10 @@ impl Model {
         }
         self.pass_over_all(id);
         let queue = &self.queues[&id];
+        if queue.waits_for_keys() {
+            let grants = Vec::new();
+            return Ok(Outcome::Received { grants });
+        }
         let alone = queue.is_alone_next();
         let most = if alone { 1 } else { most };
         let most = most.min(queue.deliveries_allowed());
@@ -370,6 +374,9 @@ impl Model {
     pub(super) fn unbounded_turn(&mut self, id: QueueId, most: usize, to: Recipient) -> Vec<Grant> {
         self.pass_over_all(id);
         let queue = &self.queues[&id];
+        if queue.waits_for_keys() {
+            return Vec::new();
+        }
         let alone = queue.is_alone_next();
         let most = queue.deliveries_allowed().min(if alone { 1 } else { most });
         let rest = |model: &Self, got: &[Grant]| {

@@ -24,6 +24,7 @@ mod sqs;
 mod statuses;
 mod streams;
 mod tls;
+mod transactional;
 mod transactions;
 mod users;
 pub mod wild;
@@ -36,6 +37,7 @@ mod wild_redis;
 mod wild_routing;
 mod wild_statuses;
 mod wild_streams;
+mod wild_transactional;
 mod wild_users;
 
 use ticketrail_core::command::{
@@ -84,6 +86,9 @@ const SQS_OF_NINETEEN: u64 = 4;
 
 /// Of twenty-three episodes with streams, so many have what clients of Kafka need.
 const KAFKA_OF_TWENTY_THREE: u64 = 11;
+
+/// Of twenty-nine of those, so many have transactional producers and compaction. Half of them have little else.
+const GAPS_OF_TWENTY_NINE: u64 = 21;
 
 /// One in so many episodes has policies.
 const POLICIES_EVERY: u64 = 7;
@@ -139,6 +144,10 @@ struct Habits {
     sqs: bool,
     /// Streams have partitions and record batches, and groups have members and positions.
     kafka: bool,
+    /// With `kafka`: producers have transactions, and the leader removes messages from streams.
+    gaps: bool,
+    /// With `gaps`: little else happens, and mostly in one stream.
+    mostly_gaps: bool,
     /// Policies give settings to queues.
     policies: bool,
     /// Messages have keys and deduplication ids, and there are transactions.
@@ -224,6 +233,8 @@ impl Generator {
             statuses: seed % 17 < STATUSES_OF_SEVENTEEN,
             sqs: seed % 19 < SQS_OF_NINETEEN,
             kafka: seed % 23 < KAFKA_OF_TWENTY_THREE,
+            gaps: seed % 29 < GAPS_OF_TWENTY_NINE,
+            mostly_gaps: seed % 29 < GAPS_OF_TWENTY_NINE / 2,
             policies: seed % POLICIES_EVERY == 3,
             // Heavy episodes differ in this, too.
             keys: ((seed + seed / HEAVY_EVERY) % 5 < KEYS_OF_FIVE)
@@ -319,9 +330,9 @@ impl Generator {
             commands.extend(self.retime_or_reserve(model));
         }
         self.add_statuses(model, &mut commands);
-        self.add_kafka(model, &mut commands);
         commands.extend(self.tls_policy(model));
         commands.extend(self.policies(model));
+        self.add_kafka(model, &mut commands);
         let acts = Vec::new();
         self.with_users(
             model,

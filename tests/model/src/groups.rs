@@ -15,10 +15,12 @@ use super::{Answer, normal::invalid};
 pub struct Group {
     /// Its stream.
     pub stream: QueueId,
-    /// Behind the last message that it granted, passed over, skipped, or lost to a cut.
+    /// Behind the last message that it granted, passed over, skipped, or lost to a cut, and behind a gap that begins there.
     pub position: Offset,
     /// Leases before this one are older than its last seek.
     pub first_fence: Fence,
+    /// It has positions in partitions instead of messages, though perhaps none yet.
+    pub has_positions: bool,
 }
 
 impl Model {
@@ -33,7 +35,6 @@ impl Model {
             return self.declare_again(there.id, &c.settings);
         }
         let position = self.stream(stream).offset(c.start)?;
-        let kept = self.stream(stream).kept.clone();
         self.check_one_more_queue(&c.namespace)?;
         let id = self.add_queue(&c.namespace, &name, c.settings.clone());
         let queue = self.queue_mut(id);
@@ -42,11 +43,25 @@ impl Model {
             stream,
             position,
             first_fence: Fence(1),
+            has_positions: false,
         });
-        for message in kept.into_iter().filter(|m| m.offset >= position) {
-            queue.get_new(message);
-        }
-        Ok(queue_answer(queue, true))
+        self.catch_up(id);
+        Ok(queue_answer(&self.queues[&id], true))
+    }
+
+    /// A group gets a copy of each message that has become readable.
+    pub(super) fn catch_up(&mut self, id: QueueId) {
+        let queue = &self.queues[&id];
+        let stream = self.stream_of(queue);
+        let is_new = |m: &&Message| m.offset.0 >= queue.next_offset && !queue.has_positions();
+        let mut new = Vec::from_iter(stream.readable().iter().rev().take_while(is_new).cloned());
+        new.reverse();
+        let end = stream.readable_end();
+        let queue = self.queue_mut(id);
+        queue.tally.published += new.len() as u64;
+        queue.messages.extend(new);
+        queue.next_offset = end.0;
+        queue.pass_gap();
     }
 
     pub(super) fn need_stream(&self, namespace: &str, name: &str) -> Result<QueueId, Rejection> {
@@ -77,7 +92,7 @@ impl Model {
         }
         let (id, previous) = (queue.id, queue.oldest_pending_offset());
         let kept_below = self.kept_by_seek(queue, c)?;
-        let mut from_there = self.stream(group.stream).kept.clone();
+        let mut from_there = self.stream(group.stream).readable().to_vec();
         from_there.retain(|m| m.offset >= offset);
         let done = from_there.iter();
         let replayed = done.filter(|m| queue.message(m.offset).is_none()).count() as u64;
@@ -97,6 +112,7 @@ impl Model {
             first_fence: kept_below.map_or(Fence(queue.last_fence + 1), |_| group.first_fence),
             ..group
         });
+        queue.pass_gap();
         Ok(Outcome::PositionMoved {
             offset,
             previous,
@@ -183,7 +199,7 @@ impl Model {
     /// Whether a group has a message that its stream has cut.
     pub(super) fn is_cut(&self, id: QueueId, offset: Offset) -> bool {
         let group = self.queues[&id].group;
-        group.is_some_and(|group| offset < self.stream(group.stream).first())
+        group.is_some_and(|group| offset < self.stream(group.stream).first)
     }
 
     /// A lease ends without an ack. Whether its message was cut meanwhile, and so is gone now.
@@ -271,20 +287,12 @@ impl Model {
 }
 
 impl Queue {
-    /// A group gets the next message of its stream.
-    pub(super) fn get_new(&mut self, message: Message) {
-        self.next_offset += 1;
-        if !self.has_positions() {
-            self.messages.push(message);
-            self.tally.published += 1;
-        }
-    }
-
     /// A group's position is behind this message from now on.
     pub(super) fn pass(&mut self, offset: Offset) {
         if let Some(group) = &mut self.group {
             group.position = group.position.max(offset.plus(1));
         }
+        self.pass_gap();
     }
 
     /// What a group is not done with.

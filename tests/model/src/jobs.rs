@@ -368,7 +368,9 @@ impl Model {
 
     /// Takes back what another job sent, if nobody had it since. What the queue itself had given up is parked there again.
     fn take_back(&mut self, undone: JobId, job: &JobRow, at: MessageAt) -> Moved {
-        let is_untouched = |m: &&Message| m.deliveries == 0 && m.fence.is_none();
+        // A recalled follower has neither a count nor a fence, but somebody had it.
+        let is_untouched =
+            |m: &&Message| m.deliveries == 0 && m.fence.is_none() && !m.has_uncounted_delivery;
         let message = self.letter(at).filter(is_untouched);
         let message = message.filter(|m| m.history.redriven_by == Some(undone));
         let (Some(message), true) = (message, self.queues.contains_key(&job.queue)) else {
@@ -403,7 +405,8 @@ impl Model {
         }
         let message = self.queue_mut(job.queue).message_mut(offset);
         message.history.redriven_by = None;
-        message.failures = message.set_aside.take();
+        // If it failed in a delay queue on its way here, those failures have replaced the ones set aside.
+        message.failures = message.set_aside.take().or(message.failures.take());
         let last = message.history.deaths.last_mut();
         if let Some(death) = last.filter(|death| death.queue == job.queue_name) {
             let (reason, at) = (death.reason, death.last_time);

@@ -24,6 +24,7 @@ pub struct KeyOrder {
     /// The highest `key_prefetch` that each session ever asked for.
     sessions: BTreeMap<SessionId, u32>,
     /// The queues whose `delivery_delay_ms` somebody asked to change, by namespace and name. A cancel may break the order there.
+    /// So may a pop into a queue with a delay, which is listed here too.
     changed_delays: BTreeSet<(String, String)>,
 }
 
@@ -75,6 +76,17 @@ impl KeyOrder {
                 (Command::UpdateQueue(c), _) if c.changes.delivery_delay_ms.is_some() => {
                     self.changed_delays
                         .insert((c.namespace.clone(), c.queue.clone()));
+                }
+                // What is popped into a queue skips its delay, and has no history that says so.
+                (Command::Pop(c), Outcome::Popped { .. }) => {
+                    let target =
+                        c.to.as_ref()
+                            .and_then(|to| state.queue(&c.namespace, &to.queue));
+                    if let Some(queue) = target.filter(|it| it.settings.delivery_delay_ms.is_some())
+                    {
+                        self.changed_delays
+                            .insert((c.namespace.clone(), queue.name.to_owned()));
+                    }
                 }
                 // What leaves a delay queue has no history that says so, and takes its place only now.
                 (Command::ForwardDeadLetters(c), _) => {

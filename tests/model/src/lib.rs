@@ -8,11 +8,11 @@
 //! comparison is [`compare`], its commands come from [`generate`], and [`coverage`] knows whether
 //! a run has seen enough to count.
 //!
-//! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed): no episode and no
-//! scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids without a quota, transactions, users and audit rows,
+//! It does not know the bounds on what one entry does for streams (groups woken, steps of cuts and seeks, bodies freed, aborted records
+//! removed): no episode and no scene reaches them. Nor do they reach the bounds on keys, leased followers, deduplication ids without a quota, transactions, users and audit rows,
 //! on schedules and progress notes, on the messages that an update weighs, or on those that a session fetches. The core's own tests have lower ones, and do.
-//! The caps on queues, labels, policies, consumer names, members, positions and the producers of partitions are out of its reach, too. A change
-//! of policies reaches all queues in one step, and their patterns are matched by the core.
+//! The caps on queues, labels, policies, consumer names, members, positions, the producers of partitions, transactional ids and the bytes of their
+//! transactions are out of its reach, too. A change of policies reaches all queues in one step, and their patterns are matched by the core.
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
@@ -40,6 +40,7 @@ mod ending;
 mod exchanges;
 mod failures;
 mod followers;
+mod gaps;
 mod give_up;
 mod groups;
 mod holders;
@@ -80,6 +81,7 @@ mod times;
 mod tls;
 mod together;
 mod trace;
+mod transactional;
 mod transactions;
 mod turns;
 mod users;
@@ -146,6 +148,8 @@ impl Model {
         self.forget_sequences();
         self.time_lists();
         self.delete_unbound_exchanges();
+        self.time_out_transactions(index);
+        self.forget_transactionals();
         self.forget_attempts();
         self.forget_labels();
         self.announce_ready();
@@ -243,6 +247,13 @@ impl Model {
             Command::DeleteMembership(c) => self.delete_membership(c),
             Command::CommitPositions(c) => self.commit_positions(position.index, c),
             Command::DeletePositions(c) => self.delete_positions(c),
+            Command::RemoveRecords(c) => self.remove_records(c),
+            Command::NoteCompaction(c) => Ok(self.note_compaction(c)),
+            Command::InitTransactional(c) => self.init_transactional(position.index, c),
+            Command::AddToTransaction(c) => self.add_to_transaction(position.index, c),
+            Command::AddPositions(c) => self.add_positions(position.index, c),
+            Command::EndTransaction(c) => self.end_transaction(position.index, c),
+            Command::AbortTransaction(c) => self.abort_transaction(position.index, c),
             Command::NodeBooted(c) => self.node_booted(c),
             Command::SessionsLost(c) => self.sessions_lost(c),
             Command::AdmitNode(c) => self.admit_node(c),

@@ -114,7 +114,7 @@ impl Model {
         Ok(group)
     }
 
-    fn group_of_current(
+    pub(super) fn group_of_current(
         &self,
         name: &GroupName,
         member: &MemberRef,

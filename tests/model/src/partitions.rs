@@ -6,7 +6,7 @@ use ticketrail_core::command::{BatchSequence, Produce, TrimPartitions};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
     BodyRef, KeyHash, MessageId, Offset, PartitionView, Position, QueueId, SequenceKey,
-    SequenceRow, SequencedBatch, WallTime, digest, limits,
+    SequenceRow, SequencedBatch, WallTime, Written, digest, limits,
 };
 
 use super::publish::sizes;
@@ -42,24 +42,48 @@ impl Queue {
 
 impl Stream {
     pub(super) fn partition(&self, number: u32) -> PartitionView {
-        let view = self.partitions.get(&number).map(|it| PartitionView {
-            start: it.start,
-            end: it.messages.len() as u64,
+        let view = self.partitions.get(&number).map(|it| {
+            let mut messages = it.messages.iter();
+            let unstable = messages.position(|at| self.uncommitted.contains_key(at));
+            PartitionView {
+                start: it.start,
+                stable_end: unstable.unwrap_or(it.messages.len()) as u64,
+                end: it.messages.len() as u64,
+            }
         });
         view.unwrap_or_default()
     }
 
-    /// The messages that a partition keeps from an offset on, as offsets of the stream.
-    pub(super) fn rest_of(&self, number: u32, from: u64) -> &[Offset] {
-        let partition = self.partitions.get(&number);
-        let rest = partition.and_then(|it| it.messages.get(from.max(it.start) as usize..));
-        rest.unwrap_or_default()
+    /// The messages that the stream keeps at these offsets of a partition, each with that offset.
+    pub(super) fn records(
+        &self,
+        number: u32,
+        offsets: Range<u64>,
+    ) -> impl Iterator<Item = (u64, &Message)> {
+        let all = self
+            .partitions
+            .get(&number)
+            .map_or(&[][..], |it| &it.messages);
+        let offsets = offsets.start..offsets.end.min(all.len() as u64);
+        offsets.filter_map(|offset| Some((offset, self.message(all[offset as usize])?)))
     }
 
-    /// The partition's offset of its first kept message at or after an offset of the stream, or its end.
+    /// Those of them that are not before the partition's start.
+    pub(super) fn untrimmed(
+        &self,
+        number: u32,
+        offsets: Range<u64>,
+    ) -> impl Iterator<Item = (u64, &Message)> {
+        let start = self.partitions.get(&number).map_or(0, |it| it.start);
+        self.records(number, offsets.start.max(start)..offsets.end)
+    }
+
+    /// The partition's offset of its first untrimmed message at or after an offset of the stream, or its end.
     pub(super) fn in_partition(&self, number: u32, at: Offset) -> u64 {
-        let before = self.rest_of(number, 0).iter().take_while(|it| **it < at);
-        self.partition(number).start + before.count() as u64
+        let next = self
+            .untrimmed(number, 0..u64::MAX)
+            .find(|(_, m)| m.offset >= at);
+        next.map_or_else(|| self.partition(number).end, |(offset, _)| offset)
     }
 
     pub(super) fn batch_of(&self, offset: Offset) -> Option<&Batch> {
@@ -73,6 +97,7 @@ impl Model {
             return Err(invalid("count"));
         }
         let id = self.need_partitions(&c.namespace, &c.stream, [c.partition])?;
+        let transactional = self.transactional_of(c)?;
         let sequence = c.sequence.map(|it| (sequence_key(id, c.partition, it), it));
         if let Some((key, sequence)) = sequence
             && (self.sequences.contains_key(&key) || !self.may_have_forgotten(id, sequence))
@@ -84,8 +109,17 @@ impl Model {
                 duplicate: true,
             });
         }
+        if let Some(transactional) = &transactional {
+            self.written(transactional, (id, c.partition))?;
+        }
+        let is_compacted = self.queues[&id].settings.compact;
+        if is_compacted && c.lacks_key {
+            let stream = c.stream.clone();
+            return Err(Rejection::KeyRequired { stream });
+        }
+        let halves = (is_compacted && c.only_tombstones).into();
         if let Some(mut room) = self.room(&c.namespace, None)
-            && let Err(refusal) = room.take((c.bytes.into(), 0), (true, true))
+            && let Err(refusal) = room.take((c.bytes.into(), halves), (true, true))
         {
             let unknown = sequence.filter(|(key, _)| !self.sequences.contains_key(key));
             if let Some((key, sequence)) = unknown.filter(|_| self.version >= 5) {
@@ -99,6 +133,20 @@ impl Model {
             offsets: stream.end..stream.end.plus(c.count.into()),
             command: c.clone(),
         });
+        if let Some(transactional) = transactional {
+            let stream_offset = stream.end;
+            for k in 0..c.count.into() {
+                stream
+                    .uncommitted
+                    .insert(stream_offset.plus(k), transactional.clone());
+            }
+            self.written(&transactional, (id, c.partition))?
+                .get_or_insert(Written {
+                    first: offset,
+                    stream_offset,
+                    ..Written::default()
+                });
+        }
         for (item, bytes) in (0..).zip(sizes(c.bytes, c.count)) {
             self.last_message += 1;
             let body = BodyRef { position, item };
@@ -213,39 +261,33 @@ impl Model {
         let numbers = c.starts.iter().map(|(number, _)| *number);
         let id = self.need_partitions(&c.namespace, &c.stream, numbers)?;
         for &(number, start) in &c.starts {
-            let kept = self.stream(id).partition(number);
-            for _ in kept.start..kept.end.min(start) {
-                self.advance_start(id, number);
-            }
+            self.trim_partition(id, number, start);
         }
         let stream = self.stream(id);
-        let firsts = stream
-            .partitions
-            .keys()
-            .filter_map(|number| stream.rest_of(*number, 0).first());
-        let oldest = *firsts.min().unwrap_or(&stream.end);
-        let messages = self.queues[&id]
-            .undeleted()
-            .filter(|m| m.offset < oldest)
-            .count() as u64;
-        for _ in 0..messages {
-            self.reached("cut by a trim of partitions");
-            self.cut_oldest(id);
-        }
-        self.queue_mut(id).tally.purged += messages;
+        let numbers = stream.partitions.keys();
+        let firsts = numbers.filter_map(|number| stream.untrimmed(*number, 0..u64::MAX).next());
+        let oldest = firsts.map(|(_, m)| m.offset).min().unwrap_or(stream.end);
+        let messages = self.purge_below(id, oldest, "cut by a trim of partitions");
         Ok(Outcome::Purged {
             messages,
             rest: None,
         })
     }
 
-    /// The stream has cut a message. Its partition loses it, unless it was trimmed before.
-    pub(super) fn cut_from_partition(&mut self, id: QueueId, offset: Offset) {
-        let stream = self.stream(id);
-        let mut numbers = stream.partitions.keys().copied();
-        if let Some(number) = numbers.find(|it| stream.rest_of(*it, 0).first() == Some(&offset)) {
+    pub(super) fn trim_partition(&mut self, id: QueueId, number: u32, start: u64) {
+        let kept = self.stream(id).partition(number);
+        for _ in kept.start..kept.stable_end.min(start) {
             self.advance_start(id, number);
         }
+    }
+
+    /// The stream has cut a message. Its partition starts behind it, unless it was trimmed further.
+    pub(super) fn cut_from_partition(&mut self, id: QueueId, offset: Offset) {
+        let mut all = self.stream(id).partitions.iter();
+        let found =
+            all.find_map(|(number, it)| Some((*number, it.messages.binary_search(&offset).ok()?)));
+        let (number, place) = found.expect("each message is in a partition");
+        self.trim_partition(id, number, place as u64 + 1);
     }
 
     fn advance_start(&mut self, id: QueueId, number: u32) {

@@ -136,6 +136,9 @@ impl Queue {
             let is_valid = check_bounds(&changed).is_ok() && !has_idle_window && !ends_list;
             if is_valid && self.gives_way(setting, own, &given, arguments) {
                 settings = changed;
+                if setting == Setting::MaxBytes {
+                    settings.max_partition_bytes = None;
+                }
             }
         }
         if !own.rabbitmq_rules {
@@ -171,7 +174,13 @@ impl Queue {
         let deliveries = |max: Option<u32>| rank(max.filter(|max| *max != 0).map(u64::from));
         match setting {
             Setting::MaxAge | Setting::MaxMessages | Setting::MaxBytes if self.stream.is_some() => {
-                true
+                let limits = [
+                    own.max_age_ms,
+                    own.max_messages,
+                    own.max_bytes,
+                    own.max_partition_bytes,
+                ];
+                !own.compact || limits.iter().any(Option::is_some)
             }
             Setting::MessageTtl
             | Setting::IdleExpiry

@@ -1,5 +1,7 @@
 //! Groups that have positions in partitions instead of messages.
 
+use std::ops::Range;
+
 use ticketrail_core::command::{CommitPositions, CreateGroup, DeletePositions, NewPosition};
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
@@ -12,9 +14,25 @@ use super::state::{Message, Model, Queue};
 use super::streams::Stream;
 use super::{Answer, normal::invalid};
 
+pub(super) fn check_positions(positions: &[NewPosition]) -> Result<(), Rejection> {
+    check_list("positions", positions.len())?;
+    let is_long = |it: &NewPosition| it.metadata.len() > limits::POSITION_METADATA_BYTES_MAX;
+    match positions.iter().any(is_long) {
+        true => Err(invalid("positions.metadata")),
+        false => Ok(()),
+    }
+}
+
+pub(super) fn settings_of_positions(idle_expiry_ms: Option<u64>) -> QueueSettings {
+    QueueSettings {
+        idle_expiry_ms,
+        ..QueueSettings::default()
+    }
+}
+
 impl Queue {
     pub(super) fn has_positions(&self) -> bool {
-        !self.positions.is_empty()
+        self.group.is_some_and(|group| group.has_positions)
     }
 
     /// Refuses a stream, and a group with positions.
@@ -41,13 +59,7 @@ impl Model {
     pub(super) fn commit_positions(&mut self, index: u64, c: &CommitPositions) -> Answer {
         let GroupName { namespace, name } = &c.group;
         self.check_queue_name("group", name)?;
-        check_list("positions", c.positions.len())?;
-        if c.positions
-            .iter()
-            .any(|it| it.metadata.len() > limits::POSITION_METADATA_BYTES_MAX)
-        {
-            return Err(invalid("positions.metadata"));
-        }
+        check_positions(&c.positions)?;
         self.check_commit(&c.group, c.member.as_ref())?;
         self.need_partitions(
             namespace,
@@ -70,19 +82,8 @@ impl Model {
             if c.positions.iter().any(is_overtaken) {
                 return Err(MemberRefusal::OldConnection.into());
             }
-        } else {
-            self.create_group(&CreateGroup {
-                namespace: namespace.clone(),
-                stream: c.stream.clone(),
-                group: name.clone(),
-                start: StreamPosition::Latest,
-                settings: QueueSettings {
-                    idle_expiry_ms: c.idle_expiry_ms,
-                    ..QueueSettings::default()
-                },
-            })?;
         }
-        let id = self.need_queue(namespace, &full_name)?.id;
+        let id = self.group_with_positions(&c.group, &c.stream, c.idle_expiry_ms)?;
         for new in &c.positions {
             let passed = self.move_position(id, new, if self.version >= 5 { index } else { 0 });
             self.queue_mut(id).tally.acknowledged += passed;
@@ -93,6 +94,29 @@ impl Model {
         Ok(Outcome::Done)
     }
 
+    /// Creates the group if it is missing.
+    pub(super) fn group_with_positions(
+        &mut self,
+        group: &GroupName,
+        stream: &str,
+        idle_expiry_ms: Option<u64>,
+    ) -> Result<QueueId, Rejection> {
+        if let Some(there) = self.queue(&group.namespace, &join_group(stream, &group.name)) {
+            return Ok(there.id);
+        }
+        self.create_group(&CreateGroup {
+            namespace: group.namespace.clone(),
+            stream: stream.to_owned(),
+            group: group.name.clone(),
+            start: StreamPosition::Latest,
+            settings: settings_of_positions(idle_expiry_ms),
+        })?;
+        let id = QueueId(self.last_queue);
+        let group = self.queue_mut(id).group.as_mut();
+        group.expect("it was just made").has_positions = true;
+        Ok(id)
+    }
+
     fn committer(&mut self, c: &CommitPositions) -> Option<&mut MemberRow> {
         self.memberships
             .get_mut(&c.group)?
@@ -100,8 +124,13 @@ impl Model {
             .get_mut(&c.member.as_ref()?.id)
     }
 
-    /// Counts what is replayed, and answers how many messages the position has passed.
-    fn move_position(&mut self, id: QueueId, new: &NewPosition, committed_at: u64) -> u64 {
+    /// Counts what is replayed, and answers how many offsets the position has passed.
+    pub(super) fn move_position(
+        &mut self,
+        id: QueueId,
+        new: &NewPosition,
+        committed_at: u64,
+    ) -> u64 {
         let (partition, offset) = (new.partition, new.offset);
         let kept = self.stream_of(&self.queues[&id]).partition(partition);
         let row = PositionRow {
@@ -126,26 +155,29 @@ impl Model {
         self.refuse_used(id)?;
         self.reached("positions moved by a seek");
         let queue = &self.queues[&id];
-        let (stream, before) = (queue.group.expect("it is a group").stream, queue.tally);
-        let previous = self
-            .first_unread(queue)
-            .map_or(self.stream(stream).end, |m| m.offset);
+        let stream = queue.group.expect("it is a group").stream;
+        let previous = self.first_unread(queue).map_or(queue.end(), |m| m.offset);
+        let (mut replayed, mut skipped) = (0, 0);
         for partition in 0..self.queues[&stream].partition_count() {
+            let kept = self.stream(stream);
             let new = NewPosition {
                 partition,
-                offset: self.stream(stream).in_partition(partition, offset),
+                offset: kept.in_partition(partition, offset),
                 metadata: String::new(),
                 epoch: None,
             };
+            if let Some(old) = self.queues[&id].positions.get(&partition) {
+                replayed += kept.untrimmed(partition, new.offset..old.offset).count() as u64;
+                skipped += kept.untrimmed(partition, old.offset..new.offset).count() as u64;
+            }
             let passed = self.move_position(id, &new, 0);
             self.queue_mut(id).tally.skipped += passed;
         }
-        let after = self.queues[&id].tally;
         Ok(Outcome::PositionMoved {
             offset,
             previous,
-            replayed: after.replayed - before.replayed,
-            skipped: after.skipped - before.skipped,
+            replayed,
+            skipped,
         })
     }
 
@@ -153,38 +185,61 @@ impl Model {
         check_list("partitions", c.partitions.len())?;
         let queue = self.need_queue(&c.group.namespace, &join_group(&c.stream, &c.group.name))?;
         queue.need_positions(true)?;
-        let (id, lag) = (queue.id, self.lag_of_positions(queue));
+        let id = queue.id;
         self.refuse_used(id)?;
-        self.queue_mut(id)
-            .positions
-            .retain(|partition, _| !c.partitions.contains(partition));
-        self.queue_mut(id).tally.skipped += lag - self.lag_of_positions(&self.queues[&id]);
-        if !self.queues[&id].has_positions() {
+        for partition in &c.partitions {
+            let kept = self.stream_of(&self.queues[&id]).partition(*partition);
+            let queue = self.queue_mut(id);
+            if let Some(old) = queue.positions.remove(partition) {
+                queue.tally.skipped += kept.end - old.offset.clamp(kept.start, kept.end);
+            }
+        }
+        if self.remove_without_positions(id) {
             self.reached("group gone with its last position");
-            self.remove_queue(id);
         }
         Ok(Outcome::Done)
+    }
+
+    /// Deletes a group that has no position, set or pending. Whether it did.
+    pub(super) fn remove_without_positions(&mut self, id: QueueId) -> bool {
+        let has_none = self.queues[&id].positions.is_empty() && !self.has_pending(id, None);
+        if has_none {
+            self.remove_queue(id);
+        }
+        has_none
     }
 
     pub(super) fn stream_of(&self, group: &Queue) -> &Stream {
         self.stream(group.group.expect("the caller saw a group").stream)
     }
 
-    /// The stream's offsets of the messages from the positions on.
-    fn unread<'a>(&'a self, queue: &'a Queue) -> impl Iterator<Item = &'a Offset> {
-        queue
-            .positions
-            .iter()
-            .flat_map(|(partition, it)| self.stream_of(queue).rest_of(*partition, it.offset))
+    /// The offsets from each position to its partition's stable end.
+    pub(super) fn ahead_of<'a>(
+        &'a self,
+        queue: &'a Queue,
+    ) -> impl Iterator<Item = (u32, Range<u64>)> {
+        queue.positions.iter().map(|(number, it)| {
+            let kept = self.stream_of(queue).partition(*number);
+            (
+                *number,
+                it.offset.clamp(kept.start, kept.stable_end)..kept.stable_end,
+            )
+        })
+    }
+
+    /// The messages there.
+    fn unread<'a>(&'a self, queue: &'a Queue) -> impl Iterator<Item = &'a Message> {
+        let ahead = self.ahead_of(queue);
+        let records = ahead.flat_map(|(number, at)| self.stream_of(queue).records(number, at));
+        records.map(|(_, m)| m)
     }
 
     pub(super) fn lag_of_positions(&self, queue: &Queue) -> u64 {
         self.unread(queue).count() as u64
     }
 
-    pub(super) fn first_unread(&self, queue: &Queue) -> Option<&Message> {
-        let first = *self.unread(queue).min()?;
-        self.stream_of(queue).message(first)
+    pub(super) fn first_unread<'a>(&'a self, queue: &'a Queue) -> Option<&'a Message> {
+        self.unread(queue).min_by_key(|m| m.offset)
     }
 
     /// The consumers of any queue. Those of a group with positions are the members that subscribe to its stream.

@@ -396,7 +396,7 @@ impl Model {
         }
         let id = queue.id;
         let kept = match c.rest {
-            None => self.purge_kept(id),
+            None => self.purge_below(id, Offset(u64::MAX), "cut by a purge"),
             Some(_) => 0,
         };
         let queue = &self.queues[&id];

@@ -98,8 +98,12 @@ impl Model {
 
     /// Refuses a queue that would take the namespace over its `max_queues`.
     pub(super) fn check_one_more_queue(&self, namespace: &str) -> Result<(), Rejection> {
+        self.check_more_queues(namespace, 1)
+    }
+
+    pub(super) fn check_more_queues(&self, namespace: &str, count: u64) -> Result<(), Rejection> {
         match self.quota(namespace) {
-            Some((quota, used)) if (1..=used.queues).contains(&quota.max_queues) => {
+            Some((quota, used)) if (1..used.queues + count).contains(&quota.max_queues) => {
                 Err(Rejection::QuotaExceeded {
                     namespace: namespace.to_owned(),
                     quota: "max_queues",

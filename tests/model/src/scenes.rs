@@ -3,6 +3,7 @@
 //! Each scene is compared entry by entry like everything else; its coverage counts.
 
 mod fanout;
+mod gaps;
 mod letters;
 mod memberships;
 mod partitions;
@@ -15,6 +16,7 @@ pub(super) mod stage;
 mod statuses;
 mod streams;
 mod times;
+mod transactional;
 
 use ticketrail_core::command::{
     AttachConsumer, Command, CreateNamespace, DetachConsumer, Publish, SetQuota, Settle,
@@ -52,6 +54,27 @@ pub const SCENES: &[(&str, Scene)] = &[
         "ways back to unloaded keys",
         partitions::back_to_unloaded_keys,
     ),
+    ("gaps in several rows of pieces", gaps::many_gaps),
+    ("a long stream that gaps wear down", gaps::worn_down),
+    ("a deleted message behind a gap", gaps::deleted_behind_a_gap),
+    ("a parked message before a gap", gaps::parked_before_a_gap),
+    ("tombstones over the quota", gaps::tombstones_over_the_quota),
+    (
+        "more transactions time out than one entry may abort",
+        transactional::many_time_out,
+    ),
+    (
+        "the last epochs of a transactional id",
+        transactional::last_epochs,
+    ),
+    (
+        "positions that wait for a transaction",
+        transactional::pending_positions,
+    ),
+    (
+        "the largest transaction",
+        transactional::largest_transaction,
+    ),
     ("the timeout of each phase", memberships::each_timeout),
     ("a static member", memberships::static_member),
     (
@@ -81,6 +104,7 @@ pub const SCENES: &[(&str, Scene)] = &[
     ),
     ("more is parked than one entry may move", parked_flood),
     ("dead letters by the thousand", letters::many_letters),
+    ("an undo after a recall", letters::undo_after_a_recall),
     (
         "a full queue behind a dead-letter exchange",
         letters::full_behind_an_exchange,

@@ -93,7 +93,7 @@ impl Model {
             return None;
         }
         self.pass_over_all(id);
-        let queue = &self.queues[&id];
+        let queue = Some(&self.queues[&id]).filter(|queue| !queue.waits_for_keys())?;
         let alone = queue.is_alone_next();
         Some((queue.ready(alone).first()?.offset, alone))
     }

@@ -121,6 +121,11 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.no_isolation, new.no_isolation);
     put(&mut old.partitions, new.partitions);
     put(&mut old.priority_threshold, new.priority_threshold);
+    put(&mut old.compact, new.compact);
+    put(&mut old.min_compaction_lag_ms, new.min_compaction_lag_ms);
+    put(&mut old.max_compaction_lag_ms, new.max_compaction_lag_ms);
+    put(&mut old.tombstone_retention_ms, new.tombstone_retention_ms);
+    put(&mut old.max_partition_bytes, new.max_partition_bytes);
     put(&mut old.deduplication, new.deduplication);
     put(
         &mut old.deduplication_window_ms,
@@ -158,7 +163,8 @@ pub(super) fn check_queue_settings(
     check_keep_results(settings, is_work && version >= 4)?;
     check_sqs_settings(settings, [is_work && version >= 4; 2])?;
     check_partitions(settings, settings.kind == QueueKind::Stream && version >= 4)?;
-    check_priority_threshold(settings, is_work && version >= 5)
+    check_priority_threshold(settings, is_work && version >= 5)?;
+    check_cleaning(settings, settings.kind == QueueKind::Stream && version >= 5)
 }
 
 pub(super) fn check_group_settings(
@@ -184,7 +190,35 @@ pub(super) fn check_group_settings(
     check_keep_results(settings, false)?;
     check_sqs_settings(settings, [false, version >= 4])?;
     check_partitions(settings, false)?;
-    check_priority_threshold(settings, false)
+    check_priority_threshold(settings, false)?;
+    check_cleaning(settings, false)
+}
+
+/// The settings by which the leader removes messages from a stream.
+fn check_cleaning(settings: &QueueSettings, are_allowed: bool) -> Result<(), Rejection> {
+    let check = |field, value: Option<u64>, least, most| match value {
+        Some(it) if !are_allowed || it < least || it > most => Err(invalid(field)),
+        _ => Ok(()),
+    };
+    let (min, max) = (
+        settings.min_compaction_lag_ms,
+        settings.max_compaction_lag_ms,
+    );
+    let (tombstones, bytes) = (
+        settings.tombstone_retention_ms,
+        settings.max_partition_bytes,
+    );
+    let longest = limits::AGE_MS_MAX;
+    check("settings.compact", settings.compact.then_some(1), 1, 1)?;
+    check("settings.min_compaction_lag_ms", min, 1, longest)?;
+    check(
+        "settings.max_compaction_lag_ms",
+        max,
+        min.unwrap_or(1),
+        longest,
+    )?;
+    check("settings.tombstone_retention_ms", tombstones, 1, longest)?;
+    check("settings.max_partition_bytes", bytes, 1, u64::MAX)
 }
 
 fn check_priority_threshold(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {

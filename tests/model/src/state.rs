@@ -13,7 +13,7 @@ use ticketrail_core::{
     ExchangeSettings, Failures, Fence, Grant, GroupName, History, JobId, JobRow, KeyHash,
     LeaseTime, MessageId, NodeId, Offset, Output, Owner, Pattern, Policy, PositionRow, ProducerId,
     QueueId, QueueSettings, Quota, ScheduleName, ScheduleRow, SequenceKey, SequenceRow, SessionId,
-    SessionMode, Traced, UserId, WallTime,
+    SessionMode, Traced, TransactionalId, TransactionalRow, UserId, WallTime,
 };
 
 use super::abandoned::Abandoned;
@@ -80,6 +80,7 @@ pub struct Model {
     /// What partitions remember of their producers.
     pub(super) sequences: BTreeMap<SequenceKey, SequenceRow>,
     pub(super) sequence_losses: ticketrail_core::SequenceLosses,
+    pub(super) transactionals: BTreeMap<TransactionalId, TransactionalRow>,
     /// The result or traceback of the settlement that is being applied.
     pub(super) output: Option<Output>,
     /// During a `Settle`: the cut messages that their groups drop after it. Until then, a late settlement still finds them.
@@ -172,7 +173,7 @@ pub struct Queue {
     pub stream: Option<Stream>,
     /// Where it reads, if it is a consumer group.
     pub group: Option<Group>,
-    /// Its positions by partition. A group that has any has no messages.
+    /// Its positions by partition. Only a group without messages has any.
     pub positions: BTreeMap<u32, PositionRow>,
     /// What is in it, by offset. In a stream: what is delayed, and has no offset yet but a number.
     pub messages: Vec<Message>,
@@ -507,7 +508,8 @@ impl Queue {
         let t = &self.tally;
         let arrived = t.published + t.dead_lettered_in + t.redriven_in;
         let left = t.acknowledged + t.dead_lettered_out + t.expired + t.dropped;
-        let left = left + t.purged + t.moved + t.cut + t.skipped;
+        let left = left + t.purged + t.moved + t.cut + t.skipped + t.compacted;
+        let left = left + self.stream.as_ref().map_or(0, |stream| stream.aborted);
         arrived + t.replayed == left + self.size() as u64
             && (arrived == self.next_offset || !self.is_work_queue())
     }

@@ -1,10 +1,12 @@
-//! Streams: what they keep, and what they cut. Each of their groups gets a copy of every message at once.
+//! Streams: what they keep, and what they cut. Each of their groups gets a copy of every message as soon as it is readable.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ticketrail_core::command::{DeleteFromStream, Keep, TrimStream};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{History, Offset, QueueId, StreamPosition, WallTime, limits};
+use ticketrail_core::{
+    Compacted, History, Offset, QueueId, StreamPosition, TransactionalId, WallTime, limits,
+};
 
 use super::Answer;
 use super::lists::check_count;
@@ -14,10 +16,17 @@ use super::state::{Message, Model, Phase, Queue};
 /// What a stream has beside its delayed messages, which wait as in a work queue.
 #[derive(Clone, Debug, Default)]
 pub struct Stream {
-    /// What it keeps, by offset. Deleted messages are among them.
+    /// What it keeps, by offset. Deleted and uncommitted messages are among them.
     pub kept: Vec<Message>,
     /// Which of these are deleted.
     pub deleted: BTreeSet<Offset>,
+    /// The records of open transactions.
+    pub(super) uncommitted: BTreeMap<Offset, TransactionalId>,
+    /// How many records aborts have removed.
+    pub(super) aborted: u64,
+    pub(super) compacted: Compacted,
+    /// The first offset that is not cut.
+    pub(super) first: Offset,
     /// Offset of the next message.
     pub end: Offset,
     /// The time of the last message that was cut.
@@ -29,9 +38,20 @@ pub struct Stream {
 }
 
 impl Stream {
-    /// Its oldest message, or its end.
-    pub fn first(&self) -> Offset {
-        self.kept.first().map_or(self.end, |oldest| oldest.offset)
+    pub(super) fn readable_end(&self) -> Offset {
+        *self.uncommitted.keys().next().unwrap_or(&self.end)
+    }
+
+    /// The messages before the readable end.
+    pub(super) fn readable(&self) -> &[Message] {
+        let end = self.readable_end();
+        &self.kept[..self.kept.partition_point(|m| m.offset < end)]
+    }
+
+    /// The first readable message that is wanted, or the readable end.
+    pub(super) fn find(&self, is_wanted: impl Fn(&Message) -> bool) -> Offset {
+        let first = self.readable().iter().find(|m| is_wanted(m));
+        first.map_or(self.readable_end(), |m| m.offset)
     }
 
     pub(super) fn bytes(&self) -> u128 {
@@ -39,35 +59,34 @@ impl Stream {
     }
 
     pub(super) fn message(&self, offset: Offset) -> Option<&Message> {
-        self.kept.iter().find(|m| m.offset == offset)
+        let place = self.kept.binary_search_by_key(&offset, |m| m.offset);
+        place.ok().map(|place| &self.kept[place])
     }
 
     pub(super) fn offset(&self, position: StreamPosition) -> Result<Offset, Rejection> {
         match position {
-            StreamPosition::Earliest => Ok(self.first()),
-            StreamPosition::Latest => Ok(self.end),
-            StreamPosition::Offset(at) if (self.first()..=self.end).contains(&at) => Ok(at),
-            StreamPosition::Offset(_) => Err(self.out_of_range()),
-            StreamPosition::From(at) => {
-                let first = self.kept.iter().find(|m| m.timed_offset() >= at);
-                Ok(first.map_or(self.end, |m| m.offset))
+            StreamPosition::Earliest => Ok(self.first),
+            StreamPosition::Latest => Ok(self.readable_end()),
+            StreamPosition::Offset(at) if (self.first..=self.readable_end()).contains(&at) => {
+                Ok(at)
             }
+            StreamPosition::Offset(_) => Err(self.out_of_range()),
+            StreamPosition::From(at) => Ok(self.find(|m| m.timed_offset() >= at)),
         }
     }
 
-    /// The first message of that time or a later one, or the end.
+    /// The first message of that time or a later one, or the readable end.
     pub(super) fn offset_at(&self, time: WallTime) -> Result<Offset, Rejection> {
         if self.last_cut >= Some(time) {
             return Err(self.out_of_range());
         }
-        let first = self.kept.iter().find(|m| m.published_at >= time);
-        Ok(first.map_or(self.end, |m| m.offset))
+        Ok(self.find(|m| m.published_at >= time))
     }
 
     fn out_of_range(&self) -> Rejection {
         Rejection::PositionOutOfRange {
-            first_offset: self.first(),
-            end_offset: self.end,
+            first_offset: self.first,
+            end_offset: self.readable_end(),
         }
     }
 }
@@ -78,14 +97,23 @@ impl Queue {
         self.stream.as_ref().map_or(&[], |stream| &stream.kept)
     }
 
+    pub(super) fn readable(&self) -> &[Message] {
+        self.stream.as_ref().map_or(&[], Stream::readable)
+    }
+
+    /// What its readers can get.
     pub(super) fn undeleted(&self) -> impl Iterator<Item = &Message> {
         let is_deleted = |m: &Message| self.stream.iter().any(|s| s.deleted.contains(&m.offset));
-        self.kept().iter().filter(move |m| !is_deleted(m))
+        self.readable().iter().filter(move |m| !is_deleted(m))
     }
 
     /// How many messages it has, kept or in any other state.
     pub(super) fn size(&self) -> usize {
-        self.messages.len() + self.undeleted().count()
+        let deleted = self
+            .stream
+            .as_ref()
+            .map_or(0, |stream| stream.deleted.len());
+        self.messages.len() + self.kept().len() - deleted
     }
 
     /// The offset of the next message that comes, unless that is delayed in a stream.
@@ -96,7 +124,7 @@ impl Queue {
 
     /// When its oldest message is past its age.
     pub(super) fn next_cut(&self) -> Option<WallTime> {
-        let oldest = self.kept().first()?;
+        let oldest = self.readable().first()?;
         Some(oldest.published_at.plus_ms(self.settings.max_age_ms?))
     }
 
@@ -126,8 +154,11 @@ impl Queue {
         let (stream, settings) = (self.stream.as_ref()?, &self.settings);
         let count = stream.kept.len() as u64;
         let is_too_large = |max| count > 1 && stream.bytes() > u128::from(max);
-        let age = stream.kept.first().zip(settings.max_age_ms);
-        if age.is_some_and(|(oldest, age)| oldest.has_age(age, now)) {
+        let oldest = stream.readable().first()?;
+        if settings
+            .max_age_ms
+            .is_some_and(|age| oldest.has_age(age, now))
+        {
             Some("cut by age")
         } else if settings.max_messages.is_some_and(|max| count > max) {
             Some("cut by count")
@@ -140,7 +171,7 @@ impl Queue {
 
 impl Message {
     /// By a difference, since a sum would saturate at the end of time, where no message gets older.
-    fn has_age(&self, age_ms: u64, now: WallTime) -> bool {
+    pub(super) fn has_age(&self, age_ms: u64, now: WallTime) -> bool {
         now.0.saturating_sub(self.published_at.0) >= age_ms
     }
 }
@@ -181,14 +212,19 @@ impl Model {
             phase: Phase::Ready,
             ..message
         };
-        for group in self.groups_of(id) {
-            self.queue_mut(group).get_new(message.clone());
-        }
         self.place(id, &message);
-        self.queue_mut(id).became_ready = true;
         let stream = self.stream_mut(id);
         stream.end = stream.end.plus(1);
         stream.kept.push(message);
+        self.show_to_readers(id);
+    }
+
+    /// The readable end may have moved.
+    pub(super) fn show_to_readers(&mut self, id: QueueId) {
+        for group in self.groups_of(id) {
+            self.catch_up(group);
+        }
+        self.queue_mut(id).became_ready = true;
         self.cut(id);
     }
 
@@ -240,17 +276,23 @@ impl Model {
     pub(super) fn cut(&mut self, id: QueueId) {
         while let Some(limit) = self.queues[&id].passed_limit(self.wall_now) {
             self.reached(limit);
-            self.cut_oldest(id);
-            self.queue_mut(id).tally.cut += 1;
+            let count = self.cut_one(id);
+            self.queue_mut(id).tally.cut += count;
+            self.cut_deleted(id);
         }
     }
 
-    /// Cuts all that a queue keeps; how many messages that were.
-    pub(super) fn purge_kept(&mut self, id: QueueId) -> u64 {
-        let count = self.queues[&id].undeleted().count() as u64;
-        for _ in 0..count {
-            self.reached("cut by a purge");
-            self.cut_oldest(id);
+    /// Cuts the readable messages that a queue keeps below an offset; how many of them were not deleted.
+    pub(super) fn purge_below(&mut self, id: QueueId, end: Offset, place: &'static str) -> u64 {
+        let mut count = 0;
+        while self.queues[&id]
+            .readable()
+            .first()
+            .is_some_and(|m| m.offset < end)
+        {
+            self.reached(place);
+            count += self.cut_one(id);
+            self.cut_deleted(id);
         }
         self.queue_mut(id).tally.purged += count;
         count
@@ -263,12 +305,11 @@ impl Model {
             Keep::Newest(count) => (all.count() as u64).saturating_sub(count),
             Keep::From(at) => all.filter(|m| m.timed_offset() < at).count() as u64,
         };
-        let messages = surplus.min(c.limit);
-        for _ in 0..messages {
-            self.reached("cut by a trim");
-            self.cut_oldest(id);
-        }
-        self.queue_mut(id).tally.purged += messages;
+        let cut = self.queues[&id]
+            .undeleted()
+            .take(surplus.min(c.limit) as usize);
+        let end = cut.last().map_or(Offset(0), |m| m.offset.plus(1));
+        let messages = self.purge_below(id, end, "cut by a trim");
         Ok(Outcome::Purged {
             messages,
             rest: None,
@@ -303,22 +344,19 @@ impl Model {
             .is_some_and(|stream| stream.deleted.contains(&offset))
     }
 
-    pub(super) fn cut_oldest(&mut self, id: QueueId) {
-        self.cut_one(id);
-        self.cut_deleted(id);
-    }
-
-    fn cut_deleted(&mut self, id: QueueId) {
-        while self.is_deleted(id, self.stream(id).first()) {
+    pub(super) fn cut_deleted(&mut self, id: QueueId) {
+        while self.is_deleted(id, self.stream(id).first) {
             self.reached("cut because it is deleted");
             self.cut_one(id);
         }
     }
 
-    fn cut_one(&mut self, id: QueueId) {
+    /// Cuts the oldest message and the gap before it. Answers 1, or 0 for a deleted one.
+    fn cut_one(&mut self, id: QueueId) -> u64 {
         let stream = self.stream_mut(id);
         let oldest = stream.kept.remove(0);
-        stream.deleted.remove(&oldest.offset);
+        let was_deleted = stream.deleted.remove(&oldest.offset);
+        stream.first = oldest.offset.plus(1);
         stream.last_cut = Some(oldest.published_at);
         self.cut_from_partition(id, oldest.offset);
         for group in self.groups_of(id) {
@@ -330,5 +368,6 @@ impl Model {
                 _ => self.lose_to_cut(group, oldest.offset),
             }
         }
+        (!was_deleted).into()
     }
 }

@@ -96,6 +96,7 @@ impl Model {
         let unused = self.queues.values().filter_map(|q| self.unused_at(q));
         let others = on_the_wall.into_iter().chain(self.next_window_end());
         let others = others.chain(self.next_group_timer().map(|(due, ..)| due));
+        let others = others.chain(self.open_transactions().first().map(|(due, _)| *due));
         let next = timers.chain(unused).chain(others).min();
         next.map(|due| due.max(self.lease_now))
     }

@@ -24,6 +24,7 @@ const NOT_IN_THE_PROTOS: &[Reason] = &[
     Reason::NotProposed,
     Reason::TooManyNodes,
     Reason::UnknownDelivery,
+    Reason::UnknownTransactionalId,
     Reason::VersionTooLow,
     Reason::WrongCluster,
 ];

@@ -232,6 +232,18 @@ pub struct Counts {
     pub group_members_late: u64,
     /// Static members that restarted without a rebalance.
     pub group_members_replaced: u64,
+    /// Transactions of Kafka's kind that were committed.
+    pub kafka_commits: u64,
+    /// Records that were removed because such a transaction was aborted.
+    pub records_aborted: u64,
+    /// Requests that came after the next transaction had begun, and changed nothing.
+    pub late_requests: u64,
+    /// Records that the leader's compactor removed.
+    pub records_compacted: u64,
+    /// Keys that it removed together with their tombstone.
+    pub tombstones_gone: u64,
+    /// Records that were fetched at `read_committed`.
+    pub committed_fetched: u64,
     /// Pushes at the exit of a list.
     pub put_back: u64,
     /// Elements that were popped.
@@ -285,7 +297,7 @@ impl Counts {
         }
     }
 
-    fn numbers(&mut self) -> [&mut u64; 123] {
+    fn numbers(&mut self) -> [&mut u64; 129] {
         [
             &mut self.entries,
             &mut self.confirmed,
@@ -398,6 +410,12 @@ impl Counts {
             &mut self.group_members_expired,
             &mut self.group_members_late,
             &mut self.group_members_replaced,
+            &mut self.kafka_commits,
+            &mut self.records_aborted,
+            &mut self.late_requests,
+            &mut self.records_compacted,
+            &mut self.tombstones_gone,
+            &mut self.committed_fetched,
             &mut self.put_back,
             &mut self.elements_popped,
             &mut self.elements_moved,

@@ -9,8 +9,8 @@ use ticketrail_broker::NewMessage;
 use ticketrail_broker::internals::Delivery;
 use ticketrail_core::limits::REQUEST_MEMORY_MS;
 use ticketrail_core::version::{
-    KEYS, LISTS_AND_NAMES, PARTITIONS, PUSHES_AT_BOTH_ENDS, RELEASE_0_1_0, RELEASE_0_2_0,
-    RELEASE_0_3_0, RELEASE_0_4_0, SESSION_MODES, STATUSES, STREAMS,
+    COMPACTION, KEYS, LISTS_AND_NAMES, PARTITIONS, PUSHES_AT_BOTH_ENDS, RELEASE_0_1_0,
+    RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0, SESSION_MODES, STATUSES, STREAMS,
 };
 use ticketrail_core::{
     BodyRef, Event, Fence, JobId, JobState, MessageId, Outcome, QueueId, SessionId, State, WallTime,
@@ -23,15 +23,16 @@ use tokio::time::Instant;
 use super::clients::{DEAD_ID, WORK_ID, neighbour};
 use super::counts::Counts;
 use super::invariants::{
-    DeadLetters, Delivered, Deliveries, Gone, Memberships, Partition, Payloads, Redeliveries,
-    Replay, Replicas, ReplicatedTime, Statuses, Violation, Writes, conserved, message_at,
-    not_dropped,
+    Committed, DeadLetters, Delivered, Deliveries, Gone, Memberships, Partition, Payloads,
+    Redeliveries, Replay, Replicas, ReplicatedTime, Statuses, Violation, Writes, conserved,
+    message_at, not_dropped,
 };
 use super::network::Reachable;
 use super::redis::RedisRecord;
 use super::statuses::StatusLedger;
 use super::streams::StreamRecord;
 use super::topic::TopicRecord;
+use super::transfers::TransferRecord;
 use ticketrail_model::key_order::KeyOrder;
 
 /// The version of the state machine that brought exchanges and priorities, times and limits, and work on dead letters.
@@ -75,6 +76,7 @@ struct Record {
     payloads: Payloads,
     stream: StreamRecord,
     topic: TopicRecord,
+    transfers: TransferRecord,
     redis: RedisRecord,
     ledger: StatusLedger,
     key_order: KeyOrder,
@@ -104,6 +106,7 @@ impl History {
             payloads: Payloads::default(),
             stream: StreamRecord::new(),
             topic: TopicRecord::default(),
+            transfers: TransferRecord::default(),
             redis: RedisRecord::default(),
             ledger: StatusLedger::default(),
             key_order: KeyOrder::default(),
@@ -205,6 +208,11 @@ impl History {
         self.lock().version >= PARTITIONS
     }
 
+    /// The same for compaction and Kafka's transactions.
+    pub(crate) fn has_compaction(&self) -> bool {
+        self.lock().version >= COMPACTION
+    }
+
     /// The same for lists and named consumers.
     pub(crate) fn has_lists(&self) -> bool {
         self.lock().version >= LISTS_AND_NAMES
@@ -233,6 +241,11 @@ impl History {
     /// The same for Redis's lists and stream.
     pub(crate) fn redis<T>(&self, tell: impl FnOnce(&mut RedisRecord) -> T) -> T {
         tell(&mut self.lock().redis)
+    }
+
+    /// The same for the streams that transactions write to.
+    pub(crate) fn transfers<T>(&self, tell: impl FnOnce(&mut Committed) -> T) -> T {
+        tell(&mut self.lock().transfers.records)
     }
 
     /// The same for the topic.
@@ -567,6 +580,8 @@ impl Record {
         self.stream.committed(state, applied, &self.last_fences)?;
         self.granted(applied)?;
         self.topic
+            .committed(state, applied, (&mut self.writes, &mut self.counts))?;
+        self.transfers
             .committed(state, applied, (&mut self.writes, &mut self.counts))?;
         self.redis
             .committed(state, applied, (&mut self.writes, &mut self.counts))?;

@@ -31,5 +31,6 @@ mod streams;
 pub mod succession;
 mod tests;
 mod topic;
+mod transfers;
 mod unreachable;
 mod world;

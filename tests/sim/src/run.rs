@@ -18,7 +18,7 @@ use tokio::task::JoinHandle;
 
 use super::clients::{
     COPIES, Client, DEAD, Told, WORK, connections, neighbour, orders, plain_settings, redis,
-    reports, streams, topic,
+    reports, streams, topic, transfers,
 };
 use super::counts::Counts;
 use super::dice::Dice;
@@ -43,12 +43,13 @@ const AGREEMENT: Duration = Duration::from_secs(40);
 const DRAIN: Duration = Duration::from_secs(60);
 
 /// Namespaces that have invariants of their own, and keep their messages.
-const APART: [&str; 6] = [
+const APART: [&str; 7] = [
     streams::NAMESPACE,
     orders::NAMESPACE,
     connections::NAMESPACE,
     reports::NAMESPACE,
     topic::NAMESPACE,
+    transfers::NAMESPACE,
     redis::NAMESPACE,
 ];
 
@@ -61,7 +62,8 @@ pub struct Options {
     pub nodes: u64,
     /// How many clients in the default namespace. One more works in a second one, some on a stream in a third one, some
     /// with keys and transactions in a fourth one, some with bound sessions in a fifth one, and some with results and schedules in a sixth one.
-    /// With an odd seed, some work on a stream with partitions in a seventh one.
+    /// With an odd seed, some work on a stream with partitions in a seventh one. With one seed in four, some run Kafka's transactions
+    /// and overwrite a compacted stream in an eighth one.
     pub clients: u64,
     /// Whether some more use lists and a stream as Redis's clients do. They make another run of a seed.
     pub has_redis: bool,
@@ -187,6 +189,11 @@ async fn simulate(options: Options) -> Arc<History> {
         if !options.seed.is_multiple_of(2) {
             let violation = "the groups of the topic do not become stable, or do not catch up";
             apart.push((tokio::spawn(topic::run(&mut next_client)), violation));
+        }
+        // These seeds begin with the newest version, or with the one before it.
+        if options.seed % 4 == 1 {
+            let violation = "Kafka's transactions do not end, or their readers do not catch up";
+            apart.push((tokio::spawn(transfers::run(&mut next_client)), violation));
         }
     }
     if options.has_redis {

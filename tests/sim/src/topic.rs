@@ -37,7 +37,8 @@ impl TopicRecord {
         };
         let mut runs = Vec::new();
         for (number, partition) in (0..state.partition_count(id)).zip(&self.partitions) {
-            let new = state.partition_runs(id, number, partition.end(), u64::MAX, usize::MAX);
+            let offsets = partition.end()..u64::MAX;
+            let new = state.partition_runs(id, number, offsets, u64::MAX, usize::MAX);
             runs.extend(new.into_iter().map(|run| (number, run)));
         }
         runs.sort_by_key(|(_, run)| run.stream_offset);

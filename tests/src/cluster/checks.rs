@@ -24,6 +24,9 @@ pub fn conserved(queue: &str, stats: &QueueStats) {
         stats.kept,
         stats.cut,
         stats.skipped,
+        stats.compacted,
+        stats.aborted,
+        stats.held_back,
     ];
     assert_eq!(
         arrived,

@@ -201,9 +201,11 @@ async fn each_call_needs_the_rights_of_its_line() {
     assert!(wrong.is_empty(), "\n{}\n", wrong.join("\n"));
 }
 
-/// The cluster has one node, and its job has nothing to do.
+/// The cluster has one node and no open transaction, and its job has nothing to do.
 fn may_fail(call: &str) -> bool {
-    call.ends_with("_node") || call.ends_with("_job") || call == "transfer_leadership"
+    call.ends_with("_node")
+        || call.ends_with("_job")
+        || ["transfer_leadership", "abort_transaction"].contains(&call)
 }
 
 #[test]

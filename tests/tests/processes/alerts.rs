@@ -40,6 +40,8 @@ const CONFIG: &str = "\
 const OF_A_MILLION_IDS: &str = "TicketrailDeduplicationIds";
 /// Its trouble takes a node that listens on more than loopback. `alerts.test.yml` makes it fire.
 const OF_OTHER_ADDRESSES: &str = "TicketrailOpen";
+/// Their troubles take a Kafka producer, and a leader that cannot keep up. `alerts.test.yml` makes them fire.
+const OF_KAFKA_TOPICS: [&str; 2] = ["TicketrailReadersHeldBack", "TicketrailCompactionOverdue"];
 
 const TIDY_EVERY: Duration = secs(2);
 /// How long the nodes may take to tell of a trouble, or of its end.
@@ -258,6 +260,7 @@ async fn every_alert_fires_for_its_trouble_and_ends_with_it() {
         .lines()
         .filter_map(|line| line.trim().strip_prefix("- alert: "));
     let alerts = alerts.filter(|alert| ![OF_A_MILLION_IDS, OF_OTHER_ADDRESSES].contains(alert));
+    let alerts = alerts.filter(|alert| !OF_KAFKA_TOPICS.contains(alert));
     let quiet: Vec<&str> = alerts.filter(|alert| !fired.contains(alert)).collect();
     assert!(
         quiet.is_empty(),

@@ -10,7 +10,7 @@ from typing import Any, Literal, TypeAlias, TypedDict
 from ticketrail import arguments
 from ticketrail.arguments import Seconds
 from ticketrail.encoding import Encoder, Structured, UnknownType, to_json
-from ticketrail.v1.message_pb2 import Header, HeaderValue, Message, Properties
+from ticketrail.v1.message_pb2 import ExtraProperties, Header, HeaderValue, Message, Properties
 
 Body: TypeAlias = (
     bytes | bytearray | memoryview | str | Mapping[str, Any] | list[Any] | tuple[Any, ...] | Message | Structured
@@ -41,6 +41,7 @@ class MessageOptions(TypedDict, total=False):
     reply_to: str | None
     group_key: str | None
     deduplication_id: str | None
+    tombstone: bool | None
     encoder: Encoder | None
 
 
@@ -133,6 +134,8 @@ def to_properties(options: MessageOptions) -> Properties | None:
     for name in ("content_type", "correlation_id", "reply_to", "group_key", "deduplication_id"):
         if (value := options.get(name)) is not None:
             given[name] = arguments.text(name, value)
+    if (tombstone := options.get("tombstone")) is not None and arguments.flag("tombstone", tombstone):
+        given["extra"] = ExtraProperties(tombstone=True)
     return Properties(**given) if given else None
 
 

@@ -89,6 +89,7 @@ def publish(
         group_key: The ordering key. Messages that share it are delivered in order, one at a time. Up to 128 bytes.
         deduplication_id: The message is not stored while the queue remembers another with this id, whatever its body.
             The confirm then has `duplicate` and the id of the first. Up to 128 bytes, and for one body only.
+        tombstone: The message deletes its `group_key` in a compacted stream. Its body must be `b""`.
         encoder: Converts values of other types, in place of the `encoder` of the cluster.
 
     Raises:

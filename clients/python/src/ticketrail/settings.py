@@ -37,8 +37,17 @@ SETTINGS_OF_0_4_0 = (
     "partitions",
     "rabbitmq_rules",
 )
+SETTINGS_OF_0_5_0 = (
+    "compact",
+    "max_compaction_lag",
+    "max_partition_bytes",
+    "min_compaction_lag",
+    "priority_threshold",
+    "tombstone_retention",
+)
 # For each setting that some nodes would ignore: the release that knows it, and the state versions before that.
-RELEASES = dict.fromkeys(SETTINGS_OF_0_4_0, ("0.4.0", range(3, 4))) | {"priority_threshold": ("0.5.0", range(3, 5))}
+RELEASES = dict.fromkeys(SETTINGS_OF_0_4_0, ("0.4.0", range(3, 4)))
+RELEASES |= dict.fromkeys(SETTINGS_OF_0_5_0, ("0.5.0", range(3, 5)))
 
 
 class GroupOptions(TypedDict, total=False):
@@ -86,6 +95,11 @@ class Retention(TypedDict, total=False):
     keep_forever: bool | None
     deduplication_window: Seconds | None
     partitions: int | None
+    max_partition_bytes: int | None
+    compact: bool | None
+    min_compaction_lag: Seconds | None
+    max_compaction_lag: Seconds | None
+    tombstone_retention: Seconds | None
 
 
 def create_queue(
@@ -190,14 +204,22 @@ def create_stream(
         deduplication_window: How long it remembers a `deduplication_id`; by default 5 minutes.
         partitions: How many partitions Kafka's clients see, up to 10,000; by default 1. The number can only grow.
             Without it, the call accepts an existing stream with any number.
+        max_partition_bytes: The bytes that each partition keeps.
+        compact: It keeps only the last message of each `group_key` in each partition, and needs no limit. It refuses
+            messages without a key. To delete a key, publish with `tombstone=True`.
+        min_compaction_lag: A message is safe from compaction for this long.
+        max_compaction_lag: A compaction is due at the latest this long after a message has arrived.
+        tombstone_retention: How long a tombstone outlasts the messages that it replaces; by default a day.
         labels: Texts to keep with the stream.
 
     Raises:
         AlreadyExists: It exists with another retention, which `update_stream` changes. Or it is a work queue.
     """
     settings = declared(retention)
-    if not (settings.keep_forever or has_limit(settings)):
-        raise TypeError("set the retention: give `max_age`, `max_bytes`, `max_messages` or `keep_forever=True`")
+    if not (settings.keep_forever or settings.compact or settings.max_partition_bytes or has_limit(settings)):
+        raise TypeError(
+            "set the retention: give `max_age`, `max_bytes`, `max_messages`, `compact=True` or `keep_forever=True`"
+        )
     settings.kind = protos.QUEUE_KIND_STREAM
     request = protos.CreateQueueRequest(name=arguments.name("name", name), settings=settings, labels=labels)
     end = self._line.end(timeout)
@@ -287,6 +309,11 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "delivery_delay": ("delivery_delay", arguments.duration),
     "no_isolation": ("no_isolation", arguments.flag),
     "partitions": ("partitions", partial(arguments.whole, least=1, most=10_000)),
+    "max_partition_bytes": ("max_partition_bytes", count),
+    "compact": ("compact", arguments.flag),
+    "min_compaction_lag": ("min_compaction_lag", partial(arguments.duration, years_max=100)),
+    "max_compaction_lag": ("max_compaction_lag", partial(arguments.duration, years_max=100)),
+    "tombstone_retention": ("tombstone_retention", partial(arguments.duration, years_max=100)),
 }
 
 

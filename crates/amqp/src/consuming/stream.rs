@@ -45,7 +45,7 @@ impl StreamReader {
         next.wait = Some(public::duration_to_proto(RECEIVE_WAIT_MAX));
         next.start = position(match start {
             Start::Next => Kind::Offset(end),
-            Start::Last => Kind::Offset(end.saturating_sub(1)),
+            Start::Last => Kind::Offset(page.last_offset.0),
             Start::Offset(offset) => Kind::Offset(offset.min(end)),
             Start::Time(seconds) => Kind::Time(prost_types::Timestamp {
                 seconds: seconds as i64,

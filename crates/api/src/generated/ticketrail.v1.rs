@@ -2214,7 +2214,8 @@ pub struct ExtraProperties {
     /// does, and cannot be combined with one.
     #[prost(bytes = "bytes", tag = "10")]
     pub key: ::prost::bytes::Bytes,
-    /// The value of the Kafka record is null, which differs from empty. The body must be empty.
+    /// The value of the Kafka record is null, which differs from empty. The body must be empty. In a stream with `compact`, such a
+    /// message deletes its key.
     #[prost(bool, tag = "11")]
     pub tombstone: bool,
     /// The time that a Kafka producer gave the record, in milliseconds since 1970.
@@ -4237,10 +4238,11 @@ pub struct GetQueueStatsResponse {
 }
 /// The counts of a queue at `position`, in messages unless noted otherwise. This is always true:
 /// published + dead_lettered_in + redriven_in + replayed = acknowledged + ready + delayed + in_flight + parked +
-/// dead_lettered_out + expired + dropped + purged + moved + kept + cut + skipped.
+/// dead_lettered_out + expired + dropped + purged + moved + kept + cut + skipped + compacted + aborted + held_back.
 ///
-/// A stream delivers nothing itself: its messages are `delayed` or `kept`. For one of its groups, `published` counts the messages
-/// of the stream from the offset at which the group was created. `kept`, `cut`, `replayed` and `skipped` are 0 for a work queue.
+/// A stream delivers nothing itself: its messages are `delayed`, `held_back` or `kept`. For one of its groups, `published` counts the
+/// messages of the stream from the offset at which the group was created. The terms from `kept` on, and `replayed`, are 0 for a
+/// work queue.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct QueueStats {
     /// The log position at which the counts are exact.
@@ -4345,6 +4347,25 @@ pub struct QueueStats {
     /// The bytes of the results and tracebacks that it keeps. Since release 0.4.0.
     #[prost(uint64, tag = "32")]
     pub result_bytes: u64,
+    /// For a stream: removed by compaction. For a group that leases: removed so before the group had reached them. Since release
+    /// 0.5.0, as are the following fields.
+    #[prost(uint64, tag = "33")]
+    pub compacted: u64,
+    /// The records that a stream has removed because a Kafka producer's transaction was aborted.
+    #[prost(uint64, tag = "34")]
+    pub aborted: u64,
+    /// The messages of a stream that readers cannot get until a Kafka producer's transaction ends. They are no part of `kept`.
+    #[prost(uint64, tag = "35")]
+    pub held_back: u64,
+    /// The time at which the first of them arrived. Absent if there is none.
+    #[prost(message, optional, tag = "36")]
+    pub held_since: ::core::option::Option<::prost_types::Timestamp>,
+    /// The time at which a stream's last compaction finished. Absent before the first.
+    #[prost(message, optional, tag = "37")]
+    pub compacted_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// For how long a compaction of the stream has been due. Absent if none is due.
+    #[prost(message, optional, tag = "38")]
+    pub compaction_overdue: ::core::option::Option<::prost_types::Duration>,
 }
 /// Asks to pause a queue.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -6585,10 +6606,10 @@ pub struct SetQuotaResponse {
 }
 /// The settings of a queue. In responses, every field that has a default is filled in.
 ///
-/// A stream has `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
-/// one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
-/// is exceeded, whether its groups have read them or not. It may also have `deduplication_window`
-/// and `partitions`. Other settings are refused: those about deliveries belong to each group.
+/// A stream needs at least one of `max_age`, `max_bytes`, `max_messages`, `max_partition_bytes`, `compact` and `keep_forever`.
+/// They are its retention: it deletes its oldest messages as soon as one of the limits is exceeded, whether its groups have read
+/// them or not. It may also have `deduplication_window`, `partitions` and the times of compaction. Other settings are refused:
+/// those about deliveries belong to each group.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct QueueSettings {
     /// Default WORK. Cannot be changed later.
@@ -6667,7 +6688,9 @@ pub struct QueueSettings {
     /// The time for which a stream keeps each message: 1 s..100 years; by default no limit. Since release 0.3.0.
     #[prost(message, optional, tag = "15")]
     pub max_age: ::core::option::Option<::prost_types::Duration>,
-    /// A stream keeps all its messages. Cannot be combined with a limit. Since release 0.3.0.
+    /// A stream has no `max_age`, `max_bytes` or `max_messages`, and cannot be given one with this. In an update it also removes
+    /// `max_partition_bytes`, unless the mask names that. In a response it is true only if the stream keeps all its messages: it
+    /// has neither that limit nor `compact`. Since release 0.3.0.
     #[prost(bool, tag = "16")]
     pub keep_forever: bool,
     /// How long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0.
@@ -6720,6 +6743,27 @@ pub struct QueueSettings {
     /// release 0.5.0.
     #[prost(uint64, optional, tag = "26")]
     pub priority_threshold: ::core::option::Option<u64>,
+    /// A stream removes each message that a later one with the same ordering key in the same partition replaces. The others keep
+    /// their offsets. A message without a key is refused with KEY_REQUIRED. A message with ExtraProperties.tombstone deletes its
+    /// key. Without a limit of its own, such a stream takes none from a policy. Since release 0.5.0, as are the following fields.
+    #[prost(bool, tag = "27")]
+    pub compact: bool,
+    /// With `compact`, no message is removed by compaction until this long after its arrival: 1 ms..100 years; by default the
+    /// cluster chooses.
+    #[prost(message, optional, tag = "28")]
+    pub min_compaction_lag: ::core::option::Option<::prost_types::Duration>,
+    /// With `compact`, a compaction is due at the latest this long after a message has arrived: 1 ms..100 years, and at least
+    /// `min_compaction_lag`; by default no limit.
+    #[prost(message, optional, tag = "29")]
+    pub max_compaction_lag: ::core::option::Option<::prost_types::Duration>,
+    /// With `compact`, a tombstone stays at least this long after the messages that it replaces are gone: 1 ms..100 years; if absent,
+    /// 1 day.
+    #[prost(message, optional, tag = "30")]
+    pub tombstone_retention: ::core::option::Option<::prost_types::Duration>,
+    /// Each partition of a stream deletes its oldest publishes while the others have this many bytes: at least 1; by default no
+    /// limit. It is enforced about once a second. A policy's `max_bytes` replaces it.
+    #[prost(uint64, optional, tag = "31")]
+    pub max_partition_bytes: ::core::option::Option<u64>,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.
@@ -6816,10 +6860,10 @@ pub struct Queue {
 /// The range of messages that a stream retains.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct StreamState {
-    /// The offset of its oldest message. Equal to `end_offset` if it keeps none.
+    /// Its first offset that retention has not deleted. That may be in a gap: QueueStats.kept counts the messages.
     #[prost(uint64, tag = "1")]
     pub first_offset: u64,
-    /// The offset that the next message gets.
+    /// The end of what readers can get: the offset that the next message gets, unless QueueStats.held_back is above 0.
     #[prost(uint64, tag = "2")]
     pub end_offset: u64,
     /// The time at which its oldest message arrived (replicated UTC). Absent if it keeps none.
@@ -14049,6 +14093,7 @@ pub mod publisher_service_client {
         ///  resource. Retry after the wait in RetryInfo.
         /// * NOT_FOUND EXCHANGE_NOT_FOUND.
         /// * FAILED_PRECONDITION UNROUTABLE: an item reaches no queue.
+        /// * INVALID_ARGUMENT KEY_REQUIRED: an item without a `group_key` reaches a compacted stream.
         /// * RESOURCE_EXHAUSTED TOO_MANY_KEYS or TOO_MANY_DEDUPLICATION_IDS: see Properties. Retry after the wait in RetryInfo.
         /// * FAILED_PRECONDITION TOO_MANY_COPIES: the items together reach more than 200,000 queues. Publish fewer at once.
         /// * FAILED_PRECONDITION PRODUCER_FENCED, UNKNOWN_PRODUCER, SEQUENCE_REUSED, REQUEST_ID_REUSED, or OUT_OF_SEQUENCE (with the
@@ -14281,6 +14326,7 @@ pub mod publisher_service_server {
         ///  resource. Retry after the wait in RetryInfo.
         /// * NOT_FOUND EXCHANGE_NOT_FOUND.
         /// * FAILED_PRECONDITION UNROUTABLE: an item reaches no queue.
+        /// * INVALID_ARGUMENT KEY_REQUIRED: an item without a `group_key` reaches a compacted stream.
         /// * RESOURCE_EXHAUSTED TOO_MANY_KEYS or TOO_MANY_DEDUPLICATION_IDS: see Properties. Retry after the wait in RetryInfo.
         /// * FAILED_PRECONDITION TOO_MANY_COPIES: the items together reach more than 200,000 queues. Publish fewer at once.
         /// * FAILED_PRECONDITION PRODUCER_FENCED, UNKNOWN_PRODUCER, SEQUENCE_REUSED, REQUEST_ID_REUSED, or OUT_OF_SEQUENCE (with the
@@ -15700,13 +15746,13 @@ pub struct PartitionPosition {
     /// The committed offset: that of the next record to read, or -1 before the first commit. A consumer may commit one that is out of range.
     #[prost(int64, tag = "2")]
     pub offset: i64,
-    /// The offset of the partition's oldest record.
+    /// The partition's first offset that retention has not deleted. That may be in a gap.
     #[prost(uint64, tag = "3")]
     pub first_offset: u64,
     /// The offset that the partition's next record gets.
     #[prost(uint64, tag = "4")]
     pub end_offset: u64,
-    /// The number of retained records from `offset` on; 0 before the first commit.
+    /// The number of retained offsets from `offset` on, including gaps; 0 before the first commit.
     #[prost(uint64, tag = "5")]
     pub lag: u64,
 }
@@ -15953,17 +15999,16 @@ pub struct ReadStreamRequest {
 /// Messages of a stream, perhaps none.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReadStreamResponse {
-    /// In the order of their offsets. Only those that a Redis client has deleted are missing. Their `state` is KEPT.
+    /// In the order of their offsets. Gaps among those are no error, so continue at `next_offset`. Their `state` is KEPT.
     #[prost(message, repeated, tag = "1")]
     pub messages: ::prost::alloc::vec::Vec<PeekedMessage>,
     /// The offset at which to continue.
     #[prost(uint64, tag = "2")]
     pub next_offset: u64,
-    /// The offset of the oldest message that the stream retains. Equal to `end_offset` if it keeps
-    /// none.
+    /// As in StreamState.
     #[prost(uint64, tag = "3")]
     pub first_offset: u64,
-    /// The offset that the next published message gets.
+    /// As in StreamState.
     #[prost(uint64, tag = "4")]
     pub end_offset: u64,
     /// The stream's incarnation.
@@ -16858,6 +16903,148 @@ pub struct RefusedItem {
     #[prost(message, optional, tag = "2")]
     pub refusal: ::core::option::Option<Refusal>,
 }
+/// Asks for a page of the transactions of Kafka's producers.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListTransactionsRequest {
+    /// Their namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Only those that have added a partition of this stream. Empty means all.
+    #[prost(string, tag = "2")]
+    pub stream: ::prost::alloc::string::String,
+    /// 1..1,000; default 100. A page also ends once it has 1 MiB.
+    #[prost(uint32, optional, tag = "3")]
+    pub page_size: ::core::option::Option<u32>,
+    /// `next_page_token` of the previous page. Empty for the first page.
+    #[prost(string, tag = "4")]
+    pub page_token: ::prost::alloc::string::String,
+}
+/// A page of transactions.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ListTransactionsResponse {
+    /// The oldest first.
+    #[prost(message, repeated, tag = "1")]
+    pub transactions: ::prost::alloc::vec::Vec<ProducerTransaction>,
+    /// Pass it as `page_token` to the next call. Empty after the last page.
+    #[prost(string, tag = "2")]
+    pub next_page_token: ::prost::alloc::string::String,
+}
+/// A transaction of a Kafka producer that is open or being aborted.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ProducerTransaction {
+    /// The producer's `transactional.id`.
+    #[prost(string, tag = "1")]
+    pub transactional_id: ::prost::alloc::string::String,
+    /// The producer's user; empty if that user was deleted. Each user has transactional ids of its own.
+    #[prost(string, tag = "2")]
+    pub user: ::prost::alloc::string::String,
+    /// The id of the producer that may use the transactional id now.
+    #[prost(uint64, tag = "3")]
+    pub producer_id: u64,
+    /// That producer's epoch.
+    #[prost(uint32, tag = "4")]
+    pub epoch: u32,
+    /// Whether it can still be committed.
+    #[prost(enumeration = "ProducerTransactionState", tag = "5")]
+    pub state: i32,
+    /// The log index at which it began. It tells this transaction from the others of its id.
+    #[prost(uint64, tag = "6")]
+    pub began_index: u64,
+    /// When it began (replicated UTC).
+    #[prost(message, optional, tag = "7")]
+    pub began_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// When it is aborted, unless it ends before. Time without a leader postpones that. Absent once it is aborted.
+    #[prost(message, optional, tag = "8")]
+    pub times_out_at: ::core::option::Option<::prost_types::Timestamp>,
+    /// The first 1,000 of its streams that the caller may watch, by name. After an abort, only those that still have its records.
+    #[prost(message, repeated, tag = "9")]
+    pub streams: ::prost::alloc::vec::Vec<TransactionStream>,
+    /// How many other streams it has.
+    #[prost(uint64, tag = "10")]
+    pub unlisted_streams: u64,
+    /// The groups whose offsets its commit sets: the first 1,000 that the caller may watch, by stream and name.
+    #[prost(message, repeated, tag = "11")]
+    pub groups: ::prost::alloc::vec::Vec<TransactionGroup>,
+}
+/// A stream that a transaction may write to.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TransactionStream {
+    /// The stream.
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The partitions that it has added, ascending.
+    #[prost(uint32, repeated, tag = "2")]
+    pub partitions: ::prost::alloc::vec::Vec<u32>,
+    /// Those of them that it has written to. If there are any, it holds back the stream's readers.
+    #[prost(uint32, repeated, tag = "3")]
+    pub written_partitions: ::prost::alloc::vec::Vec<u32>,
+}
+/// A group for which a transaction has offsets.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TransactionGroup {
+    /// The group's stream.
+    #[prost(string, tag = "1")]
+    pub stream: ::prost::alloc::string::String,
+    /// The group's name.
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+}
+/// Asks to abort a transaction, which it names as ListTransactions did.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AbortTransactionRequest {
+    /// Its namespace.
+    #[prost(string, tag = "1")]
+    pub namespace: ::prost::alloc::string::String,
+    /// Its `transactional_id`. Required.
+    #[prost(string, tag = "2")]
+    pub transactional_id: ::prost::alloc::string::String,
+    /// Its `user`.
+    #[prost(string, tag = "3")]
+    pub user: ::prost::alloc::string::String,
+    /// Its `began_index`. Required.
+    #[prost(uint64, tag = "4")]
+    pub began_index: u64,
+}
+/// The transaction is aborted. The removal of its records may go on for a while.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AbortTransactionResponse {
+    /// The commit position of the abort.
+    #[prost(message, optional, tag = "1")]
+    pub position: ::core::option::Option<CommitPosition>,
+}
+/// The state of a ProducerTransaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ProducerTransactionState {
+    /// Never sent.
+    Unspecified = 0,
+    /// Its producer can commit it.
+    Open = 1,
+    /// It is aborted. It holds readers back until its records are removed.
+    Aborting = 2,
+}
+impl ProducerTransactionState {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "PRODUCER_TRANSACTION_STATE_UNSPECIFIED",
+            Self::Open => "PRODUCER_TRANSACTION_STATE_OPEN",
+            Self::Aborting => "PRODUCER_TRANSACTION_STATE_ABORTING",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "PRODUCER_TRANSACTION_STATE_UNSPECIFIED" => Some(Self::Unspecified),
+            "PRODUCER_TRANSACTION_STATE_OPEN" => Some(Self::Open),
+            "PRODUCER_TRANSACTION_STATE_ABORTING" => Some(Self::Aborting),
+            _ => None,
+        }
+    }
+}
 /// Generated client implementations.
 pub mod transaction_service_client {
     #![allow(
@@ -16990,6 +17177,76 @@ pub mod transaction_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.TransactionService", "Transact"));
             self.inner.unary(req, path, codec).await
         }
+        /// Lists the transactions of Kafka's producers that are open or being aborted, the oldest first. Readers of a stream wait at the first
+        /// record of such a transaction. Those of Transact are never open. Linearizable. Since release 0.5.0.
+        ///
+        /// The caller sees those that have a stream which it may watch, and all if it may watch the whole namespace.
+        ///
+        /// Errors: NOT_FOUND QUEUE_NOT_FOUND and FAILED_PRECONDITION NOT_A_STREAM, for `stream`.
+        pub async fn list_transactions(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ListTransactionsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListTransactionsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.TransactionService/ListTransactions",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "ticketrail.v1.TransactionService",
+                        "ListTransactions",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Aborts a transaction of a Kafka producer, as its timeout would: its records are removed, its offsets are not committed, and its producer
+        /// is fenced. A late or repeated call cannot abort the producer's next transaction. Since release 0.5.0.
+        ///
+        /// The caller needs `operate` on all streams of the transaction, or on the whole namespace if it has none.
+        ///
+        /// Errors: FAILED_PRECONDITION TRANSACTION_NOT_OPEN: it has ended, or the caller may not see it.
+        pub async fn abort_transaction(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AbortTransactionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AbortTransactionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.TransactionService/AbortTransaction",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new(
+                        "ticketrail.v1.TransactionService",
+                        "AbortTransaction",
+                    ),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -17026,6 +17283,32 @@ pub mod transaction_service_server {
             request: tonic::Request<super::TransactRequest>,
         ) -> std::result::Result<
             tonic::Response<super::TransactResponse>,
+            tonic::Status,
+        >;
+        /// Lists the transactions of Kafka's producers that are open or being aborted, the oldest first. Readers of a stream wait at the first
+        /// record of such a transaction. Those of Transact are never open. Linearizable. Since release 0.5.0.
+        ///
+        /// The caller sees those that have a stream which it may watch, and all if it may watch the whole namespace.
+        ///
+        /// Errors: NOT_FOUND QUEUE_NOT_FOUND and FAILED_PRECONDITION NOT_A_STREAM, for `stream`.
+        async fn list_transactions(
+            &self,
+            request: tonic::Request<super::ListTransactionsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ListTransactionsResponse>,
+            tonic::Status,
+        >;
+        /// Aborts a transaction of a Kafka producer, as its timeout would: its records are removed, its offsets are not committed, and its producer
+        /// is fenced. A late or repeated call cannot abort the producer's next transaction. Since release 0.5.0.
+        ///
+        /// The caller needs `operate` on all streams of the transaction, or on the whole namespace if it has none.
+        ///
+        /// Errors: FAILED_PRECONDITION TRANSACTION_NOT_OPEN: it has ended, or the caller may not see it.
+        async fn abort_transaction(
+            &self,
+            request: tonic::Request<super::AbortTransactionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AbortTransactionResponse>,
             tonic::Status,
         >;
     }
@@ -17136,6 +17419,104 @@ pub mod transaction_service_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = TransactSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.TransactionService/ListTransactions" => {
+                    #[allow(non_camel_case_types)]
+                    struct ListTransactionsSvc<T: TransactionService>(pub Arc<T>);
+                    impl<
+                        T: TransactionService,
+                    > tonic::server::UnaryService<super::ListTransactionsRequest>
+                    for ListTransactionsSvc<T> {
+                        type Response = super::ListTransactionsResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ListTransactionsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as TransactionService>::list_transactions(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListTransactionsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.TransactionService/AbortTransaction" => {
+                    #[allow(non_camel_case_types)]
+                    struct AbortTransactionSvc<T: TransactionService>(pub Arc<T>);
+                    impl<
+                        T: TransactionService,
+                    > tonic::server::UnaryService<super::AbortTransactionRequest>
+                    for AbortTransactionSvc<T> {
+                        type Response = super::AbortTransactionResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AbortTransactionRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as TransactionService>::abort_transaction(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AbortTransactionSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
@@ -19202,9 +19583,13 @@ crate::unary::methods!(
     read_stream(ReadStreamRequest),
 );
 crate::unary::call!("/ticketrail.v1.TransactionService/Transact", TransactRequest, TransactResponse);
+crate::unary::call!("/ticketrail.v1.TransactionService/ListTransactions", ListTransactionsRequest, ListTransactionsResponse);
+crate::unary::call!("/ticketrail.v1.TransactionService/AbortTransaction", AbortTransactionRequest, AbortTransactionResponse);
 crate::unary::methods!(
     transaction_service_server, TransactionServiceServer, TransactionService,
     transact(TransactRequest),
+    list_transactions(ListTransactionsRequest),
+    abort_transaction(AbortTransactionRequest),
 );
 crate::unary::call!("/ticketrail.v1.UserService/WhoAmI", WhoAmIRequest, WhoAmIResponse);
 crate::unary::call!("/ticketrail.v1.UserService/CreateUser", CreateUserRequest, CreateUserResponse);

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ticketrail_core::exchange::Headers;
-use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, Position, QueueId};
+use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, PartitionRun, Position, QueueId};
 use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{self, Bodies as EntryBodies, StoredBody};
@@ -240,6 +240,13 @@ impl Bodies {
     pub(crate) fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
         self.replica
             .with_state(|state| state.is_live(queue, offset))
+    }
+
+    /// Whether a stream still has all messages of a run. If not, their bytes may be gone.
+    pub(crate) fn are_live(&self, stream: QueueId, run: PartitionRun) -> bool {
+        let mut offsets = (0..run.count).map(|k| run.stream_offset.plus(k.into()));
+        self.replica
+            .with_state(|state| offsets.all(|offset| state.is_live(stream, offset)))
     }
 
     fn any_is_live(&self, grant: &Grant) -> bool {

@@ -9,7 +9,7 @@ use ticketrail_core::command::{
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{
     Act, Binding, Command, DeadLetter, Destination, JobTask, Labelled, QueueChanges, Recurrence,
-    ScheduleName, ScheduleSettings, StreamPosition, join_group, split_group,
+    ScheduleName, ScheduleSettings, State, StreamPosition, join_group, split_group,
 };
 
 use super::authorized::AuthorizedBroker;
@@ -29,7 +29,13 @@ struct Description {
 impl AuthorizedBroker {
     /// The audit entry for a command; `None` if it is not administrative, or its call writes the entry itself.
     pub(crate) fn act_of(&self, command: &Command) -> Option<Act> {
-        let description = description(command)?;
+        let mut description = description(command)?;
+        if let Command::AbortTransaction(abort) = command {
+            // Each user has its own transactional ids, and only the state knows its name.
+            let find = |state: &State| state.user_by_id(abort.id.user).cloned();
+            let user = self.replica().with_state(find);
+            description = description.with(user.map(|it| format!("of user `{}`", it.name)));
+        }
         Some(self.act(
             description.action,
             &description.namespace,
@@ -168,6 +174,9 @@ fn description(command: &Command) -> Option<Description> {
             &join_group(&c.stream, &c.group.name),
         )
         .with([format!("partitions {:?}", c.partitions)]),
+        Command::AbortTransaction(c) => {
+            Description::new("AbortTransaction", &c.id.namespace, &c.id.name)
+        }
         // Lists come and go with their elements, and trims are part of how programs use them.
         Command::Push(c) if c.end.is_none() && c.create.is_some() => {
             Description::new("CreateQueue", &c.publish.namespace, &c.queue)

@@ -21,6 +21,7 @@ pub(crate) mod state;
 pub(crate) mod tuning;
 mod workers;
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use ticketrail_core::version::SETTLEMENTS_BY_OWNER;
@@ -56,6 +57,7 @@ pub(crate) struct Parts {
     pub(crate) browsed: Arc<Bodies>,
     pub(crate) entropy: Entropy,
     pub(crate) totals: Totals,
+    pub(crate) producer_ids: AtomicU64,
     pub(crate) tracer: OnceLock<Arc<dyn Tracer>>,
     pub(crate) tasks: tokio::sync::Mutex<JoinSet<()>>,
 }
@@ -87,6 +89,11 @@ impl Broker {
     /// Tells whether this node is stopping.
     pub(crate) fn drain(&self) -> &Drain {
         &self.parts.deliverer.drain
+    }
+
+    /// How many ids this node has given to producers of batches before this one.
+    pub(crate) fn count_producer_id(&self) -> u64 {
+        self.parts.producer_ids.fetch_add(1, Ordering::Relaxed)
     }
 
     /// 128 random bits.

@@ -32,7 +32,13 @@ impl Broker {
                 let runs = replica.with_state(|state| {
                     // Retention may have passed it since the last hold.
                     let from = from.max(state.partition(stream, partition)?.start);
-                    Some(state.partition_runs(stream, partition, from, u64::MAX, runs_max))
+                    Some(state.partition_runs(
+                        stream,
+                        partition,
+                        from..u64::MAX,
+                        u64::MAX,
+                        runs_max,
+                    ))
                 });
                 for run in runs.into_iter().flatten() {
                     let (begin, length) = (run.stream_offset.0, u64::from(run.count));
@@ -56,10 +62,12 @@ impl Broker {
 
 /// The partition's offset of its first message at or after an offset of the stream, or else its end.
 fn first_from(state: &State, stream: QueueId, partition: u32, at: u64) -> Option<u64> {
-    let PartitionView { mut start, mut end } = state.partition(stream, partition)?;
+    let PartitionView {
+        mut start, mut end, ..
+    } = state.partition(stream, partition)?;
     while start < end {
         let middle = start + (end - start) / 2;
-        let runs = state.partition_runs(stream, partition, middle, u64::MAX, 1);
+        let runs = state.partition_runs(stream, partition, middle..u64::MAX, u64::MAX, 1);
         match runs.first().is_some_and(|run| run.stream_offset.0 < at) {
             true => start = middle + 1,
             false => end = middle,

@@ -22,6 +22,12 @@ pub const HEADER_VALUE_BYTES_MAX: usize = 4 << 10;
 pub const HEADERS_BYTES_MAX: usize = 32 << 10;
 /// The headers of one record in a batch.
 pub const RECORD_HEADERS_MAX: u32 = 10_000;
+/// How long the first call of a transaction waits while the records of its id's aborted one are removed.
+pub const ABORT_WAIT_MAX: Duration = Duration::from_millis(500);
+/// The pause between its attempts.
+pub const ABORT_RETRY_PAUSE: Duration = Duration::from_millis(10);
+/// The producers without an unfinished transaction that one answer describes, in all its partitions together.
+pub const DESCRIBED_PRODUCERS_MAX: usize = 100_000;
 /// The largest record, and the largest batch as it is sent. The libraries of all releases take an answer with a message of this size.
 pub const RECORD_BYTES_MAX: usize = 16 << 20;
 /// How many times its size a record batch may unpack to, beyond [`RECORD_BYTES_MAX`].
@@ -63,6 +69,10 @@ pub const PAGE_DEFAULT: u32 = 100;
 pub const PEEK_PAGE_DEFAULT: u32 = 20;
 /// Largest page.
 pub const PAGE_MAX: u32 = 1_000;
+/// The streams, and also the groups, that a list of transactions names for each.
+pub const TRANSACTION_NAMES_SHOWN_MAX: usize = 1_000;
+/// The size at which a page of transactions ends (1 MiB).
+pub const TRANSACTION_PAGE_BYTES: usize = 1 << 20;
 /// Maximum size of the tag and length of an item in an answer.
 pub const FIELD_BYTES: usize = 6;
 /// The maximum total size of the queues, exchanges and bindings in one declared or exported topology. This keeps the answer

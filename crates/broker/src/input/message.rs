@@ -58,6 +58,8 @@ pub(crate) struct Extras {
     pub(crate) field: &'static str,
     /// The user whom the message names as its publisher; empty for none.
     pub(crate) user_id: String,
+    /// Whether the message deletes its key in a compacted stream.
+    pub(crate) is_tombstone: bool,
 }
 
 impl NewMessage {
@@ -143,12 +145,14 @@ fn extras(message: &v1::Message) -> Option<Extras> {
         return Some(Extras {
             field: "`message.properties.extra`",
             user_id: extra.user_id.clone(),
+            is_tombstone: extra.tombstone,
         });
     }
     let has_label = |header: &v1::Header| !header.type_label.is_empty();
     message.headers.iter().any(has_label).then(|| Extras {
         field: "`message.headers.type_label`",
         user_id: String::new(),
+        is_tombstone: false,
     })
 }
 

@@ -243,13 +243,20 @@ pub(crate) fn log_act(act: &Act) {
     );
 }
 
-/// Whether applying the command a second time changes nothing and returns the original answer.
+/// Whether applying the command a second time changes nothing. Unless noted, it also returns the original answer.
 fn is_idempotent(command: &Command) -> bool {
     match command {
         Command::Publish(publish) => publish.producer.is_some() || publish.request.is_some(),
         Command::Transact(transact) => transact.request.is_some(),
         Command::RunSchedule(run) => run.publish.request.is_some(),
         Command::Receive(receive) => !receive.attempt.is_empty(),
+        Command::InitTransactional(_)
+        | Command::AddToTransaction(_)
+        | Command::AddPositions(_)
+        | Command::EndTransaction(_)
+        | Command::NoteCompaction(_) => true,
+        // A repetition answers that nothing is left to remove or to abort.
+        Command::RemoveRecords(_) | Command::AbortTransaction(_) => true,
         _ => false,
     }
 }

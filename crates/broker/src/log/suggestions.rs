@@ -296,6 +296,7 @@ fn without_hidden_names(
 ) -> Rejection {
     let names = match &mut rejection {
         Rejection::QueueFull { queue, .. }
+        | Rejection::KeyRequired { stream: queue }
         | Rejection::TooManyKeys { queue, .. }
         | Rejection::TooManyDeduplicationIds { queue, .. } => std::slice::from_mut(queue),
         Rejection::ExchangeInUse { by: names, .. } | Rejection::RoutingCycle { through: names } => {

@@ -1,10 +1,11 @@
 //! Groups whose members share out partitions and commit positions, as Kafka's consumers do.
 //!
 //! The state machine is their coordinator. So any node serves any call from its own state, and a node's death loses nothing, not even in the
-//! middle of a rebalance. `members` has the calls of members, `positions` the commits, `seek` an operator's move in one partition,
-//! and `tools` the calls that look at groups or delete them.
+//! middle of a rebalance. `members` has the calls of members, `positions` the commits, `pending` those in transactions,
+//! `seek` an operator's move in one partition, and `tools` the calls that look at groups or delete them.
 
 mod members;
+mod pending;
 mod positions;
 mod seek;
 mod tools;
@@ -16,6 +17,7 @@ use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
 
 pub use self::members::{Assigned, Join};
+pub use self::pending::TransactionPositions;
 pub use self::tools::{Groups, Membership};
 use crate::access::Resource;
 use crate::broker::AuthorizedBroker;

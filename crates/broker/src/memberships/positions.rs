@@ -25,23 +25,9 @@ impl AuthorizedBroker {
         mut commit: CommitPositions,
         deadline: Instant,
     ) -> Result<u32, GroupError> {
-        let resource = Resource::group(&commit.group.namespace, &commit.stream, &commit.group.name);
-        let may = |right| self.caller().may(right, resource);
-        if commit.member.is_none() && !may(Right::Operate) && !may(Right::Consume) {
-            // Either right may just have been granted.
-            self.log().read_barrier(deadline).await?;
-        }
-        let right = match commit.member.is_none() && may(Right::Operate) {
-            true => Right::Operate,
-            false => Right::Consume,
-        };
-        self.caller().require(right, resource).await?;
-        let queue = join_group(&commit.stream, &commit.group.name);
-        let is_first = |state: &State| state.find_queue(&commit.group.namespace, &queue).is_err();
-        if self.replica().with_state(is_first) {
-            self.log().read_barrier(deadline).await?;
-            self.check_not_foreign(right, &commit.group)?;
-        }
+        let is_member = commit.member.is_some();
+        self.require_to_commit(&commit.group, &commit.stream, is_member, deadline)
+            .await?;
         if let Some(member) = &commit.member {
             self.renew_if_overdue(&commit.group, member, deadline)
                 .await?;
@@ -70,6 +56,34 @@ impl AuthorizedBroker {
             self.submit_commit(commit, deadline).await?;
         }
         Ok(partitions)
+    }
+
+    /// Refuses a caller who may not set a group's positions in a stream.
+    pub(super) async fn require_to_commit(
+        &self,
+        group: &GroupName,
+        stream: &str,
+        is_member: bool,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let resource = Resource::group(&group.namespace, stream, &group.name);
+        let may = |right| self.caller().may(right, resource);
+        if !is_member && !may(Right::Operate) && !may(Right::Consume) {
+            // Either right may just have been granted.
+            self.log().read_barrier(deadline).await?;
+        }
+        let right = match !is_member && may(Right::Operate) {
+            true => Right::Operate,
+            false => Right::Consume,
+        };
+        self.caller().require(right, resource).await?;
+        let queue = join_group(stream, &group.name);
+        let is_first = |state: &State| state.find_queue(&group.namespace, &queue).is_err();
+        if self.replica().with_state(is_first) {
+            self.log().read_barrier(deadline).await?;
+            self.check_not_foreign(right, group)?;
+        }
+        Ok(())
     }
 
     /// A member that can never commit is removed, so that its next join is refused and its program is told.
@@ -136,6 +150,8 @@ fn changes_nothing(state: &State, commit: &CommitPositions) -> bool {
         })
     };
     commit.positions.iter().all(is_same)
+        // A commit wins against the position that an open transaction got before it.
+        && state.pending_positions(id).next().is_none()
         && state.check_commit(&commit.group, commit.member.as_ref()).is_ok()
         // A commit restarts the timer of an idle expiry.
         && state.queue_by_id(id).is_some_and(|view| view.unused_at.is_none())

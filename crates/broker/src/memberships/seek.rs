@@ -42,12 +42,14 @@ impl AuthorizedBroker {
             let (kept, record) = stream.in_partition(to, FIELD)?;
             let stored = stream.state.position(id, to.partition);
             let from = stored.map_or(to.offset, |row| row.offset.max(kept.start).min(kept.end));
+            let count =
+                |from, end| (stream.state).count_in_partition(stream.id, to.partition, from, end);
             let value = SeekResult {
                 offset: Offset(to.offset),
                 time: record.map(|run| run.published_at),
                 previous: Offset(from),
-                replayed: from.saturating_sub(to.offset),
-                skipped: to.offset.saturating_sub(from),
+                replayed: count(to.offset, from),
+                skipped: count(from, to.offset),
             };
             Ok((value, stream.state.members(&group).count()))
         })?;

@@ -1,5 +1,7 @@
 //! Lists, describes and deletes groups, and reads their positions.
 
+use std::collections::BTreeSet;
+
 use ticketrail_core::command::{DeleteMembership, DeleteQueue};
 use ticketrail_core::{
     Command, GroupName, MemberRow, MembershipRow, PositionRow, Right, State, join_group,
@@ -156,6 +158,17 @@ impl Groups<'_> {
                 .map(|partition| state.position(id?, *partition).cloned())
                 .collect()
         }))
+    }
+
+    /// The partitions of a stream in which open transactions have a position for a group. Ask before [`Self::positions`], since a commit
+    /// may come between the two.
+    #[must_use]
+    pub fn pending_partitions(&self, group: &GroupName, stream: &str) -> BTreeSet<u32> {
+        self.0.replica().with_state(|state| {
+            let id = state.find_queue(&group.namespace, &join_group(stream, &group.name));
+            id.map(|id| state.pending_positions(id).collect())
+                .unwrap_or_default()
+        })
     }
 
     /// The bytes of metadata that [`Self::positions`] would return.

@@ -5,13 +5,13 @@ use prost::Message as _;
 use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
-    ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, CREDENTIAL_CHANGES, DEDUPLICATION,
+    ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, COMPACTION, CREDENTIAL_CHANGES, DEDUPLICATION,
     DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
     GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
     LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
     RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS,
-    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONS,
-    USERS, WRAPPING_RANGES,
+    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
+    TRANSACTIONAL_PRODUCERS, TRANSACTIONS, USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -39,6 +39,8 @@ const A_MODE: Needs = since(SESSION_MODES, "consuming over AMQP");
 const LONG_TTL: Needs = since(RABBITMQ_RULES, "`message.properties.ttl` above a year");
 const A_SCHEDULE: Needs = since(SCHEDULES, "a schedule");
 const OVER_KAFKA: Needs = since(PARTITIONS, "a change over the Kafka port");
+const COMPACTING: Needs = since(COMPACTION, "compaction");
+const KAFKA_TRANSACTION: Needs = since(TRANSACTIONAL_PRODUCERS, "a transactional producer");
 const WITH_LABELS: Needs = since(LABELS, "`labels`");
 
 /// The state machine versions that a command needs. Formatted as a table, with one command per line.
@@ -110,8 +112,10 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         | Command::DeleteFromStream(DeleteFromStream { namespace: _, stream: _, messages: _ })
         | Command::Expire(Expire { namespace: _, queue: _, after_ms: _, when: ExpireWhen { unset: _, later: _, sooner: _ } })
         | Command::AcknowledgePending(AcknowledgePending { namespace: _, stream: _, group: _, messages: _ }) => OVER_REDIS,
-        Command::Produce(Produce { namespace: _, stream: _, partition: _, count: _, bytes: _, max_time_ms: _, has_keys: _, sequence: _ })
-        | Command::TrimPartitions(TrimPartitions { namespace: _, stream: _, starts: _ })
+        Command::Produce(Produce { namespace: _, stream: _, partition: _, count: _, bytes: _, max_time_ms: _, has_keys: _, lacks_key, only_tombstones, sequence: _, transaction }) => {
+            OVER_KAFKA.and(KAFKA_TRANSACTION.when(transaction.is_some())).and(COMPACTING.when(*lacks_key || *only_tombstones))
+        }
+        Command::TrimPartitions(TrimPartitions { namespace: _, stream: _, starts: _ })
         | Command::LoadKeys(LoadKeys { stream: _, first: _, keys: _ })
         | Command::UnloadKeys(UnloadKeys { stream: _, first: _, count: _ })
         | Command::JoinGroup(JoinGroup { group: _, member: _, is_new: _, protocol_type: _, profile: _, session_ms: _, gather_ms: _, connected_at: _ })
@@ -123,6 +127,13 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::CommitPositions(CommitPositions { group: _, member: _, stream: _, positions, idle_expiry_ms: _, connected_at: _ }) => {
             OVER_KAFKA.and(each(positions, |NewPosition { partition: _, offset: _, metadata: _, epoch }| since(RESTORE_EPOCHS, "a position's leader epoch").when(epoch.is_some())))
         }
+        Command::RemoveRecords(RemoveRecords { stream: _, cause, ranges: _ }) => kinds::removal_cause(*cause),
+        Command::NoteCompaction(NoteCompaction { stream: _, below: _, revisited: _, has_leftovers: _ }) => COMPACTING,
+        Command::InitTransactional(InitTransactional { id: _, new_id: _, current: _, timeout_ms: _, origin: _ })
+        | Command::AddToTransaction(AddToTransaction { id: _, producer: _, origin: _, partitions: _, announces_positions: _ })
+        | Command::AddPositions(AddPositions { id: _, producer: _, origin: _, group: _, member: _, positions: _, idle_expiry_ms: _ })
+        | Command::EndTransaction(EndTransaction { id: _, producer: _, origin: _, commits: _ })
+        | Command::AbortTransaction(AbortTransaction { id: _, began_index: _ }) => KAFKA_TRANSACTION,
 
         Command::RetimeMessages(RetimeMessages { namespace: _, queue: _, first: _, count: _, raised_from_ms: _ }) => since(QUEUE_RETENTION, "a new time to live for stored messages"),
         Command::Reserve(Settle { session: _, owner: _, ranges, reasons: _ }) => since(RESERVED_LEASES, "a reserved lease").and(each(ranges, of_range)),
@@ -242,7 +253,13 @@ fn of_run(run: &PublishRun) -> Needs {
         timing,
         options,
     } = run;
-    of_way(exchange, *priority, timing).and(EXTRA_RULES.when(*options != RunOptions::NONE))
+    of_way(exchange, *priority, timing).and(of_options(options))
+}
+
+fn of_options(options: &RunOptions) -> Needs {
+    since(COMPACTION, "a tombstone")
+        .when(options.allowance == Allowance::HalfIfCompacted)
+        .and(EXTRA_RULES.when(*options != RunOptions::NONE))
 }
 
 /// The state machine versions needed to publish this one message.
@@ -250,7 +267,7 @@ pub(crate) fn of_message(message: &NewMessage) -> Needs {
     of_way(&message.exchange, message.priority, &message.timing)
         .and(A_KEY.when(message.key.is_some()))
         .and(AN_ID.when(message.deduplication_id.is_some()))
-        .and(EXTRA_RULES.when(message.options != RunOptions::NONE))
+        .and(of_options(&message.options))
 }
 
 /// The state machine versions that a message's exchange, priority and timing need.

@@ -2,11 +2,12 @@
 //! name that identifies it in errors: ``since(HASH_EXCHANGES, "`settings.type` HASH")``.
 
 use ticketrail_core::command::{
-    Among, Claim, ConsumerAction, Deliveries, Holder, JobChange, Keep, ProducerPast, SettleKind,
+    Among, Claim, ConsumerAction, Deliveries, Holder, JobChange, Keep, ProducerPast, RemovalCause,
+    SettleKind,
 };
 use ticketrail_core::version::{
-    CAREFUL_DELIVERY, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, IMPERSONATION, KEYS, LASTING_NAMES,
-    LISTS_AND_NAMES, NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
+    CAREFUL_DELIVERY, COMPACTION, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, IMPERSONATION, KEYS,
+    LASTING_NAMES, LISTS_AND_NAMES, NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, End, ExchangeType, JobTask, OnKeyFailure, OnReject,
@@ -24,6 +25,13 @@ pub(super) const ENDING_LEASES: Needs = since(DEAD_LETTERS, "the end of somebody
 pub(super) const A_GROUP: Needs = since(STREAMS, "a consumer group");
 pub(super) const A_USER: Needs = since(USERS, "a user");
 pub(super) const OVER_REDIS: Needs = since(LISTS_AND_NAMES, "a change over the Redis port");
+
+pub(super) fn removal_cause(cause: RemovalCause) -> Needs {
+    match cause {
+        RemovalCause::Compaction => since(COMPACTION, "compaction"),
+        RemovalCause::Retention => since(COMPACTION, "`settings.max_partition_bytes`"),
+    }
+}
 
 pub(super) fn queue_kind(kind: QueueKind) -> Needs {
     match kind {

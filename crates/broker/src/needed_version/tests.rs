@@ -1,6 +1,6 @@
 use prost::Message as _;
 use ticketrail_core::command::{
-    CancelDelayed, CreateQueue, DeleteQueue, DeleteUser, MessageAt, OpenProducer, Publish,
+    CancelDelayed, CreateQueue, DeleteQueue, DeleteUser, MessageAt, OpenProducer, Produce, Publish,
     PublishRun, SetQuota, Settle, StartJob, Taken, Timing, Transact, UpdateQueue,
 };
 use ticketrail_core::{
@@ -309,6 +309,33 @@ fn keys_ids_and_transactions_are_refused_by_name() {
     ] {
         assert_eq!(of_command(&command), since(3, what));
     }
+}
+
+#[test]
+fn a_batch_needs_version_5_only_for_its_new_fields() {
+    let produce = |lacks_key, only_tombstones, transaction: Option<&str>| {
+        of_command(&Command::Produce(Produce {
+            namespace: "default".to_owned(),
+            stream: "events".to_owned(),
+            partition: 0,
+            count: 1,
+            bytes: 70,
+            max_time_ms: 0,
+            has_keys: true,
+            lacks_key,
+            only_tombstones,
+            sequence: None,
+            transaction: transaction.map(|name| ticketrail_core::command::InTransaction {
+                name: name.into(),
+                sent_after: 0,
+            }),
+        }))
+    };
+    assert_eq!(produce(false, false, None).required, 4);
+    assert_eq!(produce(true, false, None), since(5, "compaction"));
+    assert_eq!(produce(false, true, None), since(5, "compaction"));
+    let in_transaction = produce(true, false, Some("billing"));
+    assert_eq!(in_transaction, since(5, "a transactional producer"));
 }
 
 #[test]

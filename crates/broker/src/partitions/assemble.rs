@@ -1,4 +1,5 @@
-//! Reads the records that a fetch has chosen. A stored batch is passed on whole; other messages are written into new batches.
+//! Reads the records that a fetch has chosen. A stored batch is passed on whole, or without the records that it has lost; other
+//! messages are written into new batches.
 //!
 //! The bytes are copied, since a slice would keep its whole entry in memory until the client has read the answer.
 
@@ -7,7 +8,7 @@ use std::future::ready;
 
 use bytes::Bytes;
 use ticketrail_core::{BodyRef, PartitionRun, QueueId};
-use ticketrail_proto::batch::{BatchWriter, UNPACKED_BYTES_MAX};
+use ticketrail_proto::batch::{Batch, BatchWriter, Records, UNPACKED_BYTES_MAX, write_marker};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::decode_message;
 use tokio::task::yield_now;
@@ -28,7 +29,8 @@ const TURN_BYTES: usize = 1 << 20;
 /// The most that a batch and a record add to a stored message.
 const RECORD_OVERHEAD_BYTES: u64 = 128;
 
-/// A run for the partition at the index `slot` of the request.
+/// A run that is not deleted, for the partition at the index `slot` of the request.
+#[derive(Clone, Copy)]
 pub(super) struct Planned {
     pub(super) slot: usize,
     pub(super) stream: QueueId,
@@ -67,11 +69,13 @@ struct Partition {
 }
 
 impl<'a> Assembly<'a> {
-    /// Reads the runs in the order of the log, subject to the memory budgets and to the rate limit for backlogs.
+    /// Reads the runs in the order of the log, subject to the memory budgets and to the rate limit for backlogs. A partition that gets all
+    /// its runs then gets a marker before its item of `gap_ends`.
     pub(super) async fn read(
         broker: &'a AuthorizedBroker,
         request: &Fetch<'_>,
         mut runs: Vec<Planned>,
+        gap_ends: &BTreeMap<usize, u64>,
         deadline: Instant,
     ) -> Result<(Read, Option<Share>), Problem> {
         let (admission, now) = (broker.admission(), Instant::now());
@@ -101,7 +105,16 @@ impl<'a> Assembly<'a> {
             bytes_max: request.bytes_max.min(ANSWER_BYTES_MAX),
             cold: BTreeMap::new(),
         };
-        let read = assembly.read_all(request, &runs).await;
+        let mut partitions = assembly.read_all(request, &runs).await;
+        for (slot, end) in gap_ends {
+            let partition = partitions.entry(*slot).or_default();
+            if !partition.is_closed {
+                partition.end_batch();
+                write_marker(end - 1, request.leader_epoch, &mut partition.out);
+            }
+        }
+        let finish = |(slot, partition): (usize, Partition)| (slot, partition.finish());
+        let read = partitions.into_iter().map(finish).collect();
         if let Some(share) = &mut share {
             share.shrink_to(assembly.bytes);
         }
@@ -119,12 +132,17 @@ impl<'a> Assembly<'a> {
         Ok((read, share))
     }
 
-    async fn read_all(&mut self, request: &Fetch<'_>, runs: &[Planned]) -> Read {
+    async fn read_all(
+        &mut self,
+        request: &Fetch<'_>,
+        runs: &[Planned],
+    ) -> BTreeMap<usize, Partition> {
         let mut sizes: BTreeMap<usize, usize> = BTreeMap::new();
         runs.iter()
             .for_each(|it| *sizes.entry(it.slot).or_default() += it.run.bytes as usize);
         let (mut partitions, mut turn_at) = (BTreeMap::new(), TURN_BYTES);
-        for planned in runs {
+        for parts in runs.chunk_by(Planned::is_of_same_batch) {
+            let planned = &parts[0];
             let partition = partitions.entry(planned.slot).or_insert_with(|| {
                 let bytes_max = request.partitions[planned.slot].bytes_max;
                 Partition {
@@ -140,20 +158,21 @@ impl<'a> Assembly<'a> {
             if partition.is_closed {
                 continue;
             }
-            let added = self
-                .add(
-                    planned,
-                    request.partitions[planned.slot].partition.stream,
-                    partition,
-                )
-                .await;
+            let name = request.partitions[planned.slot].partition.stream;
+            let added = match planned.run.body {
+                Some(body) if planned.run.is_batch => {
+                    self.add_batch(body, parts, name, partition).await
+                }
+                Some(body) => self.add_messages(body, planned, name, partition).await,
+                None => continue,
+            };
             partition.is_closed = !matches!(added, Ok(true));
-            // Retention may have removed the messages meanwhile. The next fetch tells that.
+            // Retention or compaction may have removed the messages meanwhile. The next fetch tells that.
             if let Err(not_read) = added
                 && !partition.has_begun
-                && self
-                    .bodies
-                    .is_live(planned.stream, planned.run.stream_offset)
+                && parts
+                    .iter()
+                    .all(|it| self.bodies.are_live(it.stream, it.run))
             {
                 partition.error = Some(not_read.into_problem());
             }
@@ -163,60 +182,89 @@ impl<'a> Assembly<'a> {
             }
         }
         partitions
-            .into_iter()
-            .map(|(slot, partition)| (slot, partition.finish()))
-            .collect()
     }
 
-    /// Returns whether the whole run was added.
-    async fn add(
+    /// Adds the runs of one batch, which begin at `body`. Returns whether they fit.
+    async fn add_batch(
         &mut self,
+        body: BodyRef,
+        parts: &[Planned],
+        name: &str,
+        to: &mut Partition,
+    ) -> Result<bool, NotRead> {
+        let (Planned { stream, run, .. }, index) = (parts[0], body.position.index);
+        to.end_batch();
+        let room = self.len_max(to).saturating_sub(to.out.len());
+        if run.bytes as usize > room {
+            return Ok(false);
+        }
+        let entry = self.entry(body, true).await?;
+        let batch = entry.messages.batch(body.position.place);
+        let (_, mut batch) = batch.ok_or_else(|| missing(index))?;
+        let count = parts.iter().map(|it| it.run.count).sum();
+        if !run.is_intact {
+            batch = self.thin(batch, parts, count, index).await?;
+        }
+        if batch.bytes().len() > room {
+            return Ok(false);
+        }
+        let first_offset = run.offset - u64::from(body.item);
+        batch.write_at(first_offset, self.leader_epoch, &mut to.out);
+        self.broker.usage().messages.delivered.add(count.into());
+        if self.broker.spans().is_some() {
+            let replica = self.broker.replica();
+            let found = with_records(replica, &batch, UNPACKED_BYTES_MAX, sampled_parents);
+            let parents = found.await.and_then(Result::ok).unwrap_or_default();
+            let wanted = parents.iter().filter(|(item, _)| *item >= body.item);
+            wanted.for_each(|(_, parent)| self.trace_delivery(name, parent));
+        }
+        let bytes = batch.bytes().len();
+        let cost = || (stream, Cost::of_batch(bytes, self.fixed_rate));
+        self.note_added(to, bytes, entry.is_cold.then(cost));
+        Ok(true)
+    }
+
+    /// The batch with only the `count` records of these runs. The disk may still have others.
+    async fn thin(
+        &self,
+        batch: Batch,
+        parts: &[Planned],
+        count: u32,
+        index: u64,
+    ) -> Result<Batch, NotRead> {
+        let items = parts.iter().filter_map(|it| {
+            let first = it.run.body?.item;
+            Some(first..first + it.run.count)
+        });
+        let (items, whole) = (items.collect::<Vec<_>>(), batch.clone());
+        let thin = move |records: &Records| {
+            whole.thinned(records, |item| {
+                let next = items.partition_point(|range| range.end <= item);
+                items.get(next).is_some_and(|range| range.start <= item)
+            })
+        };
+        let thinned = with_records(self.broker.replica(), &batch, UNPACKED_BYTES_MAX, thin).await;
+        let thinned = thinned.ok_or(NotRead::Late)?;
+        let thinned = thinned.map_err(|error| NotRead::unreadable(index, error))?;
+        (thinned.filter(|it| it.count() == count)).ok_or_else(|| missing(index))
+    }
+
+    /// Adds a run of our own messages, which begins at `body`. Returns whether all of them fit.
+    async fn add_messages(
+        &mut self,
+        body: BodyRef,
         &Planned { stream, run, .. }: &Planned,
         name: &str,
         to: &mut Partition,
     ) -> Result<bool, NotRead> {
-        let epoch = self.leader_epoch;
-        let Some(body) = run.body else {
-            to.writer
-                .get_or_insert_with(|| BatchWriter::new(run.offset, &mut to.out).in_epoch(epoch))
-                .skip(run.count);
-            return Ok(true);
-        };
-        let (index, place) = (body.position.index, body.position.place);
-        let missing = || NotRead::unreadable(index, "no such message in the entry");
-        if run.is_batch {
+        let (index, place, epoch) = (body.position.index, body.position.place, self.leader_epoch);
+        if to.writer.as_mut().is_some_and(|it| !it.skip_to(run.offset)) {
             to.end_batch();
-            if to.out.len() + run.bytes as usize > self.len_max(to) {
-                return Ok(false);
-            }
-            let entry = self.entry(body, true).await?;
-            let (_, batch) = entry.messages.batch(place).ok_or_else(missing)?;
-            batch.write_at(run.offset - u64::from(body.item), epoch, &mut to.out);
-            self.broker.usage().messages.delivered.add(run.count.into());
-            if self.broker.spans().is_some() {
-                let found = with_records(
-                    self.broker.replica(),
-                    &batch,
-                    UNPACKED_BYTES_MAX,
-                    sampled_parents,
-                );
-                let parents = found.await.and_then(Result::ok).unwrap_or_default();
-                let wanted = parents.iter().filter(|(item, _)| *item >= body.item);
-                wanted.for_each(|(_, parent)| self.trace_delivery(name, parent));
-            }
-            let bytes = batch.bytes().len();
-            self.note_added(
-                to,
-                bytes,
-                entry
-                    .is_cold
-                    .then(|| (stream, Cost::of_batch(bytes, self.fixed_rate))),
-            );
-            return Ok(true);
         }
         let entry = self.entry(body, false).await?;
         for item in body.item..body.item + run.count {
-            let stored = entry.messages.get(place, item).ok_or_else(missing)?.message;
+            let stored = entry.messages.get(place, item);
+            let stored = stored.ok_or_else(|| missing(index))?.message;
             let message = decode_message(stored.clone())
                 .map_err(|error| NotRead::unreadable(index, error))?;
             let (before, len_max) = (to.out.len(), self.len_max(to));
@@ -289,21 +337,26 @@ impl<'a> Assembly<'a> {
     }
 }
 
+impl Planned {
+    fn is_of_same_batch(&self, next: &Self) -> bool {
+        let position = |it: &Self| it.run.body.map(|body| body.position);
+        self.run.is_batch && self.slot == next.slot && position(self) == position(next)
+    }
+}
+
 impl Partition {
-    /// Ends the batch before a record, which takes a consumer past any gap.
     fn end_batch(&mut self) {
-        if let Some(mut writer) = self.writer.take() {
-            writer.drop_gap();
+        if let Some(writer) = self.writer.take() {
             writer.finish(None, &mut self.out);
         }
     }
 
     fn finish(mut self) -> Result<Bytes, Problem> {
-        if self.is_closed {
-            self.end_batch();
-        } else if let Some(writer) = self.writer {
-            writer.finish(None, &mut self.out);
-        }
+        self.end_batch();
         self.error.map_or(Ok(self.out.into()), Err)
     }
+}
+
+fn missing(index: u64) -> NotRead {
+    NotRead::unreadable(index, "no such message in the entry")
 }

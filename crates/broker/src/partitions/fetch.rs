@@ -40,10 +40,22 @@ pub struct Fetch<'a> {
     pub bytes_max: usize,
     /// How long it waits.
     pub wait: Duration,
-    /// Whether the client skips a transaction's marker, which takes it past the deleted records at a partition's end.
+    /// Whether to stop at a partition's first record whose transaction has not ended.
+    pub only_committed: bool,
+    /// Whether the client skips a transaction's marker, which takes it past a gap at a partition's end.
     pub skips_markers: bool,
     /// What the batches tell as their leader epoch.
     pub leader_epoch: i32,
+}
+
+impl Fetch<'_> {
+    /// Where a partition ends for this client.
+    fn end_of(&self, view: &PartitionView) -> u64 {
+        match self.only_committed {
+            true => view.stable_end,
+            false => view.end,
+        }
+    }
 }
 
 /// Where a fetch reads one partition.
@@ -78,6 +90,8 @@ pub struct PartitionRecords {
 struct Plan {
     partitions: Vec<Result<(QueueId, PartitionView), Problem>>,
     runs: Vec<Planned>,
+    /// The ends of the gaps that get a marker after those, by the index of the partition.
+    gap_ends: BTreeMap<usize, u64>,
     /// Whether waiting for more records would not help.
     is_enough: bool,
 }
@@ -107,7 +121,9 @@ impl AuthorizedBroker {
             plan = self.wait_for_records(request, &plan, until).await;
         }
         let is_missing = |(found, from): (&Result<(_, PartitionView), _>, &FetchFrom<'_>)| {
-            !found.as_ref().is_ok_and(|(_, view)| from.offset < view.end)
+            !found
+                .as_ref()
+                .is_ok_and(|(_, view)| from.offset < request.end_of(view))
         };
         if plan
             .partitions
@@ -118,9 +134,9 @@ impl AuthorizedBroker {
             self.log().read_barrier(deadline).await?;
             plan = self.plan_fetch(request, true);
         }
-        let (mut read, share) = match plan.runs.is_empty() {
+        let (mut read, share) = match plan.runs.is_empty() && plan.gap_ends.is_empty() {
             true => (BTreeMap::new(), None),
-            false => Assembly::read(self, request, plan.runs, deadline).await?,
+            false => Assembly::read(self, request, plan.runs, &plan.gap_ends, deadline).await?,
         };
         let partitions = plan.partitions.into_iter().enumerate().map(|(k, found)| {
             let batches = read.remove(&k).transpose()?.unwrap_or_default();
@@ -190,6 +206,7 @@ impl AuthorizedBroker {
             let mut plan = Plan {
                 partitions: partitions.collect(),
                 runs: Vec::new(),
+                gap_ends: BTreeMap::new(),
                 is_enough: false,
             };
             choose_runs(state, request, turn, &mut plan);
@@ -207,7 +224,7 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
         .enumerate()
         .filter_map(|(k, found)| Some((k, *found.as_ref().ok()?)));
     let mut filled: Vec<_> = found
-        .filter(|(k, (_, view))| request.partitions[*k].offset < view.end)
+        .filter(|(k, (_, view))| request.partitions[*k].offset < request.end_of(view))
         .collect();
     let (count, bytes_max) = (filled.len(), request.bytes_max.min(ANSWER_BYTES_MAX));
     filled.rotate_left(turn % count.max(1));
@@ -218,36 +235,39 @@ fn choose_runs(state: &State, request: &Fetch<'_>, turn: usize, plan: &mut Plan)
             .bytes_max
             .min(bytes_max.saturating_sub(bytes) / (count - before));
         let (partition, runs_max) = (from.partition.partition, RUNS_MAX.div_ceil(count));
-        let page = |at, max| state.partition_runs(stream, partition, at, part as u64, max);
-        let mut runs = page(from.offset, runs_max);
-        for _ in 0..GAP_PAGES_MAX {
-            match runs.last().map(end_of).filter(|end| *end < view.end) {
-                Some(end) if runs.iter().all(is_deleted) => runs = page(end, RUNS_MAX),
-                _ => break,
-            }
-        }
-        let first_kept = runs.iter().position(|run| !is_deleted(run));
-        runs.drain(..first_kept.unwrap_or(0));
-        let has_more = runs.last().is_some_and(|last| end_of(last) < view.end);
-        // Some clients take a marker for a record. So a gap gets one only where no record can take the consumer past it.
-        let needs_marker = match has_more {
-            true => first_kept.is_none(),
-            false => request.skips_markers && runs.last().is_some_and(is_deleted),
+        let end = request.end_of(&view);
+        let page = |at, max| state.partition_runs(stream, partition, at..end, part as u64, max);
+        // The offset up to which nothing is left out but gaps, if the page is the last that is sent.
+        let reach = |runs: &[PartitionRun]| match runs.last().map(end_of) {
+            Some(next) if next < end && !page(next, 1).is_empty() => next,
+            _ => end,
         };
-        plan.is_enough |= has_more || needs_marker;
-        let kept = runs.iter().filter(|run| !is_deleted(run));
-        bytes += kept.map(|run| run.bytes as usize).sum::<usize>();
+        let mut runs = page(from.offset, runs_max);
+        let mut reached = reach(&runs);
+        for _ in 0..GAP_PAGES_MAX {
+            if reached == end || !runs.iter().all(is_deleted) {
+                break;
+            }
+            runs = page(reached, RUNS_MAX);
+            reached = reach(&runs);
+        }
+        runs.retain(|run| !is_deleted(run));
+        // Some clients take a marker for a record. So a gap gets one only where no record can take the consumer past it.
+        let mut needs_marker = match reached < end {
+            true => runs.is_empty(),
+            false => request.skips_markers && runs.last().is_none_or(|last| end_of(last) < end),
+        };
+        plan.is_enough |= reached < end || needs_marker;
+        bytes += runs.iter().map(|run| run.bytes as usize).sum::<usize>();
         // The answer is filled in the order of the log, so an excess would always be cut from the partition with the newest records.
-        let is_full = bytes >= bytes_max;
-        if bytes > bytes_max && plan.runs.len() + runs.len() > 1 {
-            runs.pop();
+        if bytes > bytes_max && plan.runs.len() + runs.len() > 1 && runs.pop().is_some() {
+            needs_marker = false;
         }
-        while !needs_marker && runs.last().is_some_and(is_deleted) {
-            runs.pop();
-        }
+        plan.gap_ends
+            .extend(needs_marker.then_some((slot, reached)));
         plan.runs
             .extend(runs.into_iter().map(|run| Planned { slot, stream, run }));
-        if is_full {
+        if bytes >= bytes_max {
             break;
         }
     }

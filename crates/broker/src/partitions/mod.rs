@@ -2,20 +2,30 @@
 //!
 //! `produce` stores batches. `fetch` chooses what an answer gets, and `assemble` reads it. `offsets` finds and trims offsets. `keys` is the
 //! leader's work for the groups that lease such records. `refusals` remembers the topics that must not be created by their first use.
+//! `cleaning` compacts streams, and limits their partitions.
+//! `transactions` has the calls of transactional producers, and `own_transactions` shows their ids.
 
 mod assemble;
+pub(crate) mod cleaning;
 mod fetch;
 pub(crate) mod keys;
 mod offsets;
+mod open_transactions;
+mod own_transactions;
 mod produce;
 mod refusals;
+mod transactions;
 
 use ticketrail_core::version::RESTORE_EPOCHS;
 use ticketrail_core::{Offset, PartitionView, QueueId, Rejection, State};
 
 pub use self::fetch::{Fetch, FetchFrom, Fetched, PartitionRecords};
 pub use self::offsets::{FoundOffset, OffsetQuery, Offsets};
+pub use self::own_transactions::{
+    OwnTransactions, PartitionProducer, TransactionalOutline, TransactionalPhase,
+};
 pub use self::produce::{BatchPublisher, BatchRefusal, BatchRules, SentBatch};
+pub use self::transactions::{TransactionCall, TransactionError};
 use crate::broker::AuthorizedBroker;
 
 /// A partition of a stream.

@@ -1,16 +1,22 @@
 //! Finds offsets in partitions, also by the producers' times, and trims partitions.
 
+use std::time::Duration;
+
 use ticketrail_core::command::{DeleteFromStream, TrimPartitions};
 use ticketrail_core::version::HIDDEN_TRIMS;
-use ticketrail_core::{BodyRef, Command, PartitionRun, QueueId, Rejection, Right, State};
+use ticketrail_core::{BodyRef, Command, PartitionRun, QueueId, Right, State};
 use ticketrail_proto::batch::{Records, UNPACKED_BYTES_MAX};
-use ticketrail_proto::error::Problem;
-use tokio::time::Instant;
+use ticketrail_proto::error::{Problem, Reason};
+use tokio::time::{Instant, sleep};
 
 use super::{PartitionRef, out_of_range};
 use crate::access::Resource;
 use crate::bodies::{NotRead, with_records};
 use crate::broker::AuthorizedBroker;
+use crate::runtime::half_way;
+
+/// How often a trim looks whether the transactions that it waits for have ended.
+const TRANSACTION_POLL: Duration = Duration::from_millis(20);
 
 /// An offset that a client looks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +25,8 @@ pub enum OffsetQuery {
     Start,
     /// Its end.
     End,
+    /// Its first record whose transaction has not ended, or else its end.
+    StableEnd,
     /// The first record with this time or a later one, in ms since 1970.
     Time(i64),
     /// The first record with the greatest time.
@@ -80,6 +88,7 @@ impl Offsets<'_> {
         let found = match query {
             OffsetQuery::Start => return plain(view.start),
             OffsetQuery::End => return plain(view.end),
+            OffsetQuery::StableEnd => return plain(view.stable_end),
             OffsetQuery::Time(time_ms) => self.find_time(stream, at.partition, time_ms).await,
             OffsetQuery::MaxTime => self.find_max_time(stream, at.partition, view.start).await,
         };
@@ -105,9 +114,10 @@ impl Offsets<'_> {
     }
 
     /// Removes the records before an offset from partitions of one stream; `None` stands for a partition's end. Returns their new starts.
+    /// It first waits for the transactions that hold those records back, since the stream's readers could otherwise still get them.
     ///
     /// # Errors
-    /// The caller lacks the `operate` right; no leader in time; outcome unknown. A single partition is missing, or ends before its offset.
+    /// The caller lacks the `operate` right; no leader in time; outcome unknown. A single partition is missing, ends before its offset, or is held back for too long.
     pub async fn trim(
         &self,
         namespace: &str,
@@ -117,33 +127,25 @@ impl Offsets<'_> {
         self.broker
             .caller()
             .check(Right::Operate, Resource::name(namespace, stream))?;
-        let mut trim = TrimPartitions {
-            namespace: namespace.to_owned(),
-            stream: stream.to_owned(),
-            starts: Vec::new(),
-        };
-        let mut resolve = |state: &State, &(partition, start): &(u32, Option<u64>)| {
-            let (_, view) = PartitionRef {
+        let (mut trim, mut resolved) = (Vec::new(), Vec::new());
+        let waits_until = half_way(self.deadline);
+        for &(partition, start) in starts {
+            let at = PartitionRef {
                 namespace,
                 stream,
                 partition,
+            };
+            let found = self.readable_start(at, start, waits_until).await;
+            if let Ok((old, new)) = found {
+                trim.extend((new > old).then_some((partition, new)));
             }
-            .find(state)?;
-            let start = Some(start.unwrap_or(view.end))
-                .filter(|start| *start <= view.end)
-                .ok_or_else(|| out_of_range(view))?;
-            trim.starts
-                .extend((start > view.start).then_some((partition, start)));
-            Ok(start.max(view.start))
+            resolved.push(found.map(|(old, new)| new.max(old)));
+        }
+        let trim = TrimPartitions {
+            namespace: namespace.to_owned(),
+            stream: stream.to_owned(),
+            starts: trim,
         };
-        let resolved = starts.iter().map(|start| {
-            self.broker
-                .replica()
-                .with_state(|state| resolve(state, start))
-        });
-        let resolved: Vec<_> = resolved
-            .map(|start| start.map_err(|why: Rejection| Problem::from(&why)))
-            .collect();
         if !trim.starts.is_empty() {
             self.broker
                 .perform(
@@ -168,6 +170,33 @@ impl Offsets<'_> {
             }
         }
         Ok(resolved)
+    }
+
+    /// A partition's start and the one that is asked for, once no transaction holds back any record before that.
+    async fn readable_start(
+        &self,
+        at: PartitionRef<'_>,
+        asked: Option<u64>,
+        until: Instant,
+    ) -> Result<(u64, u64), Problem> {
+        let replica = self.broker.replica();
+        let found = replica.with_state(|state| at.find(state));
+        let (stream, view) = found.map_err(|why| Problem::from(&why))?;
+        let start = Some(asked.unwrap_or(view.end)).filter(|start| *start <= view.end);
+        let start = start.ok_or_else(|| Problem::from(&out_of_range(view)))?;
+        let is_held_back = |state: &State| {
+            let kept = state.queue_by_id(stream)?.stream?;
+            let held = (kept.held_back > 0).then_some(kept.end_offset)?;
+            Some(state.partition_offset(stream, at.partition, held)? < start)
+        };
+        while replica.with_state(is_held_back) == Some(true) {
+            if Instant::now() >= until {
+                let why = "an open transaction holds some of these records back, so none was deleted; try again when it has ended";
+                return Err(Problem::new(Reason::DeadlinePassed, why));
+            }
+            sleep(TRANSACTION_POLL).await;
+        }
+        Ok((view.start, start))
     }
 
     /// A stream keeps trimmed records while another partition has older ones. This hides them from its other readers. After an error, the
@@ -231,44 +260,40 @@ impl Offsets<'_> {
             let candidate = self.broker.replica().with_state(|state| {
                 let from = state.partition(stream, partition)?.start.max(from);
                 let offset = state.partition_offset_at_time(stream, partition, from, time_ms)?;
-                state.partition_runs(stream, partition, offset, 0, 1).pop()
+                state
+                    .partition_runs(stream, partition, offset..u64::MAX, 0, 1)
+                    .pop()
             });
             let Some(run) = candidate else {
                 return Ok(None);
             };
+            let end = run.offset + u64::from(run.count);
             let found = match run.body {
                 Some(body) if run.is_batch => match self.find_in_batch(run, body, time_ms).await {
-                    Err(_)
-                        if !self
-                            .broker
-                            .broker()
-                            .browsed()
-                            .is_live(stream, run.stream_offset) =>
-                    {
-                        continue;
-                    }
+                    Err(_) if !self.broker.broker().browsed().are_live(stream, run) => continue,
                     found => found?,
                 },
-                body => body.map(|_| FoundOffset {
-                    offset: run.offset,
+                body => FoundOffset {
+                    offset: body.map_or(end, |_| run.offset),
                     time_ms: Some(run.published_at.0 as i64),
-                }),
+                },
             };
-            if found.is_some() {
-                return Ok(found);
+            if found.offset < end {
+                return Ok(Some(found));
             }
-            // The record with that time was cut or deleted.
-            from = run.offset + u64::from(run.count);
+            // The record with that time was cut, deleted or removed, or is in a later run of its batch.
+            from = found.offset;
         }
         Err(NotRead::Late)
     }
 
+    /// The batch's first record from the run on that has this time or a later one, or else the batch's end.
     async fn find_in_batch(
         &self,
         run: PartitionRun,
         body: BodyRef,
         time_ms: i64,
-    ) -> Result<Option<FoundOffset>, NotRead> {
+    ) -> Result<FoundOffset, NotRead> {
         let index = body.position.index;
         let entry = self
             .broker
@@ -279,6 +304,11 @@ impl Offsets<'_> {
         let batch = entry.messages.batch(body.position.place);
         let (_, batch) =
             batch.ok_or_else(|| NotRead::unreadable(index, "no such batch in the entry"))?;
+        let offsets = batch.offsets().saturating_sub(body.item).max(run.count);
+        let end = FoundOffset {
+            offset: run.offset + u64::from(offsets),
+            time_ms: None,
+        };
         let search = move |records: &Records| {
             let mut found = None;
             records.each(|record| {
@@ -289,7 +319,7 @@ impl Offsets<'_> {
                     });
                 }
             })?;
-            Ok(found)
+            Ok(found.unwrap_or(end))
         };
         let found = with_records(self.broker.replica(), &batch, UNPACKED_BYTES_MAX, search).await;
         found

@@ -1,13 +1,13 @@
 //! Checks record batches, and stores them as they came, in the order in which they were sent.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use ticketrail_core::command::{BatchSequence, Produce};
-use ticketrail_core::limits::BATCH_RECORDS_MAX;
+use ticketrail_core::command::{BatchSequence, InTransaction, Produce};
+use ticketrail_core::limits::{BATCH_RECORDS_MAX, TRANSACTIONAL_ID_BYTES_MAX};
 use ticketrail_core::row::LabelsOf;
-use ticketrail_core::{Command, Labels, Outcome, Right, State};
+use ticketrail_core::version::COMPACTION;
+use ticketrail_core::{Command, Labels, Outcome, Rejection, Right, State, TransactionalRefusal};
 use ticketrail_proto::batch::{Batch, BatchError, Records, UNPACKED_BYTES_MAX};
 use ticketrail_proto::error::Problem;
 use tokio::time::Instant;
@@ -69,6 +69,16 @@ pub enum BatchRefusal {
         "a record's time {0} is beyond the topic's `message.timestamp.before.max.ms` or `message.timestamp.after.max.ms`; check the producer's clock"
     )]
     Time(i64),
+    /// It is part of a transaction, but its request names none.
+    #[error(
+        "the batch is transactional, but its request has no transactional id; send the id with it"
+    )]
+    LacksTransaction,
+    /// Its request names a transaction, of which it is no part.
+    #[error(
+        "the request has a transactional id, but its batch is not transactional; begin a transaction, or leave the id out"
+    )]
+    OutsideTransaction,
     /// The cause is not in the batch.
     #[error(transparent)]
     Problem(#[from] Problem),
@@ -99,6 +109,9 @@ struct Summary {
     /// The least and the greatest time of the records that have one.
     times_ms: Option<(i64, i64)>,
     has_keys: bool,
+    has_null_key: bool,
+    /// Whether any record is no tombstone.
+    has_value: bool,
     record_bytes: usize,
     headers: u32,
     /// The `traceparent` of the sampled records, if the node makes spans.
@@ -111,8 +124,7 @@ impl AuthorizedBroker {
     pub fn new_producer_id(&self) -> i64 {
         const COUNTS: u64 = 1 << 11;
         const NODES: u64 = (1 << BatchSequence::SERIAL_BITS) / COUNTS;
-        static ISSUED: AtomicU64 = AtomicU64::new(0);
-        let count = ISSUED.fetch_add(1, Ordering::Relaxed) % COUNTS;
+        let count = self.broker().count_producer_id() % COUNTS;
         let serial = self.log().node().0 % NODES * COUNTS + count;
         (self.log().wall_now().0 << BatchSequence::SERIAL_BITS | serial).cast_signed() & i64::MAX
     }
@@ -131,10 +143,28 @@ impl BatchPublisher {
         rules: &(dyn Fn(&Labels) -> BatchRules + Sync),
         deadline: Instant,
     ) -> Result<SentBatch, BatchRefusal> {
+        self.send_in(None, broker, to, batch, rules, deadline).await
+    }
+
+    /// Like [`Self::send`], as part of the open transaction of one of the caller's transactional ids, if one is named.
+    ///
+    /// # Errors
+    /// Those of [`Self::send`]; the batch is transactional and no id is named, or the reverse; the cluster is being upgraded.
+    pub async fn send_in(
+        &mut self,
+        transaction: Option<InTransaction>,
+        broker: &AuthorizedBroker,
+        to: PartitionRef<'_>,
+        batch: Bytes,
+        rules: &(dyn Fn(&Labels) -> BatchRules + Sync),
+        deadline: Instant,
+    ) -> Result<SentBatch, BatchRefusal> {
         // The header of a refused batch may claim any count.
         let records = Batch::new(batch.clone()).map_or(1, |it| it.count().min(BATCH_RECORDS_MAX));
         let (namespace, records) = (to.namespace, u64::from(records));
-        let sent = self.submit(broker, to, batch, rules, deadline).await;
+        let sent = self
+            .submit(transaction, broker, to, batch, rules, deadline)
+            .await;
         match &sent {
             Ok(_) => {}
             Err(BatchRefusal::Problem(why)) => broker.report_refusal(namespace, why, records),
@@ -145,6 +175,7 @@ impl BatchPublisher {
 
     async fn submit(
         &mut self,
+        transaction: Option<InTransaction>,
         broker: &AuthorizedBroker,
         to: PartitionRef<'_>,
         batch: Bytes,
@@ -176,6 +207,8 @@ impl BatchPublisher {
         )?;
         let mut batch = Batch::new(batch)?;
         let producer = batch.check()?;
+        let name = transaction.as_ref().map(|it| it.name.as_str());
+        check_transaction(broker, name, &batch, deadline).await?;
         let summary = check_records(broker, &batch).await?;
         let now_ms = broker.log().wall_now().0 as i64;
         if rules.wrong_time(&summary, now_ms).is_some() {
@@ -188,6 +221,7 @@ impl BatchPublisher {
         if let Some(time_ms) = append_time_ms {
             batch = batch.with_append_time(time_ms);
         }
+        let knows_compaction = broker.is_upgraded_to(COMPACTION);
         let command = Command::Produce(Produce {
             namespace: to.namespace.to_owned(),
             stream: to.stream.to_owned(),
@@ -196,12 +230,15 @@ impl BatchPublisher {
             bytes: batch.bytes().len() as u64,
             max_time_ms: append_time_ms.or(summary.max_time_ms).unwrap_or(-1),
             has_keys: summary.has_keys,
+            lacks_key: knows_compaction && summary.has_null_key,
+            only_tombstones: knows_compaction && !summary.has_value,
             sequence: producer.map(|it| BatchSequence {
                 user: broker.caller().user(),
                 producer: it.id,
                 epoch: it.epoch.into(),
                 first_sequence: it.first_sequence,
             }),
+            transaction,
         });
         let pipeline = match &mut self.pipeline {
             Some(pipeline) => pipeline,
@@ -235,6 +272,25 @@ impl BatchPublisher {
         });
         (pipeline.broker).report_publish(&pipeline.namespace, report, decision);
         Some(produced.map(|(offset, ..)| offset))
+    }
+}
+
+async fn check_transaction(
+    broker: &AuthorizedBroker,
+    transaction: Option<&str>,
+    batch: &Batch,
+    deadline: Instant,
+) -> Result<(), BatchRefusal> {
+    match (transaction, batch.is_transactional()) {
+        (None, false) => Ok(()),
+        (None, true) => Err(BatchRefusal::LacksTransaction),
+        (Some(_), false) => Err(BatchRefusal::OutsideTransaction),
+        // No id has such a name, and the log would get it with each batch.
+        (Some(name), true) if name.len() > TRANSACTIONAL_ID_BYTES_MAX => {
+            let unknown = Rejection::Transactional(TransactionalRefusal::UnknownProducer);
+            Err(Problem::from(&unknown).into())
+        }
+        (Some(_), true) => Ok(broker.await_transactional_ids(deadline).await?),
     }
 }
 
@@ -285,6 +341,8 @@ fn summarize(records: &Records, is_traced: bool) -> Result<Summary, BatchError> 
             all.times_ms = Some((oldest.min(record.time_ms), newest.max(record.time_ms)));
         }
         all.has_keys |= record.key.is_some_and(|key| !key.is_empty());
+        all.has_null_key |= record.key.is_none();
+        all.has_value |= record.value.is_some();
         all.record_bytes = all.record_bytes.max(record.bytes);
         all.headers = all.headers.max(record.header_count);
     })?;

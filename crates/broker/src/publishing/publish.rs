@@ -4,9 +4,11 @@ use std::mem;
 use std::time::Duration;
 
 use bytes::Bytes;
-use ticketrail_core::command::{ProducerSequence, Publish, PublishRequest, PublishRun, Taken};
+use ticketrail_core::command::{
+    Allowance, ProducerSequence, Publish, PublishRequest, PublishRun, Taken,
+};
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
-use ticketrail_core::version::{LASTING_NAMES, RELEASE_0_4_0};
+use ticketrail_core::version::{COMPACTION, LASTING_NAMES, RELEASE_0_4_0};
 use ticketrail_core::{Command, Outcome, Position, ProducerId, UserId, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::encode_message;
@@ -328,10 +330,17 @@ pub(crate) fn publish_of(
         message,
         given: _,
         essence: _,
-        extras: _,
-        options,
+        extras,
+        mut options,
     } in messages
     {
+        // A tombstone makes room, so a full quota must take it. Its options keep it out of the runs of other messages.
+        if extras.is_some_and(|extras| extras.is_tombstone)
+            && options.allowance == Allowance::None
+            && publishing.state_version >= COMPACTION
+        {
+            options.allowance = Allowance::HalfIfCompacted;
+        }
         let bytes = message.len() as u64;
         match runs.last_mut() {
             Some(run)

@@ -138,6 +138,9 @@ impl Broker {
         spawn("work on dead letters", letters.boxed());
         let keys = partitions::keys::work(Arc::clone(&log), Arc::clone(&deliverer.bodies));
         spawn("work on the keys of records", keys.boxed());
+        let cleaning =
+            partitions::cleaning::work(Arc::clone(&log), Arc::clone(&browsed), (config.entropy)());
+        spawn("cleaning of partitions", cleaning.boxed());
         let schedules = schedules::work(Arc::clone(&log), Arc::clone(&admission));
         spawn("work on schedules", schedules.boxed());
         let looks = health::watch(Arc::clone(&cluster));
@@ -158,6 +161,7 @@ impl Broker {
             browsed,
             entropy: config.entropy,
             totals: Default::default(),
+            producer_ids: Default::default(),
             tracer: Default::default(),
             tasks: tokio::sync::Mutex::new(tasks),
         }))

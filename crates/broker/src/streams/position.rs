@@ -91,7 +91,7 @@ impl<'a> Stream<'a> {
             let must = format!("below {count}, the number of the stream's partitions");
             return Err(Problem::invalid_field(format!("{field}.partition"), must));
         };
-        let PartitionView { start, end } = kept;
+        let PartitionView { start, end, .. } = kept;
         if !(start..=end).contains(&offset) {
             let message = format!(
                 "offset {offset} is outside of partition {partition}, which begins at offset {start} and ends at {end}; choose an offset in it"
@@ -102,16 +102,21 @@ impl<'a> Stream<'a> {
         }
         let mut runs = self
             .state
-            .partition_runs(self.id, partition, offset, u64::MAX, 1);
+            .partition_runs(self.id, partition, offset..u64::MAX, u64::MAX, 1);
         Ok((kept, runs.pop()))
     }
 
     /// The stream's offset of a partition's record.
     pub(crate) fn record(self, at: v1::PartitionOffset, field: &str) -> Result<Offset, Problem> {
-        let why = match self.in_partition(at, field)?.1 {
+        let (kept, run) = self.in_partition(at, field)?;
+        let why = match run.filter(|run| run.offset == at.offset) {
+            Some(run) if run.stream_offset >= self.kept.end_offset => {
+                "an open transaction holds it back; see `ticketrail transaction list`"
+            }
             Some(run) if run.body.is_some() => return Ok(run.stream_offset),
             Some(_) => "it was deleted",
-            None => "its next record gets that offset",
+            None if at.offset == kept.end => "its next record gets that offset",
+            None => "it was compacted, or its transaction was aborted",
         };
         let v1::PartitionOffset { partition, offset } = at;
         let message = format!("partition {partition} has no record at offset {offset}: {why}");

@@ -4,7 +4,9 @@
 
 use std::time::Duration;
 
-use ticketrail_core::{MessageState, Offset, Peeked, QueueId, Right, StreamPosition, StreamView};
+use ticketrail_core::{
+    MessageState, Offset, Peeked, QueueId, Right, StreamPosition, StreamView, TimedOffset,
+};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::task::yield_now;
@@ -93,14 +95,16 @@ pub struct StreamPage {
     pub stream: QueueId,
     /// Its id: see [`ticketrail_core::State::stream_id`].
     pub stream_id: u64,
-    /// The messages in offset order. Only deleted ones are left out.
+    /// The messages in offset order. Only deleted and removed ones are left out.
     pub messages: Vec<PeekedMessage>,
     /// The offset at which the next read begins.
     pub next_offset: Offset,
     /// The offset of the stream's oldest retained message at the time of the read.
     pub first_offset: Offset,
-    /// The stream's end offset at the time of the read.
+    /// The stream's readable end at the time of the read.
     pub end_offset: Offset,
+    /// The offset of its newest message then, or `end_offset` if it had none.
+    pub last_offset: Offset,
     /// The page's permit from the response memory budget. Hold it until the client has received the messages.
     pub share: Option<Share>,
 }
@@ -189,7 +193,10 @@ impl AuthorizedBroker {
                 let problem = Problem::position_of_another_stream(first_offset.0, end_offset.0);
                 return Err(problem.with("stream_id", format!("{stream_id:016x}")));
             }
+            let all = TimedOffset::default()..=TimedOffset::MAX;
+            let newest = stream.state.stream_range(stream.id, all, true, 1).pop();
             Ok(StreamPage {
+                last_offset: newest.map_or(end_offset, |it| it.at.offset),
                 stream_id,
                 stream: stream.id,
                 messages: Vec::new(),
@@ -318,14 +325,17 @@ impl AuthorizedBroker {
     }
 
     /// Peeks at up to `most` messages that follow `page`. Returns none if retention has removed the next message.
-    /// First moves the page past deleted messages, or past a part of them if they are very many.
+    /// First moves the page past gaps and deleted messages, or past a part of them if they are very many.
     fn look_ahead(&self, page: &mut StreamPage, most: usize) -> Vec<Peeked> {
         self.replica().with_state(|state| {
             let (stream, only) = (page.stream, Some(MessageState::Kept));
-            let last = page
-                .end_offset
-                .min(page.next_offset.plus(DELETED_PASSED_MAX));
-            while page.next_offset < last && state.is_deleted(stream, page.next_offset) {
+            for _ in 0..DELETED_PASSED_MAX {
+                page.next_offset = state
+                    .past_gap(stream, page.next_offset)
+                    .min(page.end_offset);
+                if page.is_at_end() || !state.is_deleted(stream, page.next_offset) {
+                    break;
+                }
                 page.next_offset = page.next_offset.plus(1);
             }
             let mut found = state.peek(stream, only, page.next_offset, most.min(LOOK_MESSAGES));

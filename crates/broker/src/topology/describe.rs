@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::ExchangeView;
-use ticketrail_core::{Position, QueueSettings, QueueView, Right, State, WallTime};
+use ticketrail_core::{Position, QueueSettings, QueueView, Right, State, StreamView, WallTime};
 use ticketrail_proto::settings::duration;
 use ticketrail_proto::{public, v1};
 
@@ -126,6 +126,8 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, now: WallTime) -> v1::Qu
     };
     let age = |published: WallTime| duration(now.0.saturating_sub(published.0));
     let (kept_results, result_bytes) = state.kept_results(view.id);
+    let stream = view.stream.as_ref();
+    let due = stream.and_then(|_| state.due_compaction(view.id, now));
     v1::QueueStats {
         position: Some(public::commit_position(position)),
         ready: view.ready,
@@ -148,7 +150,7 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, now: WallTime) -> v1::Qu
         oldest_ready_age: view.oldest_ready.map(age),
         paused: view.settings.paused,
         failing: view.failing,
-        kept: view.stream.map_or(0, |stream| stream.kept()),
+        kept: stream.map_or(0, StreamView::kept),
         cut: counters.cut,
         replayed: counters.replayed,
         skipped: counters.skipped,
@@ -159,6 +161,12 @@ pub(super) fn stats(state: &State, view: QueueView<'_>, now: WallTime) -> v1::Qu
         deduplicated: counters.deduplicated,
         kept_results,
         result_bytes,
+        compacted: counters.compacted,
+        aborted: stream.map_or(0, |stream| stream.aborted),
+        held_back: stream.map_or(0, |stream| stream.held_back),
+        held_since: stream.and_then(|it| it.held_since).map(public::timestamp),
+        compacted_at: stream.and_then(|it| it.compacted.at).map(public::timestamp),
+        compaction_overdue: due.map(|due| age(due.since)),
     }
 }
 

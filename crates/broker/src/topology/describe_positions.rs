@@ -15,14 +15,19 @@ pub(super) fn add_positions(state: &State, id: QueueId, group: &mut v1::Group) {
     };
     let positions = (0..).map_while(|partition| {
         let offset = state.position(id, partition).map(|row| row.offset);
-        let PartitionView { start, end } = state.partition(stream, partition)?;
+        let PartitionView {
+            start,
+            stable_end,
+            end,
+        } = state.partition(stream, partition)?;
+        let from = offset.unwrap_or(end).max(start);
         // A client takes a negative offset for none.
         Some(v1::PartitionPosition {
             partition,
             offset: offset.map_or(-1, |it| it.cast_signed().max(-1)),
             first_offset: start,
             end_offset: end,
-            lag: end.saturating_sub(offset.unwrap_or(end).max(start)),
+            lag: state.count_in_partition(stream, partition, from, stable_end),
         })
     });
     group.positions = positions.collect();

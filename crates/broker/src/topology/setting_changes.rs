@@ -156,7 +156,9 @@ pub(super) fn queue_setting(setting: Setting, settings: &QueueSettings) -> Optio
             Deduplication::UntilDone => "until_done".to_owned(),
         },
         Setting::Partitions => number.unwrap_or(1).to_string(),
-        Setting::DeduplicationWindow if number.is_none() => DEFAULT.to_owned(),
+        Setting::DeduplicationWindow | Setting::TombstoneRetention if number.is_none() => {
+            DEFAULT.to_owned()
+        }
         _ => match setting.descriptor().form {
             Form::Duration(_) => or_none(number, duration),
             Form::Count(_) => or_none(number, |count| count.to_string()),

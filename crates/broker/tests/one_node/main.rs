@@ -8,6 +8,7 @@ mod imported_passwords;
 mod letters;
 mod many;
 mod names;
+mod open_transactions;
 mod operations;
 mod parts;
 mod permissions;

@@ -133,7 +133,7 @@ async fn operations_and_record_batches_are_reported_once() {
     };
     let fetch = async |client: &AuthorizedBroker| {
         let (partitions, wait) = (vec![FetchFrom { partition, offset: 0, bytes_max: 1 << 20 }], Default::default());
-        let fetch = Fetch { partitions, bytes_min: 1, bytes_max: 1 << 20, wait, skips_markers: true, leader_epoch: 0 };
+        let fetch = Fetch { partitions, bytes_min: 1, bytes_max: 1 << 20, wait, only_committed: false, skips_markers: true, leader_epoch: 0 };
         client.fetch(&fetch, soon()).await.unwrap();
     };
     check(Node::with_stream().await, produce, fetch, spans).await;

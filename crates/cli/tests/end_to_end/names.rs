@@ -45,7 +45,7 @@ const OF_AN_EXCHANGE: [&str; 8] = [
 ];
 
 /// Verbs in a namespace; `shp` where `shop` was meant.
-const IN_A_NAMESPACE: [&str; 21] = [
+const IN_A_NAMESPACE: [&str; 22] = [
     "publish orders x",
     "publish orders x --idempotent till",
     "receive orders",
@@ -64,6 +64,7 @@ const IN_A_NAMESPACE: [&str; 21] = [
     "exchange list",
     "binding list",
     "producer list",
+    "transaction list",
     "topology export",
     "top --once --interval 200ms",
     "bench publish --count 1",

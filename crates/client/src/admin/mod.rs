@@ -9,4 +9,5 @@ mod jobs;
 mod keys;
 mod members;
 mod messages;
+mod open_transactions;
 mod queues;

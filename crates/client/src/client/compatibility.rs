@@ -105,8 +105,22 @@ impl Client {
         if settings.on_key_failure() == KeyFailurePolicy::Hold {
             self.check_field("settings.on_key_failure").await?;
         }
-        if settings.priority_threshold.is_some() {
-            self.check_field_of_0_5_0("settings.priority_threshold")
+        let newest = [
+            ("priority_threshold", settings.priority_threshold.is_some()),
+            ("compact", settings.compact),
+            ("min_compaction_lag", settings.min_compaction_lag.is_some()),
+            ("max_compaction_lag", settings.max_compaction_lag.is_some()),
+            (
+                "tombstone_retention",
+                settings.tombstone_retention.is_some(),
+            ),
+            (
+                "max_partition_bytes",
+                settings.max_partition_bytes.is_some(),
+            ),
+        ];
+        if let Some((name, _)) = newest.iter().find(|(_, is_set)| *is_set) {
+            self.check_field_of_0_5_0(&format!("settings.{name}"))
                 .await?;
         }
         let newer = [

@@ -54,6 +54,23 @@ impl Message {
         })
     }
 
+    /// A message without a body that deletes its [key](Self::group_key) in a [compacted](crate::QueueOptions::compact) stream.
+    pub fn tombstone(key: impl Into<String>) -> Self {
+        let mut message = Self::default().group_key(key);
+        message
+            .properties_mut()
+            .extra
+            .get_or_insert_default()
+            .tombstone = true;
+        message
+    }
+
+    /// Whether it is a [tombstone](Self::tombstone), as a Kafka record with a null value is.
+    pub fn is_tombstone(&self) -> bool {
+        let extra = self.properties().and_then(|given| given.extra.as_ref());
+        extra.is_some_and(|extra| extra.tombstone)
+    }
+
     /// Adds a header: up to 1,024 of them, each with its own key of 1..255 bytes. Their bytes beyond 32 KiB count towards the body's
     /// limit.
     #[must_use]

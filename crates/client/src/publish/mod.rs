@@ -89,7 +89,8 @@ impl Client {
     /// # Errors
     ///
     /// `UNROUTABLE`, `EXCHANGE_NOT_FOUND`, `TOO_MANY_COPIES`, `QUEUE_FULL`, `QUEUE_TOO_SMALL`, `TOO_MANY_KEYS`,
-    /// `TOO_MANY_DEDUPLICATION_IDS`, `OVERLOADED`, `INVALID_FIELD`; and the errors common to all calls: see [`Error`](crate::Error).
+    /// `TOO_MANY_DEDUPLICATION_IDS`, `KEY_REQUIRED`, `OVERLOADED`, `INVALID_FIELD`; and the errors common to all calls: see
+    /// [`Error`](crate::Error).
     /// If one message is refused, the whole batch fails, and the error's [field](crate::Error::field) identifies that message.
     pub async fn publish(
         &self,

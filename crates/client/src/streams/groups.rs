@@ -11,8 +11,9 @@ use crate::topology::{PAGE_SIZE, QueueOptions};
 impl Client {
     /// Creates a stream unless it exists with the same settings.
     ///
-    /// The options set its retention: [`max_age`](QueueOptions::max_age), [`max_bytes`](QueueOptions::max_bytes) and
-    /// [`max_messages`](QueueOptions::max_messages), or else [`keep_forever`](QueueOptions::keep_forever). Delivery settings
+    /// The options set its retention: [`max_age`](QueueOptions::max_age), [`max_bytes`](QueueOptions::max_bytes),
+    /// [`max_messages`](QueueOptions::max_messages), [`max_partition_bytes`](QueueOptions::max_partition_bytes) and
+    /// [`compact`](QueueOptions::compact), or else [`keep_forever`](QueueOptions::keep_forever). Delivery settings
     /// belong to [each group](Client::declare_group). The calls that show, change, purge and delete a queue also accept a stream.
     ///
     /// # Errors

@@ -177,7 +177,7 @@ impl QueueOptions {
         self
     }
 
-    /// Makes a stream keep all its messages. Required for a stream that has no retention limit.
+    /// Makes a stream keep all its messages. Required for a stream that has neither a retention limit nor [`compact`](Self::compact).
     pub fn keep_forever(mut self) -> Self {
         self.settings.keep_forever = true;
         self
@@ -256,6 +256,37 @@ impl QueueOptions {
     /// fits a stream with any number.
     pub fn partitions(mut self, partitions: u64) -> Self {
         self.settings.partitions = Some(partitions);
+        self
+    }
+
+    /// Whether a stream keeps only the last message of each [ordering key](crate::Message::group_key) in each partition; default `false`.
+    /// It then refuses messages without a key, and a [tombstone](crate::Message::tombstone) deletes one.
+    pub fn compact(mut self, compact: bool) -> Self {
+        self.settings.compact = compact;
+        self
+    }
+
+    /// How long after its arrival a message is safe from compaction: 1 ms to 100 years; by default the cluster chooses.
+    pub fn min_compaction_lag(mut self, lag: Duration) -> Self {
+        self.settings.min_compaction_lag = Some(to_proto(lag));
+        self
+    }
+
+    /// How long after a message's arrival a compaction is due at the latest: 1 ms to 100 years; by default no limit.
+    pub fn max_compaction_lag(mut self, lag: Duration) -> Self {
+        self.settings.max_compaction_lag = Some(to_proto(lag));
+        self
+    }
+
+    /// How long a tombstone outlasts the messages that it replaces: 1 ms to 100 years; default 1 day.
+    pub fn tombstone_retention(mut self, time: Duration) -> Self {
+        self.settings.tombstone_retention = Some(to_proto(time));
+        self
+    }
+
+    /// The bytes that each partition of a stream keeps: at least 1; by default no limit. It removes its oldest messages beyond them.
+    pub fn max_partition_bytes(mut self, bytes: u64) -> Self {
+        self.settings.max_partition_bytes = Some(bytes);
         self
     }
 

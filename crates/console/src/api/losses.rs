@@ -62,7 +62,7 @@ pub(super) async fn of_plan(
     Ok(losses)
 }
 
-/// The messages that new settings would delete. Only a lower retention, a shorter idle expiry or auto-delete deletes any.
+/// The messages that new settings would delete. Only a lower retention, compaction, a shorter idle expiry or auto-delete deletes any.
 pub(super) async fn of_settings(
     shared: &Shared,
     of: &QueueName,
@@ -89,9 +89,12 @@ pub(super) async fn of_settings(
     let may_peek = (shared.login_status.borrow().user.iter())
         .flat_map(|user| &user.permissions)
         .any(|one| matches!(one.right(), Right::Peek | Right::Admin));
-    let (cut, counts) = retention::forecast(&client, &queue, &groups, &limits, may_peek).await?;
+    let stats = client.queue_stats(&of.queue).await?;
+    let (cut, counts) =
+        retention::forecast(&client, &queue, &stats, &groups, &limits, may_peek).await?;
     let mut loss = by_group(&queue, &groups, counts);
     loss["messages"] = json!(cut);
+    loss["is_later"] = limits.later(&stats, &[]).is_some().into();
     Ok((cut.0 > 0).then_some(loss))
 }
 
@@ -107,7 +110,9 @@ fn retention_under_policy(
         match value.name.as_str() {
             "max_age" => settings.max_age = now.max_age,
             "max_messages" => settings.max_messages = now.max_messages,
-            "max_bytes" => settings.max_bytes = now.max_bytes,
+            "max_bytes" => {
+                (settings.max_bytes, settings.max_partition_bytes) = (now.max_bytes, None)
+            }
             _ => {}
         }
     }

@@ -21,6 +21,7 @@ mod search;
 mod settings;
 mod streams;
 mod topology;
+mod transactions;
 mod users;
 
 use axum::extract::{DefaultBodyLimit, Query};
@@ -57,6 +58,7 @@ pub(crate) fn routes(playgrounds: Playgrounds) -> Router {
         .route("/api/history", get(history))
         .merge(queues::routes())
         .merge(streams::routes())
+        .merge(transactions::routes())
         .merge(exchanges::routes())
         .merge(messages::routes())
         .merge(letters::routes())

@@ -82,14 +82,17 @@ async fn messages(shared: UserState, Query(query): Query<ReadQuery>) -> Answer {
 
 async fn newest(client: &Client, stream: &str) -> Result<ReadStreamResponse> {
     let kept = client.get_queue(stream).await?.stream.unwrap_or_default();
-    let first = kept.end_offset.saturating_sub(PAGE_SIZE.into());
-    match read(client, stream, StreamPosition::Offset(first)).await {
-        // The stream retains less than a full page, so read from its start.
-        Err(error) if error.is(Reason::PositionOutOfRange) => {
-            read(client, stream, StreamPosition::Earliest).await
+    let mut offsets = u64::from(PAGE_SIZE);
+    while offsets < kept.end_offset.saturating_sub(kept.first_offset) {
+        let first = StreamPosition::Offset(kept.end_offset - offsets);
+        match read(client, stream, first).await {
+            // The stream ends with a gap, so look further back.
+            Ok(page) if page.messages.is_empty() => offsets = offsets.saturating_mul(4),
+            Err(error) if error.is(Reason::PositionOutOfRange) => break,
+            page => return page,
         }
-        page => page,
     }
+    read(client, stream, StreamPosition::Earliest).await
 }
 
 async fn read(client: &Client, stream: &str, start: StreamPosition) -> Result<ReadStreamResponse> {

@@ -66,7 +66,7 @@ pub(super) struct Queue {
 struct Kept {
     first_offset: u64,
     end_offset: u64,
-    /// Fewer than the range has offsets, if some were deleted.
+    /// Fewer than the range has offsets, if it has gaps.
     messages: u64,
     first_at: Option<u64>,
     last_at: Option<u64>,

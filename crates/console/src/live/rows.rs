@@ -4,20 +4,23 @@ use std::collections::HashMap;
 
 use ticketrail_views::overview::{Overview, QueueRow};
 
-use super::needs::{GroupMemory, QueueMemory, StreamMemory};
+use super::needs::{DelayMemory, GroupMemory, QueueMemory, StreamMemory};
 use super::playground_label::is_played;
 use super::row::Queue;
 
 /// Caps the time counted between two polls. A longer gap means that the cluster's clock jumped, or that this machine was asleep.
 const PASSED_MS_MAX: u64 = 15_000;
 
+/// What is remembered of a work queue or a stream.
+type Memory = (QueueMemory, StreamMemory, DelayMemory);
+
 /// The queues and groups as of the last poll, keyed by incarnation (their unique id).
 #[derive(Debug, Default)]
 pub(super) struct Rows {
-    queues: HashMap<u64, (Queue, (QueueMemory, StreamMemory))>,
+    queues: HashMap<u64, (Queue, Memory)>,
     groups: HashMap<u64, (Queue, GroupMemory)>,
     /// What the recorder remembers. The next poll takes that of its own rows, and drops the rest.
-    recorded_queues: HashMap<u64, (QueueMemory, StreamMemory)>,
+    recorded_queues: HashMap<u64, Memory>,
     recorded_groups: HashMap<u64, GroupMemory>,
 }
 
@@ -86,11 +89,14 @@ impl Rows {
         for row in seen.queues {
             let (known, memory) = before.queues.remove(&row.incarnation).unzip();
             let memory = memory.or_else(|| before.recorded_queues.remove(&row.incarnation));
-            let (mut of_queue, mut of_stream) = memory.unwrap_or_default();
+            let (mut of_queue, mut of_stream, mut of_delays) = memory.unwrap_or_default();
             let needs = match &known {
                 _ if is_played(&row.namespace, &row.labels) => Vec::new(),
                 Some(known) if !is_fresh => known.needs.clone(),
-                _ if row.stream.is_some() => Vec::from_iter(of_stream.note(&row, free_bytes, at)),
+                _ if row.stream.is_some() => {
+                    let fills_disk = of_stream.note(&row, free_bytes, at).into_iter();
+                    fills_disk.chain(of_delays.note(&row, at)).collect()
+                }
                 _ => of_queue.note(&row, at, watched_ms(&known)),
             };
             let queue = Queue::new(row, needs, at, passed_ms, known.as_ref());
@@ -98,7 +104,8 @@ impl Rows {
                 changed.queues.push(queue.clone());
             }
             queues.push(queue.clone());
-            self.queues.insert(queue.id, (queue, (of_queue, of_stream)));
+            self.queues
+                .insert(queue.id, (queue, (of_queue, of_stream, of_delays)));
         }
 
         changed.gone.extend(before.queues.into_keys());

@@ -28,6 +28,7 @@ impl State {
             stream,
             position,
             seen_end: position,
+            seen_aborted: self.context.messages[source].aborted_readable(),
             cut_below: self.context.messages[source].first_offset,
             ..CursorRow::default()
         };
@@ -38,6 +39,9 @@ impl State {
             cursor,
             source,
         )?;
+        if let Some(group) = self.queues.get_mut(&id) {
+            group.leave_out_gaps(position, &self.context.messages);
+        }
         self.follow_policy(id);
         Ok(Outcome::Queue {
             id,

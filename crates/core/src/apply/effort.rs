@@ -4,8 +4,9 @@
 use alloc::collections::BTreeSet;
 
 use crate::command::{
-    AcknowledgePending, Among, Command, ConsumerAction, CreateLabelled, Declare, DeleteFromStream,
-    JoinGroup, LeaveGroup, Publish, Settle, SettleKind,
+    AbortTransaction, AcknowledgePending, Among, Command, ConsumerAction, CreateLabelled, Declare,
+    DeleteFromStream, EndTransaction, InitTransactional, JoinGroup, LeaveGroup, Publish, Settle,
+    SettleKind,
 };
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::group_name::join_group;
@@ -140,6 +141,18 @@ impl State {
             Command::SyncGroup(c) => c.assignments.len() as u64,
             Command::CommitPositions(c) => c.positions.len() as u64,
             Command::DeletePositions(c) => c.partitions.len() as u64,
+            Command::RemoveRecords(c) => {
+                let offsets = c.ranges.iter().map(|range| u64::from(range.count));
+                2 * c.ranges.len() as u64 + offsets.sum::<u64>() / 20
+            }
+            Command::AddToTransaction(c) => c.partitions.values().map(|it| it.len() as u64).sum(),
+            Command::AddPositions(c) => c.positions.values().map(|it| it.len() as u64).sum(),
+            Command::InitTransactional(InitTransactional { id, .. })
+            | Command::EndTransaction(EndTransaction { id, .. })
+            | Command::AbortTransaction(AbortTransaction { id, .. }) => self
+                .transactional(id)
+                .and_then(|row| row.open())
+                .map_or(0, |it| (it.partitions.len() + it.positions.len()) as u64),
             Command::UpdateLabels(c) => match &c.subject {
                 Labelled::Queue(name) => LABELS + self.effort_to_match(&c.namespace, name),
                 _ => LABELS,
@@ -160,6 +173,7 @@ impl State {
             | Command::SetQuota(_)
             | Command::Note
             | Command::Produce(_)
+            | Command::NoteCompaction(_)
             | Command::RenewMember(_)
             | Command::DeleteMembership(_)
             | Command::ReportProgress(_)

@@ -105,6 +105,7 @@ impl State {
         self.record_acts(entry, &outcomes, &routine);
         self.resume_policies();
         self.fire_due();
+        self.time_out_transactions(index);
         self.forget_due();
         self.free_cut();
         self.end_entry()?;
@@ -178,6 +179,7 @@ impl State {
         context.wanting_keys.clear();
         context.wake_left = limits::WOKEN_PER_ENTRY_MAX;
         context.sweep_left = limits::SWEPT_PER_ENTRY_MAX;
+        context.aborted_left = limits::ABORTED_PIECES_PER_ENTRY_MAX;
         (context.expired_besides_left, context.shed_left) = match context.has(SHORT_ENTRIES) {
             true => (
                 limits::EXPIRED_BESIDES_MAX,

@@ -9,6 +9,7 @@ mod audit_entries;
 mod bootstrap;
 mod cancel_delayed;
 mod change_job;
+mod compaction;
 mod create_binding;
 mod create_exchange;
 mod create_group;
@@ -35,6 +36,7 @@ mod note_declaration;
 mod occurrences;
 mod open_producer;
 mod partitions;
+mod pending_positions;
 pub(crate) mod policies;
 mod pop;
 mod positions;
@@ -59,6 +61,7 @@ mod start_job;
 mod statuses;
 mod together;
 mod transact;
+mod transactional;
 mod trim;
 mod update_exchange;
 mod update_labels;
@@ -161,6 +164,13 @@ impl State {
             Command::DeleteMembership(command) => self.delete_membership(command),
             Command::CommitPositions(command) => self.commit_positions(at.index, command),
             Command::DeletePositions(command) => self.delete_positions(command),
+            Command::RemoveRecords(command) => self.remove_records(command),
+            Command::NoteCompaction(command) => Ok(self.note_compaction(command)),
+            Command::InitTransactional(command) => self.init_transactional(at.index, command),
+            Command::AddToTransaction(command) => self.add_to_transaction(at.index, command),
+            Command::AddPositions(command) => self.add_positions(at.index, command),
+            Command::EndTransaction(command) => self.end_transaction(at.index, command),
+            Command::AbortTransaction(command) => self.abort_transaction(at.index, command),
             Command::NodeBooted(command) => self.node_booted(command),
             Command::SessionsLost(command) => self.sessions_lost(command),
             Command::AdmitNode(command) => self.admit_node(command),

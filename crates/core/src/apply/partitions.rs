@@ -2,12 +2,15 @@
 
 use super::trim::counted;
 use super::{Answer, check, check_places};
-use crate::command::{LoadKeys, Produce, TrimPartitions, UnloadKeys};
+use alloc::sync::Arc;
+
+use crate::command::{Allowance, InTransaction, LoadKeys, Produce, TrimPartitions, UnloadKeys};
 use crate::data::id::{BodyRef, Position, QueueId};
 use crate::data::limits::BATCH_RECORDS_MAX;
 use crate::data::outcome::{Outcome, Rejection};
 use crate::data::partitions::{SequenceKey, SequencedBatch};
 use crate::data::row::Run;
+use crate::data::transactional::{ProducerEpoch, TransactionalId, TransactionalRefusal, Written};
 use crate::messages::store::Source;
 use crate::state::State;
 
@@ -37,8 +40,10 @@ impl State {
                 claim,
             )
         });
+        let transactional = self.transactional_of(command)?;
         let now = self.context.wall_now;
-        let created_at = self.queues.get(&stream).and_then(|it| it.created_at);
+        let queue = self.queues.get(&stream).ok_or(Rejection::MessageNotFound)?;
+        let (created_at, is_compacted) = (queue.created_at, queue.settings.compact);
         if let Some((key, claim)) = claim
             && let Some(offset) = self.sequences.check(key, &claim, count, created_at, now)?
         {
@@ -47,7 +52,19 @@ impl State {
                 duplicate: true,
             });
         }
-        if let Err(refusal) = self.check_byte_quota(&command.namespace, bytes) {
+        let written = transactional
+            .as_ref()
+            .map(|id| self.written(id, (stream, partition)));
+        let written = written.transpose()?.flatten();
+        if is_compacted && command.lacks_key {
+            let stream = command.stream.clone();
+            return Err(Rejection::KeyRequired { stream });
+        }
+        let allowance = match is_compacted && command.only_tombstones {
+            true => Allowance::Half,
+            false => Allowance::None,
+        };
+        if let Err(refusal) = self.check_byte_quota(&command.namespace, bytes, allowance) {
             if let Some((key, claim)) = claim {
                 self.sequences.expect(key, &claim, &self.context);
             }
@@ -61,8 +78,12 @@ impl State {
             bytes,
             shared: false,
         };
+        let transaction = transactional.map(|id| {
+            let begun = || self.begin_writing(Arc::new(id), (stream, partition), kept);
+            written.unwrap_or_else(begun).first
+        });
         let (queue, context) = self.change(stream).ok_or(Rejection::MessageNotFound)?;
-        let offset = queue.keep_batch(kept, run, command, context);
+        let offset = queue.keep_batch(kept, run, command, transaction, context);
         if let Some((key, claim)) = claim {
             let batch = SequencedBatch {
                 first_sequence: claim.first_sequence,
@@ -78,6 +99,63 @@ impl State {
         })
     }
 
+    /// The transactional id of a batch, if its producer is the current one.
+    fn transactional_of(&self, command: &Produce) -> Result<Option<TransactionalId>, Rejection> {
+        let Some(InTransaction { name, sent_after }) = &command.transaction else {
+            return Ok(None);
+        };
+        let claim = (command.sequence).ok_or(TransactionalRefusal::UnknownProducer)?;
+        let id = TransactionalId {
+            namespace: command.namespace.clone(),
+            user: claim.user,
+            name: name.clone(),
+        };
+        let producer = ProducerEpoch {
+            id: claim.producer,
+            epoch: claim.epoch,
+        };
+        if *sent_after < self.transactionals.of(&id, producer)?.aborted_at {
+            return Err(TransactionalRefusal::OldRequest.into());
+        }
+        Ok(Some(id))
+    }
+
+    /// What the open transaction has written to one of its partitions.
+    fn written(
+        &self,
+        id: &TransactionalId,
+        at: (QueueId, u32),
+    ) -> Result<Option<Written>, TransactionalRefusal> {
+        let open = self.transactional(id).and_then(|row| row.open());
+        let added = open
+            .ok_or(TransactionalRefusal::NotOpen)?
+            .partitions
+            .get(&at);
+        added.copied().ok_or(TransactionalRefusal::NotAdded)
+    }
+
+    /// Stops readers at the batch that a transaction is about to write as its first in a partition.
+    fn begin_writing(
+        &mut self,
+        id: Arc<TransactionalId>,
+        at: (QueueId, u32),
+        kept: Source,
+    ) -> Written {
+        let messages = &mut self.context.messages[kept];
+        let written = Written {
+            first: messages.partition_end(at.1),
+            stream_offset: messages.next_offset,
+            ..Written::default()
+        };
+        messages.hold_back(at.1, written);
+        // No index of the transactions depends on this.
+        let row = self.transactionals.rows.get_mut(&id);
+        if let Some(transaction) = row.and_then(|row| row.transaction.as_deref_mut()) {
+            transaction.partitions.insert(at, Some(written));
+        }
+        written
+    }
+
     pub(super) fn trim_partitions(&mut self, command: &TrimPartitions) -> Answer {
         check_places("starts", command.starts.len())?;
         let partitions = command.starts.iter().map(|(partition, _)| *partition);
@@ -85,17 +163,7 @@ impl State {
         let (queue, context) = self.change(id).ok_or(Rejection::MessageNotFound)?;
         let messages = &mut context.messages[kept];
         for &(partition, start) in &command.starts {
-            let view = messages.partition(partition);
-            if let Some(stream) = messages
-                .stream
-                .as_deref_mut()
-                .filter(|_| start > view.start)
-            {
-                stream
-                    .partitions
-                    .trimmed
-                    .insert(partition, start.min(view.end));
-            }
+            messages.trim(partition, start);
         }
         let first_kept =
             |partition| messages.stream_offset(partition, messages.partition(partition).start);
@@ -147,10 +215,17 @@ impl State {
         }
     }
 
-    fn check_byte_quota(&self, name: &str, bytes: u64) -> Result<(), Rejection> {
+    fn check_byte_quota(
+        &self,
+        name: &str,
+        bytes: u64,
+        allowance: Allowance,
+    ) -> Result<(), Rejection> {
         let namespace = self.find_namespace(name)?;
         let limit = namespace.row.quota.max_bytes;
-        if limit == 0 || self.bytes_in(namespace) + u128::from(bytes) <= u128::from(limit) {
+        if limit == 0
+            || self.bytes_in(namespace) + u128::from(bytes) <= namespace.bytes_max(allowance)
+        {
             return Ok(());
         }
         Err(Rejection::QuotaFull {

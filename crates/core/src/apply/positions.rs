@@ -16,41 +16,24 @@ impl State {
     pub(super) fn commit_positions(&mut self, index: u64, command: &CommitPositions) -> Answer {
         let (group, positions) = (&command.group, &command.positions);
         self.check_queue_name("group", &group.name)?;
-        check_places("positions", positions.len())?;
-        let is_short = |new: &NewPosition| new.metadata.len() <= POSITION_METADATA_BYTES_MAX;
-        check(
-            positions.iter().all(is_short),
-            "positions.metadata",
-            "be up to 4,096 bytes",
-        )?;
+        check_positions(positions)?;
         self.context
             .memberships
             .check_commit(group, command.member.as_ref())?;
         let partitions = positions.iter().map(|new| new.partition);
-        let (stream, source) =
-            self.find_partitions(&group.namespace, &command.stream, partitions)?;
+        let (stream, _) = self.find_partitions(&group.namespace, &command.stream, partitions)?;
         let name = join_group(&command.stream, &group.name);
         let found = self.find_queue(&group.namespace, &name).ok();
         if found.is_some_and(|id| self.is_overtaken(id, command)) {
             return Err(MemberRefusal::OldConnection.into());
         }
         self.check_room_for(stream, found.unwrap_or(self.next_queue), positions)?;
-        let id = match found {
-            Some(id) => self.of_group_type(id, true)?,
-            None => {
-                let settings = QueueSettings {
-                    idle_expiry_ms: command.idle_expiry_ms,
-                    ..QueueSettings::default()
-                };
-                self.check_group_settings(&command.stream, &settings)?;
-                let cursor = CursorRow {
-                    stream,
-                    has_positions: true,
-                    ..CursorRow::default()
-                };
-                self.add_group(&group.namespace, &name, settings, cursor, source)?
-            }
-        };
+        let id = self.group_with_positions(
+            &group.namespace,
+            &command.stream,
+            &group.name,
+            command.idle_expiry_ms,
+        )?;
         let index = if self.has(ORDERED_COMMITS) { index } else { 0 };
         self.set_positions(id, positions, index, |counters| &mut counters.acknowledged);
         if let Some(member) = &command.member {
@@ -74,9 +57,7 @@ impl State {
                 queue.counters.skipped = queue.counters.skipped.saturating_add(passed);
             }
         }
-        if self.context.positions.of(id).next().is_none() {
-            self.remove_with_all(id);
-        }
+        self.remove_without_positions(id);
         Ok(Outcome::Done)
     }
 
@@ -89,6 +70,29 @@ impl State {
         self.check_room_for(queue.own_stream(), id, &positions)?;
         self.set_positions(id, &positions, 0, |counters| &mut counters.skipped);
         Ok(())
+    }
+
+    /// Finds a stream's group with positions, or creates it.
+    pub(super) fn group_with_positions(
+        &mut self,
+        namespace: &str,
+        stream: &str,
+        group: &str,
+        idle_expiry_ms: Option<u64>,
+    ) -> Result<QueueId, Rejection> {
+        let name = join_group(stream, group);
+        if let Ok(id) = self.find_queue(namespace, &name) {
+            return self.of_group_type(id, true);
+        }
+        let settings = settings_of_positions(idle_expiry_ms);
+        self.check_group_settings(stream, &settings)?;
+        let (stream, source) = self.find_stream(namespace, stream)?;
+        let cursor = CursorRow {
+            stream,
+            has_positions: true,
+            ..CursorRow::default()
+        };
+        self.add_group(namespace, &name, settings, cursor, source)
     }
 
     /// Whether a commit might undo one that was sent later.
@@ -111,7 +115,7 @@ impl State {
     }
 
     /// `counter` chooses what the passed messages count as.
-    fn set_positions(
+    pub(super) fn set_positions(
         &mut self,
         id: QueueId,
         positions: &[NewPosition],
@@ -134,11 +138,33 @@ impl State {
         id: QueueId,
         positions: &[NewPosition],
     ) -> Result<(), Rejection> {
+        self.check_position_growth(stream, self.position_growth(id, positions), 0)
+    }
+
+    /// By how much a group's positions grow, without those that shrink.
+    pub(super) fn position_growth(&self, id: QueueId, positions: &[NewPosition]) -> usize {
         let growth = positions.iter().map(|new| {
             let old = self.position(id, new.partition);
             let before = old.map_or(0, |old| self.position_size(&old.metadata));
             self.position_size(&new.metadata).saturating_sub(before)
         });
-        self.check_position_growth(stream, growth.sum(), 0)
+        growth.sum()
+    }
+}
+
+pub(super) fn check_positions(positions: &[NewPosition]) -> Result<(), Rejection> {
+    check_places("positions", positions.len())?;
+    let is_short = |new: &NewPosition| new.metadata.len() <= POSITION_METADATA_BYTES_MAX;
+    check(
+        positions.iter().all(is_short),
+        "positions.metadata",
+        "be up to 4,096 bytes",
+    )
+}
+
+pub(super) fn settings_of_positions(idle_expiry_ms: Option<u64>) -> QueueSettings {
+    QueueSettings {
+        idle_expiry_ms,
+        ..QueueSettings::default()
     }
 }

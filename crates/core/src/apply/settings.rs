@@ -108,6 +108,10 @@ pub(super) fn check_value(settings: &QueueSettings, setting: Setting) -> Result<
             let must = "not be set where ids are remembered until done";
             check(settings.window_ms().is_some(), path, must)
         }
+        Setting::MaxCompactionLag if settings.is_set(setting) => {
+            let is_in_order = settings.min_compaction_lag_ms <= settings.max_compaction_lag_ms;
+            check(is_in_order, path, "be at least min_compaction_lag")
+        }
         _ => Ok(()),
     }
 }

@@ -202,7 +202,7 @@ impl State {
         let mut max = max;
         if self.has(CAREFUL_DELIVERY)
             && let Some(queue) = self.queues.get(&id)
-            && at < self.context.messages[queue.source].next_offset
+            && at < self.context.messages[queue.source].readable_end()
         {
             let fence = Fence(claimed.wrapping_add(at.0));
             let (had_it, together) = queue.group.who_let_lapse(fence);

@@ -48,7 +48,7 @@ impl State {
         self.next_job = JobId(id.0.saturating_add(1));
         let there = self.queues.get(&queue);
         let end = there.map_or(Offset(0), |queue| {
-            self.context.messages[queue.source].next_offset
+            self.context.messages[queue.source].readable_end()
         });
         let begin = there
             .and_then(|queue| queue.first_letter(&self.context.messages))

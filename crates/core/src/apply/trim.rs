@@ -42,7 +42,7 @@ impl State {
         let (id, kept) = self.find_kept(&command.namespace, &command.stream)?;
         let stream = &self.context.messages[kept];
         let count = match command.keep {
-            Keep::Newest(count) => stream.kept().saturating_sub(count),
+            Keep::Newest(count) => stream.readable().saturating_sub(count),
             Keep::From(place) => stream.undeleted_below(stream.offset_from(place)),
         };
         let below = stream.offset_behind(count.min(command.limit));

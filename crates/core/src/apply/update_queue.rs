@@ -123,6 +123,7 @@ impl State {
             let is_kept = before.auto_delete && !settings.auto_delete;
             let other_idle_expiry = before.idle_expiry_ms != settings.idle_expiry_ms;
             queue.settings = settings.into();
+            queue.note_cleaning(&mut context.messages);
             queue.retain(context);
             queue.weigh_unready(&context.messages);
             if is_kept && queue.is_abandoned() {

@@ -99,7 +99,8 @@ impl State {
             let mut settings = (*queue.settings).clone();
             let ages = settings.max_age_ms.into_iter().chain(coming.max_age_ms);
             settings.max_age_ms = ages.min();
-            let count = kept.first_to_keep(&settings, now).0 - kept.first_offset.0;
+            let (first, end) = (kept.first_offset, kept.first_to_keep(&settings, now));
+            let count = end.0 - first.0 - kept.gaps_in(first, end);
             if count == 0 {
                 continue;
             }

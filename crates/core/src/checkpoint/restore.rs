@@ -119,6 +119,7 @@ enum Part {
     KeptRuns(Offset, Vec<RunSeries>),
     KeptDeaths(Offset, History),
     KeptExpiries(Offset, Vec<StoredSpan>),
+    Gaps(Offset, Vec<StoredSpan>),
     WindowIds(u64, Vec<WindowId>),
     UntilDoneIds(Offset, Vec<UntilDoneId>),
     Statuses(Offset, Vec<(Offset, StatusRecord)>),
@@ -232,6 +233,10 @@ impl Restoring {
             (RowKey::KeptRuns(id, at), Row::Runs(stored)) => (id, Part::KeptRuns(at, stored)),
             (RowKey::KeptDeaths(id, at), Row::Deaths(row)) => (id, Part::KeptDeaths(at, row)),
             (RowKey::KeptExpirySpans(id, at), Row::Spans(row)) => (id, Part::KeptExpiries(at, row)),
+            (RowKey::GapSpans(id, at), Row::Spans(row)) => (id, Part::Gaps(at, row)),
+            (RowKey::Transactional(id), Row::Transactional(row)) => {
+                return self.state.transactionals.load(id, *row);
+            }
             (RowKey::WindowIds(id, at), Row::WindowIds(ids)) => (id, Part::WindowIds(at, ids)),
             (RowKey::UntilDoneIds(id, at), Row::UntilDoneIds(ids)) => {
                 (id, Part::UntilDoneIds(at, ids))
@@ -362,6 +367,9 @@ impl Restoring {
             if !put_part(state, id, part) {
                 return Err(error("a row has no queue or session, or is there twice"));
             }
+        }
+        if !state.hold_back_all() {
+            return Err(error("a transaction has records that its stream lacks"));
         }
         for queue in state.queues.values() {
             for (first, end) in queue.leases_of_cut() {
@@ -602,6 +610,9 @@ fn put_part(state: &mut State, id: QueueId, part: Part) -> bool {
             .is_some_and(|kept| context.messages[kept].deaths.load(at, deaths)),
         Part::KeptExpiries(at, row) => {
             stream_of(queue, context).is_some_and(|stream| stream.expiries.load(at, &row))
+        }
+        Part::Gaps(at, row) => {
+            stream_of(queue, context).is_some_and(|stream| stream.gaps.spans.load(at, &row))
         }
         Part::Pieces(partition, at, row) => stream_of(queue, context)
             .is_some_and(|stream| stream.partitions.load(partition, at, &row)),

@@ -74,6 +74,10 @@ impl State {
         for (key, row) in self.sequences.rows.iter() {
             rows.push((RowKey::Sequence(*key), Row::Sequence(row.clone())));
         }
+        for (id, row) in self.transactionals.rows.iter() {
+            let row = Row::Transactional(row.clone().into());
+            rows.push((RowKey::Transactional(id.clone()), row));
+        }
         rows.extend(self.labels.rows());
         rows.extend(self.policies.rows());
         rows.extend(self.context.reasons.rows());
@@ -167,6 +171,10 @@ impl State {
         });
         self.sequences.rows.drain_dirty(rows_left, |key, row| {
             tell_new(RowKey::Sequence(*key), row.cloned().map(Row::Sequence));
+        });
+        self.transactionals.rows.drain_dirty(rows_left, |id, row| {
+            let row = row.map(|row| Row::Transactional(row.clone().into()));
+            tell_new(RowKey::Transactional(id.clone()), row);
         });
         self.schedules.rows.drain_dirty(rows_left, |name, row| {
             tell_new(

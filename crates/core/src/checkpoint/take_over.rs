@@ -20,6 +20,7 @@ impl State {
     ///
     /// * Node ids are free again, and sessions end.
     /// * Groups lose their members, which must join again and so go back to the restored positions.
+    /// * Transactions are aborted and their ids forgotten, since their producers may have gone on in the other cluster.
     /// * A new epoch begins, and the other cluster becomes an [`Ancestor`].
     /// * Leases fail in the order of their deadlines, since this cluster refuses the old receipts.
     /// * Jobs are paused: they might move or delete the very messages that the backup is restored for.
@@ -62,6 +63,7 @@ impl State {
             self.set_job_state(job, JobState::Paused);
         }
         self.end_all_leases();
+        self.forget_transactionals();
         self.remove_all_members();
         let sessions: Vec<SessionId> = self.context.sessions.keys().copied().collect();
         for session in sessions {
@@ -81,6 +83,15 @@ impl State {
         if let (Some(last), Ok(seconds)) = (self.ancestors.last_mut(), seconds) {
             last.next_epoch = last.next_epoch.max(seconds.unsigned_abs());
         }
+    }
+
+    fn forget_transactionals(&mut self) {
+        while let Some((_, id)) = self.transactionals.open.first().cloned() {
+            self.abort(&id, self.applied_index);
+        }
+        self.context.aborted_left = usize::MAX;
+        self.remove_aborted();
+        while self.transactionals.forget_first() {}
     }
 
     fn remove_all_members(&mut self) {

@@ -89,7 +89,8 @@ pub struct StartJob {
 ///   and counts as published now.
 /// * A delete job removes the letters.
 /// * An undo takes back the letters that the redrive moved, unless they were delivered since. They go to the end of the job's queue, or are
-///   parked as before. They regain their [`crate::Failures`], which a redrive clears.
+///   parked as before. They regain their [`crate::Failures`], which a redrive clears. A released or recalled delivery counts from version 4
+///   on. A delivery in a delay queue that the letter has since left does not count; if it failed, the letter keeps that newer failure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceJob {
     /// The job.

@@ -139,11 +139,11 @@ pub struct DeleteMembership {
 /// `consumers` are the members that subscribe to the stream, also for `if_unused` and its idle expiry. It is never receivable. `DeleteQueue`
 /// counts its lag as its messages. Deleting it, its stream or its namespace does not affect the members.
 ///
-/// * For the counts, a position is clamped to its partition's start and end. `lag` and `ready` are the messages from the positions to the ends;
+/// * For the counts, a position is clamped to its partition's start and end. `lag` and `ready` are the messages from the positions to the stable ends;
 ///   a partition without a position has none. The oldest pending message is the first of these in the stream, and `next_offset` is its offset,
-///   or the stream's end if there is none.
+///   or the stream's readable end if there is none.
 /// * A commit counts the messages that a position passes as `acknowledged`, or backwards as `replayed`. [`crate::PositionRow::cut_from`] says
-///   what is `cut`. `published` is what makes the counts add up.
+///   what is `cut`. `published` is what makes the counts add up with the offsets from the positions to the stable ends.
 /// * `Receive`, `AttachConsumer`, `EndLeases`, `StartJob`, `RemoveMessages`, `AsConsumer`, `AcknowledgePending` and `CreateGroup` get
 ///   `WrongGroupType` directly after the lookup. So does an `UpdateQueue` that passes its checks and changes more than the idle expiry.
 /// * `SeekGroup` gets `QueueInUse` after its other checks if there are consumers, and then `TooMany` as above. It moves the position in every
@@ -177,8 +177,8 @@ pub struct NewPosition {
     pub epoch: Option<u32>,
 }
 
-/// Removes a group's positions in partitions of one stream. Their lag counts as `skipped`. The stream's group is deleted with its last
-/// position. Answer: `Done`.
+/// Removes a group's positions in partitions of one stream. The offsets from them to the partitions' ends count as `skipped`. The
+/// stream's group is deleted with its last position, unless a transaction has one for it. Answer: `Done`.
 ///
 /// The checks, in order: `InvalidField` unless there are 1 to 10,000 `partitions`; the lookup of the stream's group; `WrongGroupType`;
 /// `QueueInUse` if it has consumers.

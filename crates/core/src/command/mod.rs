@@ -125,6 +125,7 @@
 //!   when that lease ends.
 
 mod cluster;
+mod compaction;
 mod consuming;
 mod dead_letters;
 mod groups;
@@ -139,6 +140,7 @@ mod schedules;
 pub mod statuses;
 mod together;
 mod topology;
+mod transactional;
 mod transactions;
 mod users;
 
@@ -149,6 +151,7 @@ use crate::data::id::{LeaseTime, WallTime};
 use crate::data::trace::ReasonAt;
 
 pub use self::cluster::*;
+pub use self::compaction::*;
 pub use self::consuming::*;
 pub use self::dead_letters::*;
 pub use self::groups::*;
@@ -163,6 +166,7 @@ pub use self::schedules::*;
 pub use self::statuses::*;
 pub use self::together::*;
 pub use self::topology::*;
+pub use self::transactional::*;
 pub use self::transactions::*;
 pub use self::users::*;
 pub use crate::data::outcome::PurgeRest;
@@ -364,6 +368,20 @@ pub enum Command {
     CommitPositions(CommitPositions),
     /// Removes such positions.
     DeletePositions(DeletePositions),
+    /// Removes messages from the middle of a stream.
+    RemoveRecords(RemoveRecords),
+    /// Records how far a stream is compacted.
+    NoteCompaction(NoteCompaction),
+    /// Makes a producer the only one of a transactional id.
+    InitTransactional(InitTransactional),
+    /// Begins such a producer's transaction, or extends it to more partitions.
+    AddToTransaction(AddToTransaction),
+    /// Adds a group's positions to it.
+    AddPositions(AddPositions),
+    /// Commits or aborts it.
+    EndTransaction(EndTransaction),
+    /// Aborts it for an operator.
+    AbortTransaction(AbortTransaction),
     /// A node's process started.
     NodeBooted(NodeBooted),
     /// A node's process is gone, as the leader sees it.

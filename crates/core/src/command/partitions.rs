@@ -2,7 +2,7 @@
 //!
 //! A stream has as many partitions as [`crate::QueueSettings::partitions`] says. `UpdateQueue` refuses to lower that number, with
 //! `InvalidField` for `settings.partitions` after the other checks of settings. Each message is in one partition, and has a second offset
-//! there, which counts from 0 without gaps. Groups that lease know nothing of partitions.
+//! there, which counts from 0. Groups that lease know nothing of partitions.
 //!
 //! A message that is not stored by [`Produce`] is placed when it gets its offset in the stream: by its key modulo the number of partitions.
 //! Without a key, `digest::word(index, place)` of the command that published it stands in. So such messages of one publish share a partition.
@@ -17,8 +17,9 @@ use crate::data::id::{KeyHash, Offset, QueueId, UserId, WallTime};
 /// Stores one record batch in a partition. Its records become messages of the stream, as if they were one run of a publish to it by the
 /// default exchange. Answer: `Produced`.
 ///
-/// The checks, in order: `InvalidField` for `count`; `NamespaceNotFound`, `QueueNotFound`, `NotAStream`; `PartitionNotFound`; those of
-/// [`BatchSequence`]; `QuotaFull`.
+/// The checks, in order: `InvalidField` for `count`; `NamespaceNotFound`, `QueueNotFound`, `NotAStream`; `PartitionNotFound`; for a `transaction`,
+/// [the producer](super::InitTransactional), which is unknown without a `sequence`, and [`InTransaction`]; those of [`BatchSequence`]; for a `transaction`, `NotOpen` and
+/// `NotAdded`; `KeyRequired`; `QuotaFull`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Produce {
     /// The stream's namespace.
@@ -35,8 +36,26 @@ pub struct Produce {
     pub max_time_ms: i64,
     /// Whether any record has a key. The keys of all its records are then *unloaded*: see [`LoadKeys`].
     pub has_keys: bool,
+    /// Whether any record has a null key, which a compacted stream refuses. Requires state version 5.
+    pub lacks_key: bool,
+    /// Whether all records are tombstones. In a compacted stream they may use [half the allowance](super::Allowance::Half). Requires version 5.
+    pub only_tombstones: bool,
     /// The idempotent producer, or none.
     pub sequence: Option<BatchSequence>,
+    /// Set if the batch is part of its producer's open transaction. Requires version 5.
+    pub transaction: Option<InTransaction>,
+}
+
+/// What a batch says about its transaction.
+///
+/// A batch of an aborted transaction may still be on its way, and has the sequence that the next transaction expects. So it is an `OldRequest`
+/// unless it was sent after the id's [last abort](crate::TransactionalRow::aborted_at).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InTransaction {
+    /// The name of the producer's transactional id.
+    pub name: String,
+    /// A log index that was applied before the client sent the batch, such as the one at which its connection began.
+    pub sent_after: u64,
 }
 
 /// The place of a batch among those that its producer sends to the partition.
@@ -80,7 +99,7 @@ impl BatchSequence {
     }
 }
 
-/// Moves the starts of partitions forward, but not beyond their ends. The stream is then purged up to the oldest message that any partition
+/// Moves the starts of partitions forward, but not beyond their stable ends. The stream is then purged up to the oldest message that any partition
 /// keeps. Answer: `Purged`, with the messages that left the stream.
 ///
 /// The checks, in order: `InvalidField` unless there are 1 to 10,000 `starts`; the stream and the partitions as for [`Produce`].

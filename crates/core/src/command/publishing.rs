@@ -265,6 +265,8 @@ pub enum Allowance {
     None,
     /// Half, if each queue that stores the message is exclusive or has `auto_delete`. Workers find each other through such queues.
     HalfIfTemporary,
+    /// Half, if each queue that stores the message is a compacted stream. It is for tombstones, which make room.
+    HalfIfCompacted,
     /// Half, rounded down.
     Half,
     /// All of it.

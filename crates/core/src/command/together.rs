@@ -4,7 +4,7 @@ use alloc::string::String;
 
 /// Judges the next `count` commands of its entry, its *members*, before any of them is applied. Answer: `Done`. If it is rejected, every member
 /// gets the same rejection. Otherwise each is applied as usual, but no limit of a queue, no byte quota and no bound of a trim refuses it. So a
-/// member fails only for a key of the wrong kind, a missing key that it does not write to, or a wrong field. In order:
+/// member fails only for a key of the wrong kind, a missing key that it does not write to, a push to a compacted stream, or a wrong field. In order:
 ///
 /// 1. `InvalidField` before version 5, with no effect on other commands. The same, for all members, unless each is in `namespace` and is one
 ///    of the commands in `command/lists.rs` and `command/named_consumers.rs`, or a `RemoveMessages`, `PurgeQueue`, `DeleteQueue`, `CreateGroup`

@@ -68,6 +68,8 @@ pub(crate) struct ApplyContext {
     pub(crate) wake_left: u64,
     /// This entry's remaining budget, in steps, for applying retention, seeks and expiries to consumer groups.
     pub(crate) sweep_left: u64,
+    /// How many more pieces this entry may look at to remove aborted records.
+    pub(crate) aborted_left: usize,
     /// The interned failure reasons of the messages in all queues.
     pub(crate) reasons: Reasons,
     /// The deduplication ids of all queues.

@@ -3,8 +3,9 @@
 use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::id::QueueId;
-use crate::data::limits::{POSITION_METADATA_COPIES, POSITION_OVERHEAD_BYTES};
+use crate::data::limits::POSITION_OVERHEAD_BYTES;
 use crate::data::partitions::PositionRow;
+use crate::data::partitions::position_cost;
 
 #[derive(Default)]
 pub(crate) struct Positions {
@@ -19,11 +20,6 @@ pub(crate) struct Positions {
 /// The size with which a position counts against the limit before version 5.
 pub(crate) fn position_bytes(metadata: &str) -> usize {
     POSITION_OVERHEAD_BYTES + metadata.len()
-}
-
-/// The same from version 5 on.
-pub(crate) fn position_cost(metadata: &str) -> usize {
-    POSITION_OVERHEAD_BYTES + POSITION_METADATA_COPIES * metadata.len()
 }
 
 impl Positions {

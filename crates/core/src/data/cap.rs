@@ -43,11 +43,13 @@ pub enum Cap {
     MemberBytes,
     /// The size of all positions. Kafka's clients are all in one namespace, so what counts is how much the position's stream holds.
     PositionBytes,
+    /// The size of the transactions that are open or being aborted.
+    TransactionBytes,
 }
 
 impl Cap {
     /// All of them, in the order in which operators see them.
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::Queues,
         Self::Exchanges,
         Self::Bindings,
@@ -65,6 +67,7 @@ impl Cap {
         Self::Members,
         Self::MemberBytes,
         Self::PositionBytes,
+        Self::TransactionBytes,
     ];
 
     /// What it limits, as a rejection names that.
@@ -99,6 +102,10 @@ impl Cap {
             Self::Members => ("members", limits::ALL_MEMBERS_MAX),
             Self::MemberBytes => ("bytes of members", limits::ALL_MEMBERS_BYTES_MAX),
             Self::PositionBytes => ("bytes of positions", limits::POSITIONS_COST_MAX),
+            Self::TransactionBytes => (
+                "bytes of open transactions",
+                limits::ALL_TRANSACTIONS_BYTES_MAX,
+            ),
         }
     }
 }

@@ -280,6 +280,7 @@ impl Fold {
             Outcome::Produced { offset, duplicate } => {
                 self.words([31, *offset, (*duplicate).into()])
             }
+            Outcome::ProducerInitialized(it) => self.words([33, it.id, it.epoch.into()]),
             Outcome::Joined { generation } => self.words([32, (*generation).into()]),
             Outcome::Advanced { count, outcome } => {
                 self.words([30, *count]);
@@ -556,6 +557,11 @@ impl Fold {
                 self.text(group);
             }
             Rejection::Member(refusal) => self.words([56, *refusal as u64]),
+            Rejection::Transactional(refusal) => self.words([57, *refusal as u64]),
+            Rejection::KeyRequired { stream } => {
+                self.word(58);
+                self.text(stream);
+            }
             Rejection::LastAdmin => self.word(46),
             Rejection::ProducerOfOtherUser { name } => {
                 self.word(47);

@@ -414,8 +414,43 @@ pub const ALL_POSITIONS_BYTES_MAX: usize = 256 << 20;
 pub const POSITION_METADATA_COPIES: usize = 3;
 /// From version 5 on, the cap on the size of all positions; lower in this crate's tests.
 pub const POSITIONS_COST_MAX: usize = if cfg!(test) { 64 << 10 } else { 256 << 20 };
+/// Ranges in one `RemoveRecords`.
+pub const REMOVED_RANGES_MAX: usize = 2_000;
+/// Offsets in one `RemoveRecords`.
+pub const REMOVED_RECORDS_MAX: u32 = 50_000;
+/// How long a compacted stream keeps a tombstone unless it says otherwise (1 day).
+pub const TOMBSTONE_RETENTION_MS_DEFAULT: u64 = 24 * 3_600_000;
+/// How long compaction leaves new messages alone (10 minutes).
+pub const COMPACTION_HEAD_MS: u64 = 600_000;
+/// How many bytes of them it leaves alone for that long (64 MiB).
+pub const COMPACTION_HEAD_BYTES: u64 = 64 << 20;
+/// How long it leaves the others alone.
+pub const COMPACTION_HEAD_MS_MIN: u64 = 2_000;
+/// The transactional ids that the cluster remembers; lower in this crate's tests.
+pub const TRANSACTIONAL_IDS_MAX: usize = if cfg!(test) { 100 } else { 100_000 };
+/// The name of a transactional id.
+pub const TRANSACTIONAL_ID_BYTES_MAX: usize = 1_024;
+/// The longest time for which a transaction may stay open (12 h).
+pub const TRANSACTION_TIMEOUT_MS_MAX: u64 = 12 * 3_600_000;
+/// The highest epoch of a transactional producer. Kafka's protocol has 15 bits for it.
+pub const PRODUCER_EPOCH_MAX: u32 = 32_767;
+/// The partitions of one transaction, and also its positions.
+pub const TRANSACTION_PARTITIONS_MAX: usize = 10_000;
+/// What an open transaction counts beside its partitions and positions.
+pub const TRANSACTION_OVERHEAD_BYTES: usize = 2_048;
+/// What each of its partitions counts.
+pub const TRANSACTION_PARTITION_BYTES: usize = 256;
+/// The cap on the size of all open transactions; lower in this crate's tests.
+pub const ALL_TRANSACTIONS_BYTES_MAX: usize = if cfg!(test) { 128 << 10 } else { 128 << 20 };
+/// The transactions that time out in one entry.
+pub const TIMEOUTS_PER_ENTRY_MAX: usize = 16;
+/// The pieces that one entry looks at to remove aborted records.
+pub const ABORTED_PIECES_PER_ENTRY_MAX: usize = 2_000;
 
 const _: () = {
+    // So there is always an id without a transaction that a new one can displace.
+    let open_max = ALL_TRANSACTIONS_BYTES_MAX / TRANSACTION_OVERHEAD_BYTES;
+    assert!(open_max + open_max / (RESERVE_PART as usize) < TRANSACTIONAL_IDS_MAX);
     assert!(PRODUCER_WINDOW_MIN <= PRODUCER_WINDOW_MAX);
     assert!(PRODUCER_WINDOWS_TOTAL >= PRODUCERS_MAX * PRODUCER_WINDOW_MIN);
     assert!(PRODUCER_WINDOW_MIN as u64 <= PRODUCER_CHUNK);

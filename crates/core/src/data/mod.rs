@@ -33,6 +33,7 @@ pub mod settings;
 pub(crate) mod status;
 pub(crate) mod tls;
 pub mod trace;
+pub(crate) mod transactional;
 pub(crate) mod user;
 pub mod version;
 pub mod view;

@@ -10,6 +10,7 @@ use crate::data::id::{JobId, MessageId, NodeId, Offset, ProducerId, QueueId, Sec
 use crate::data::membership::MemberRefusal;
 use crate::data::places::{Located, TimedOffset};
 use crate::data::schedule::{OccurrenceOutcome, ScheduleName};
+use crate::data::transactional::{ProducerEpoch, TransactionalRefusal};
 use crate::data::user::UserRow;
 
 /// Answer to one command.
@@ -213,6 +214,8 @@ pub enum Outcome {
         /// Whether an earlier command stored it.
         duplicate: bool,
     },
+    /// A transactional id has this producer.
+    ProducerInitialized(ProducerEpoch),
     /// A member has joined its group.
     Joined {
         /// The generation that it joins: the current one if the join needs no rebalance, else the next.
@@ -525,7 +528,7 @@ pub enum Rejection {
     /// A cap of the cluster is reached.
     TooMany {
         /// The limited resource: the [name of a cap](crate::Cap::name), `requests`, `namespaces`, `nodes`, `users`, `secrets` (of one user),
-        /// or `members of one group`.
+        /// `members of one group`, `partitions of one transaction`, or `positions of one transaction`.
         what: &'static str,
         /// The cap.
         limit: u64,
@@ -604,6 +607,13 @@ pub enum Rejection {
     },
     /// The call of a group's member is refused.
     Member(MemberRefusal),
+    /// The call of a transactional producer is refused.
+    Transactional(TransactionalRefusal),
+    /// A message without a key is published to a compacted stream.
+    KeyRequired {
+        /// The stream's name.
+        stream: String,
+    },
     /// The quota of a namespace has no room for a message.
     QuotaFull {
         /// The namespace's name.
@@ -618,6 +628,12 @@ pub enum Rejection {
 impl From<MemberRefusal> for Rejection {
     fn from(refusal: MemberRefusal) -> Self {
         Self::Member(refusal)
+    }
+}
+
+impl From<TransactionalRefusal> for Rejection {
+    fn from(refusal: TransactionalRefusal) -> Self {
+        Self::Transactional(refusal)
     }
 }
 

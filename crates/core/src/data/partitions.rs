@@ -4,6 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::data::id::{BodyRef, Offset, QueueId, UserId, WallTime};
+use crate::data::limits::{POSITION_METADATA_COPIES, POSITION_OVERHEAD_BYTES};
 
 /// Messages that are neighbours both in their partition and in their stream.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -12,15 +13,27 @@ pub struct Piece {
     pub offset: u64,
     /// Its offset in the stream.
     pub stream_offset: Offset,
-    /// The number of messages, at least 1.
+    /// The number of messages. It is 0 only in a partition's last piece, which then tells where the partition ends behind a gap.
     pub count: u64,
     /// The greatest time of a message, in ms since 1970: the producer's in a batch, and otherwise that of the arrival.
     pub max_time_ms: i64,
-    /// Whether the messages are one record batch.
+    /// Whether the messages are of one record batch. They then have its greatest time.
     pub is_batch: bool,
+    /// If a transaction wrote them, the offset of its first record in the partition.
+    pub transaction: Option<u64>,
 }
 
 impl Piece {
+    /// An empty piece at this one's end.
+    pub(crate) fn end_mark(&self) -> Self {
+        Self {
+            offset: self.end(),
+            stream_offset: self.stream_end(),
+            max_time_ms: i64::MIN,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn end(&self) -> u64 {
         self.offset.saturating_add(self.count)
     }
@@ -44,8 +57,10 @@ impl Piece {
 /// The offsets that a partition keeps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PartitionView {
-    /// The offset of its oldest message, or `end` if it has none.
+    /// Its first offset that is neither cut nor trimmed. That may be in a gap.
     pub start: u64,
+    /// Its first record of a transaction that is open or being aborted, or else `end`.
+    pub stable_end: u64,
     /// The offset that its next message gets.
     pub end: u64,
 }
@@ -61,12 +76,26 @@ pub struct PartitionRun {
     pub count: u32,
     /// Where the first message's body is; `None` if the messages are deleted.
     pub body: Option<BodyRef>,
-    /// The stored size of the messages.
+    /// The stored size of the whole batch if it `is_intact`, and otherwise these messages' share of their publish.
     pub bytes: u64,
     /// When they arrived.
     pub published_at: WallTime,
-    /// Whether they are the rest of a record batch of this partition, which begins `body.item` messages earlier.
+    /// Whether they are of a record batch of this partition, which begins `body.item` offsets earlier.
     pub is_batch: bool,
+    /// Whether they are the rest of such a batch, of which no record from the partition's start on is deleted or removed.
+    pub is_intact: bool,
+}
+
+/// How far a stream is compacted.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Compacted {
+    /// No message below this offset replaces another, except for the leftovers that a revisit removes.
+    pub below: Offset,
+    /// When the last compaction finished.
+    pub at: Option<WallTime>,
+    /// An offset, and a time at which the stream was compacted that far. Once the retention of tombstones has passed since, those below the offset
+    /// can go: a reader that got an earlier message of their keys has had that long to get them.
+    pub revisit: Option<(Offset, WallTime)>,
 }
 
 /// An idempotent producer in one partition.
@@ -126,6 +155,11 @@ pub struct PositionRow {
     pub epoch: Option<u32>,
     /// The log index of its commit; 0 after a seek, and before state version 5.
     pub committed_at: u64,
+}
+
+/// The size with which a position counts against its cap, from version 5 on.
+pub(crate) fn position_cost(metadata: &str) -> usize {
+    POSITION_OVERHEAD_BYTES + POSITION_METADATA_COPIES * metadata.len()
 }
 
 /// Whether a group's consumers wait for keys: see [`crate::command::LoadKeys`].

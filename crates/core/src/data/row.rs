@@ -42,6 +42,7 @@ use crate::data::quota::Quota;
 use crate::data::schedule::{ScheduleName, ScheduleRow};
 use crate::data::status::StatusRecord;
 use crate::data::tls::TlsRule;
+use crate::data::transactional::{TransactionalId, TransactionalRow};
 use crate::data::user::UserRow;
 
 /// The key of a row. The order is that of [`crate::State::rows`].
@@ -167,6 +168,10 @@ pub enum RowKey {
     BodySizeSpans(QueueId, Offset),
     /// The policies of a namespace, by its name: [`PoliciesRow`].
     Policies(String),
+    /// The gaps of a stream: [`Row::Spans`].
+    GapSpans(QueueId, Offset),
+    /// A transactional id: [`Row::Transactional`].
+    Transactional(alloc::sync::Arc<TransactionalId>),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -253,6 +258,8 @@ pub enum Row {
     Member(MemberRow),
     /// The policies of a namespace.
     Policies(PoliciesRow),
+    /// A transactional id.
+    Transactional(alloc::boxed::Box<TransactionalRow>),
 }
 
 /// The policies of a namespace. The row exists while there are any, or while queues still have to learn that the last one is gone.

@@ -263,3 +263,9 @@ pub const DEDUPLICATION_QUOTAS: u32 = RELEASE_0_5_0;
 
 /// Policies give settings to queues by a pattern.
 pub const POLICIES: u32 = RELEASE_0_5_0;
+
+/// Streams can be compacted, and can limit the size of each partition. Both leave gaps, so a stored batch may lack records.
+pub const COMPACTION: u32 = RELEASE_0_5_0;
+
+/// Producers can have transactions that stay open between calls.
+pub const TRANSACTIONAL_PRODUCERS: u32 = RELEASE_0_5_0;

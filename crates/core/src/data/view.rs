@@ -10,6 +10,7 @@ use crate::data::id::{
     BodyRef, ExchangeId, JobId, KeyHash, LeaseTime, MessageId, Offset, Owner, ProducerId, QueueId,
     SessionId, UserId, WallTime,
 };
+use crate::data::partitions::Compacted;
 use crate::data::places::End;
 use crate::data::row::Counters;
 use crate::data::session_mode::SessionMode;
@@ -71,7 +72,7 @@ pub struct QueueView<'a> {
     pub consumers: u64,
     /// The session that gets messages, in a queue with a single active consumer.
     pub active: Option<SessionId>,
-    /// Offset that the next message gets. Of a stream and of its groups: the end of the stream.
+    /// Offset that the next message gets. Of a stream and of its groups: the readable end of the stream.
     pub next_offset: Offset,
     /// When it was created; none where that was not recorded.
     pub created_at: Option<WallTime>,
@@ -107,9 +108,9 @@ pub struct QueueView<'a> {
 /// A summary of the messages that a stream retains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamView {
-    /// The offset of the oldest retained message, or `end_offset` if the stream is empty.
+    /// The first offset that is not cut. That may be in a gap.
     pub first_offset: Offset,
-    /// The offset that its next message gets.
+    /// Its readable end: the offset that its next message gets, unless a transaction holds readers back.
     pub end_offset: Offset,
     /// The time of its oldest message; none if it keeps none.
     pub first_time: Option<WallTime>,
@@ -117,14 +118,22 @@ pub struct StreamView {
     pub last_time: Option<WallTime>,
     /// The bytes of the messages that it keeps.
     pub bytes: u64,
-    /// How many offsets between its first and its end are those of deleted messages.
+    /// How many offsets between its first and its end are gaps, or those of deleted messages.
     pub deleted: u64,
+    /// How many messages wait behind `end_offset` for the end of a transaction. Its times and its bytes include them.
+    pub held_back: u64,
+    /// When the first of them arrived.
+    pub held_since: Option<WallTime>,
+    /// How many records were ever removed because their transactions were aborted.
+    pub aborted: u64,
+    /// How far it is compacted.
+    pub compacted: Compacted,
     /// How many consumer groups it has.
     pub groups: u64,
 }
 
 impl StreamView {
-    /// How many messages it keeps, without the deleted ones.
+    /// How many messages its readers can get.
     #[must_use]
     pub fn kept(&self) -> u64 {
         (self.end_offset.0.saturating_sub(self.first_offset.0)).saturating_sub(self.deleted)

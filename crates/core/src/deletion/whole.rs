@@ -23,6 +23,14 @@ impl State {
         bindings
     }
 
+    /// Deletes a group if it has no position, set or pending.
+    pub(crate) fn remove_without_positions(&mut self, id: QueueId) {
+        let mut pending = self.transactionals.pending.range((id, 0)..=(id, u32::MAX));
+        if pending.next().is_none() && self.context.positions.of(id).next().is_none() {
+            self.remove_with_all(id);
+        }
+    }
+
     pub(crate) fn remove_bindings_to(&mut self, to: RouteTarget) -> u64 {
         let all = self.edges.bindings_to(to, (ExchangeId(0), 0));
         let all: Vec<_> = all.collect();

@@ -170,7 +170,7 @@ impl Queue {
         let (group, now) = (&self.group, context.lease_now);
         // Narrow the range to messages with matching last leases: only some of the messages may have been leased again.
         let end = group.leased_alike(at, end);
-        let stream_end = context.messages[self.source].next_offset;
+        let stream_end = context.messages[self.source].readable_end();
         if !self.is_group() || at >= stream_end {
             return group.status_of_stale(at, end, claimed, now);
         }

@@ -49,17 +49,26 @@ impl Messages {
         let held = stream.held.at_or_after(at);
         let (first, end) = match held.filter(|(first, _)| *first < stream.freed_below) {
             Some((first, span)) => (first, first.plus(span.count).min(stream.freed_below)),
-            None => (at.max(stream.freed_below), self.next_offset),
+            None => {
+                let stored = self.stored_range(at.max(stream.freed_below), self.next_offset)?;
+                (stored.start, stored.end)
+            }
         };
         (first < end).then(|| (first, end.0 - first.0))
     }
 
-    /// Whether one entry's budget is enough to free all messages of a stream, apart from those pinned by leases.
+    /// Whether one entry's budget is enough to free all messages that a stream could cut, apart from those pinned by leases.
     pub(crate) fn is_freed_at_once(&self) -> bool {
         let stream = self.stream.as_deref();
-        let first = stream.map_or(self.next_offset, |stream| stream.freed_below);
+        let mut at = stream.map_or(self.next_offset, |stream| stream.freed_below);
         let mut budget = FreeBudget::ENTRY;
-        budget.take(self, first, self.next_offset) == self.next_offset
+        while let Some(stored) = self.stored_range(at, self.readable_end()) {
+            if budget.is_spent() || budget.take(self, stored.start, stored.end) < stored.end {
+                return false;
+            }
+            at = stored.end;
+        }
+        true
     }
 }
 
@@ -129,16 +138,22 @@ impl MessageStore {
             if at >= end || budget.is_spent() {
                 return Ok(at == first_kept);
             }
-            let (holders, stop) = stream.held.alike(at, end);
-            let stop = budget.take(messages, at, stop);
-            if stop == at {
-                return Err("a cut message has no run");
-            }
-            if holders.is_none() {
-                self.forget(source, at, stop)?;
+            let (is_gap, mut stop) = messages.gap_at(at, end);
+            if !is_gap {
+                let (holders, end) = stream.held.alike(at, stop);
+                stop = budget.take(messages, at, end);
+                if stop == at {
+                    return Err("a cut message has no run");
+                }
+                if holders.is_none() {
+                    self.forget(source, at, stop)?;
+                }
             }
             if let Some(stream) = self[source].stream.as_deref_mut() {
                 stream.freed_below = stop;
+                if is_gap {
+                    stream.gaps.spans.remove(at, stop);
+                }
                 if let Some(partitions) = stream.partitions.existing_mut() {
                     partitions.free_below(stop);
                 }
@@ -151,7 +166,10 @@ impl MessageStore {
         let Some(row) = self[source].stream_row() else {
             return false;
         };
-        if row.freed_below > row.first_offset || row.first_offset > row.end_offset {
+        if row.freed_below > row.first_offset
+            || row.first_offset > row.end_offset
+            || !self[source].derive_gaps()
+        {
             return false;
         }
         if row.freed_below < row.first_offset {
@@ -184,6 +202,7 @@ impl MessageStore {
         let owner = self[source].owner;
         self.freeing.remove(&owner);
         self.with_batch_keys.remove(&owner);
+        self.cleaned.remove(&owner);
         self[source].stored_keys(gone);
         self.close(source);
     }

@@ -53,7 +53,7 @@ impl Messages {
     pub(super) fn weight(&self) -> u128 {
         let stream = self.stream.as_deref();
         let own = self.bytes + u128::from(self.output_bytes);
-        stream.map_or(own, |stream| stream.kept_bytes())
+        stream.map_or(own, |stream| stream.totals.bytes())
     }
 }
 

@@ -4,10 +4,12 @@
 //! Start with `store`, which has the [`Messages`] of all queues. `runs` packs them, and `live_counts` counts the bodies that they refer to.
 //! `stream` has a stream's extra state, and `freeing` frees its trimmed messages. `places` finds them by time and offset. `meters` adds up the bytes of each namespace.
 //! `partitions` and `batch_keys` have what a stream needs for Kafka's records, and `body_sizes` what RabbitMQ's limits count.
+//! `gaps` has what was removed from a stream's middle, and `uncommitted` where open transactions stop its readers.
 
 mod batch_keys;
 mod body_sizes;
 pub(crate) mod freeing;
+pub(crate) mod gaps;
 pub(crate) mod keys;
 mod live_counts;
 pub(crate) mod meters;
@@ -18,6 +20,8 @@ mod rows;
 pub(crate) mod runs;
 pub(crate) mod store;
 pub(crate) mod stream;
+mod totals;
+mod uncommitted;
 
 use alloc::boxed::Box;
 
@@ -95,7 +99,7 @@ pub(crate) struct Messages {
 
 impl Messages {
     pub(crate) fn get(&self, at: Offset) -> Option<Message> {
-        let (first, run) = self.runs.at(at)?;
+        let (first, run) = self.runs.at(at).filter(|_| self.past_gap(at) == at)?;
         let k = at.0.saturating_sub(first.0);
         let bytes = RunSeries::one(run);
         Some(Message {
@@ -162,7 +166,9 @@ impl Messages {
 
     /// Up to `max` consecutive messages from `first` that belong to one run. A dead letter is always returned on its own.
     pub(crate) fn run_part(&self, first: Offset, max: u64) -> Option<RunPart> {
-        self.part_of(self.runs.at(first)?, first, max)
+        let (is_gap, end) = self.gap_at(first, first.plus(max));
+        let run = self.runs.at(first).filter(|_| !is_gap)?;
+        self.part_of(run, first, end.0 - first.0)
     }
 
     /// Like `run_part`, for a caller that already knows the run and its start.

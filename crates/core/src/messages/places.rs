@@ -40,7 +40,7 @@ impl Messages {
 
     /// A message whose body is not freed. That includes a cut one while a group has it leased.
     pub(crate) fn locate(&self, offset: Offset) -> Option<Located> {
-        let message = self.get(offset)?;
+        let message = self.get(offset).filter(|_| offset < self.readable_end())?;
         let time = message.published_at;
         Some(Located {
             at: TimedOffset { time, offset },
@@ -93,44 +93,66 @@ impl Messages {
         let ranges = from_fn(|| {
             let whole = Some(left.clone()).filter(|left| left.start < left.end)?;
             if newest_first {
-                let gap = self.deleted().before(whole.end);
-                let gap = gap.unwrap_or(whole.start..whole.start);
-                left.end = gap.start;
-                Some(gap.end.max(whole.start)..whole.end)
+                let both = [self.deleted(), &self.gaps().spans].into_iter();
+                let skipped = both.filter_map(|it| it.before(whole.end));
+                let skipped = skipped.max_by_key(|it| it.end);
+                let skipped = skipped.unwrap_or(whole.start..whole.start);
+                left.end = skipped.start;
+                Some(skipped.end.max(whole.start)..whole.end)
             } else {
-                let gap = self.deleted().at_or_after(whole.start);
-                let (at, count) = gap.map_or((whole.end, 0), |(at, span)| (at, span.count));
-                left.start = at.plus(count);
-                Some(whole.start..at.min(whole.end))
+                let skipped = self.skipped_from(whole.start).next();
+                let skipped = skipped.unwrap_or(whole.end..whole.end);
+                left.start = skipped.end;
+                Some(whole.start..skipped.start.min(whole.end))
             }
         });
         self.locate_all(ranges.filter(|range| !range.is_empty()), newest_first, max)
     }
 
-    /// The offset of the first kept message at or after a place, or else the stream's end.
+    /// The gaps and the deleted messages from an offset on, in order.
+    fn skipped_from(&self, at: Offset) -> impl Iterator<Item = Range<Offset>> {
+        let mut deleted = self.deleted().ranges_from(at).peekable();
+        let mut gaps = self.gaps().spans.ranges_from(at).peekable();
+        from_fn(move || {
+            let is_first = |it: &Range<Offset>| gaps.peek().is_none_or(|gap| it.start < gap.start);
+            deleted.next_if(is_first).or_else(|| gaps.next())
+        })
+    }
+
+    /// The offset of the first kept message at or after a place, or else the stream's readable end.
     pub(crate) fn offset_from(&self, place: TimedOffset) -> Offset {
-        let first = self.offset_at(place.time);
-        if place.offset <= first {
-            return first;
+        let mut found = self.offset_at(place.time);
+        if place.offset > found {
+            let later = place.time.0.checked_add(1).map(WallTime);
+            let end = later.map_or(self.next_offset, |time| self.offset_at(time));
+            found = self.past_gap(place.offset.min(end));
         }
-        let later = place.time.0.checked_add(1).map(WallTime);
-        let end = later.map_or(self.next_offset, |time| self.offset_at(time));
-        place.offset.min(end)
+        found.min(self.readable_end())
     }
 
     /// How many kept messages before an offset are not deleted.
     pub(crate) fn undeleted_below(&self, end: Offset) -> u64 {
-        end.0.saturating_sub(self.first_offset.0) - self.deleted().len_below(end)
+        let skipped = self.deleted().len_below(end) + self.gaps_in(self.first_offset, end);
+        end.0.saturating_sub(self.first_offset.0) - skipped
     }
 
     /// The offset behind the oldest `count` messages that are not deleted.
     pub(crate) fn offset_behind(&self, count: u64) -> Offset {
+        self.behind(count, self.skipped_from(self.first_offset))
+    }
+
+    /// The offset behind the first `count` kept offsets that are not `skipped`.
+    pub(super) fn behind(
+        &self,
+        count: u64,
+        skipped: impl Iterator<Item = Range<Offset>>,
+    ) -> Offset {
         let mut end = self.first_offset.plus(count);
-        for (first, gap) in self.deleted().iter() {
-            if first >= end {
+        for range in skipped {
+            if range.start >= end {
                 break;
             }
-            end = end.plus(gap.count);
+            end = end.plus(range.end.0 - range.start.0);
         }
         end
     }

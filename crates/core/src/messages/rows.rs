@@ -27,11 +27,12 @@ impl Messages {
         }
     }
 
-    fn batch_key_spans(&self) -> [(Key, &Spans<()>); 2] {
+    fn marked_offsets(&self) -> [(Key, &Spans<()>); 3] {
         let keys = self.batch_keys();
         [
             (RowKey::UnloadedKeySpans, &keys.unloaded),
             (RowKey::LoadedKeySpans, &keys.loaded),
+            (RowKey::GapSpans, &self.gaps().spans),
         ]
     }
 
@@ -58,7 +59,7 @@ impl Messages {
         for (at, row) in self.stream_expiries().chunks.rows() {
             rows.push((RowKey::KeptExpirySpans(queue, at), Row::Spans(row)));
         }
-        for (key, spans) in self.batch_key_spans() {
+        for (key, spans) in self.marked_offsets() {
             rows.extend(
                 spans
                     .chunks
@@ -86,7 +87,7 @@ impl Messages {
         add(RowKey::ExpirySpans, self.expiries.stored_keys());
         let kept_expiries = self.stream_expiries().chunks.stored_keys();
         add(RowKey::KeptExpirySpans, kept_expiries);
-        for (key, spans) in self.batch_key_spans() {
+        for (key, spans) in self.marked_offsets() {
             add(key, spans.chunks.stored_keys());
         }
         self.partitions().stored_keys(self.owner, keys);
@@ -132,6 +133,11 @@ impl Messages {
                 });
                 keys.loaded.chunks.drain_dirty(rows_left, |at, row| {
                     tell(RowKey::LoadedKeySpans(queue, at), row.map(Row::Spans))
+                });
+            }
+            if let Some(gaps) = stream.gaps.existing_mut() {
+                gaps.spans.chunks.drain_dirty(rows_left, |at, row| {
+                    tell(RowKey::GapSpans(queue, at), row.map(Row::Spans))
                 });
             }
             if let Some(partitions) = stream.partitions.existing_mut() {

@@ -52,6 +52,8 @@ pub(crate) struct MessageStore {
     pub(crate) freed: BTreeSet<QueueId>,
     /// Streams that have had batches with keys since the state was loaded. It differs between nodes, and no outcome depends on it.
     pub(crate) with_batch_keys: BTreeSet<QueueId>,
+    /// The streams that have `compact` or `max_partition_bytes`.
+    pub(crate) cleaned: BTreeSet<QueueId>,
     /// The exact time at which each stream's oldest message reaches the maximum age.
     pub(crate) aging: BTreeSet<(WallTime, QueueId)>,
 }

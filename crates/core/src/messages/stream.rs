@@ -1,27 +1,27 @@
-//! The kept messages of a stream: their first offset, their total size, and the search by time.
+//! The kept messages of a stream: their first offset, how many they are, and what retention cuts of them.
 //!
 //! A cut only moves `first_offset`, so it takes no longer for a million messages than for a thousand. `freeing` removes them afterwards.
 
 use alloc::boxed::Box;
-use alloc::collections::VecDeque;
 
+use super::Messages;
 use super::batch_keys::BatchKeys;
+use super::gaps::Gaps;
 use super::partitions::Partitions;
 use super::places::DELETED;
 use super::store::{MessageStore, Source};
-use super::{Messages, RunPart};
+use super::totals::Totals;
+use super::uncommitted::Uncommitted;
 use crate::collections::on_demand::Empty;
 use crate::collections::on_demand::OnDemand;
 use crate::collections::spans::Spans;
-use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
+use crate::data::id::{Offset, QueueId, WallTime};
+use crate::data::partitions::Compacted;
 use crate::data::places::TimedOffset;
 use crate::data::row::{Run, StreamRow};
 use crate::data::settings::QueueSettings;
 use crate::data::view::{QueueView, StreamView};
 use crate::messages::priority::Priority;
-
-/// The number of runs between two [`Mark`]s in a stream's sparse index. It bounds how many runs a search unpacks.
-const RUNS_PER_MARK: u32 = 256;
 
 /// The extra state that the [`Messages`] of a stream have.
 #[derive(Default)]
@@ -34,75 +34,41 @@ pub(crate) struct Stream {
     pub(crate) expiries: Spans<WallTime>,
     /// The kept messages that are deleted. Derived from `expiries`: see `places`.
     pub(super) deleted: Spans<()>,
+    pub(crate) gaps: OnDemand<Gaps>,
+    pub(super) uncommitted: OnDemand<Uncommitted>,
+    /// See [`StreamRow::aborted`].
+    pub(crate) aborted: u64,
+    pub(crate) compacted: Compacted,
     pub(crate) partitions: OnDemand<Partitions>,
     pub(crate) batch_keys: OnDemand<BatchKeys>,
     /// The number of the stream's consumer groups.
     pub(crate) groups: u64,
     /// For each message that the stream has trimmed, how many groups still have it leased.
     pub(super) held: Spans<u32>,
-    /// The time of the oldest kept message, if there is any.
-    first_time: WallTime,
-    /// The time of the newest message.
-    last_time: WallTime,
     /// When the oldest message reaches the maximum age, as registered in [`MessageStore::aging`].
     ages_at: Option<WallTime>,
-    /// The running byte total at the oldest retained message. Running totals restart at a restore, so only their differences are meaningful.
-    bytes_before_first: u128,
-    /// The running byte total at the end of the stream.
-    bytes_before_end: u128,
-    /// A sparse index of the kept messages, ascending. It differs between nodes, and no answer depends on it.
-    marks: VecDeque<Mark>,
-    runs_since_mark: u32,
-}
-
-/// An item of a stream's sparse index: a starting point for searches by offset, time or bytes.
-#[derive(Clone, Copy)]
-struct Mark {
-    offset: Offset,
-    time: WallTime,
-    bytes_before: u128,
-}
-
-impl Stream {
-    /// Updates the byte total, the newest time and the sparse index for an appended run.
-    fn note_run(&mut self, offset: Offset, time: WallTime, bytes: u64) {
-        if self.runs_since_mark == RUNS_PER_MARK {
-            self.runs_since_mark = 0;
-            self.marks.push_back(Mark {
-                offset,
-                time,
-                bytes_before: self.bytes_before_end,
-            });
-        }
-        self.runs_since_mark += 1;
-        self.last_time = time;
-        self.bytes_before_end = self.bytes_before_end.saturating_add(bytes.into());
-    }
-
-    pub(super) fn kept_bytes(&self) -> u128 {
-        self.bytes_before_end - self.bytes_before_first
-    }
-
-    /// The last mark for which `is_before` holds. If there is none, a mark for the oldest retained message, which is at `first`.
-    fn last_mark(&self, first: Offset, is_before: impl Fn(&Mark) -> bool) -> Mark {
-        // Check the first mark before the binary search: most trims remove only a few messages, and end before it.
-        let passed = match self.marks.front().is_some_and(&is_before) {
-            true => self.marks.partition_point(is_before),
-            false => 0,
-        };
-        let mark = passed.checked_sub(1).and_then(|k| self.marks.get(k));
-        mark.copied().unwrap_or(Mark {
-            offset: first,
-            time: self.first_time,
-            bytes_before: self.bytes_before_first,
-        })
-    }
+    pub(super) totals: Totals,
 }
 
 impl Messages {
-    /// How many messages a stream keeps, without the deleted ones.
+    /// How many messages a stream keeps, with the deleted ones.
+    pub(super) fn stored(&self) -> u64 {
+        self.next_offset.0.saturating_sub(self.first_offset.0) - self.gaps().uncut
+    }
+
+    /// The same without the deleted ones.
     pub(crate) fn kept(&self) -> u64 {
-        self.next_offset.0.saturating_sub(self.first_offset.0) - self.deleted().len()
+        self.stored() - self.deleted().len()
+    }
+
+    /// How many of those its readers can get.
+    pub(crate) fn readable(&self) -> u64 {
+        self.kept() - self.held_back()
+    }
+
+    /// Whether a stream has a message that it could cut.
+    fn can_cut(&self) -> bool {
+        self.stored() > self.held_back()
     }
 
     /// See [`Stream::expiries`]; empty for a work queue.
@@ -128,116 +94,88 @@ impl Messages {
     /// See [`crate::State::timed_offset_before`].
     pub(crate) fn timed_offset_before(&self, end: Offset) -> Option<TimedOffset> {
         let offset = Offset(end.0.checked_sub(1)?);
-        let time = match offset < self.first_offset {
-            true => self.stream.as_deref()?.last_cut_time?,
-            false => self.get(offset)?.published_at,
+        let before = self.before_gap(end);
+        let time = match before > self.first_offset {
+            true => self.get(Offset(before.0 - 1))?.published_at,
+            false => self.stream.as_deref()?.last_cut_time.unwrap_or_default(),
         };
         Some(TimedOffset { time, offset })
     }
 
-    /// The offset of the first retained message with a timestamp at or after `time`, or the end offset if there is none.
-    pub(crate) fn offset_at(&self, time: WallTime) -> Offset {
-        let mut found = self.next_offset;
-        if let Some(stream) = self.stream.as_deref()
-            && time <= stream.last_time
-        {
-            let from = stream.last_mark(self.first_offset, |mark| mark.time < time);
-            self.runs.each_run_in(from.offset, found, |start, run| {
-                if run.published_at >= time {
-                    found = start.max(from.offset);
-                }
-                run.published_at < time
-            });
-        }
-        found
+    /// The offset below which all messages are readable, and have arrived at least `age_ms` before `now`.
+    pub(crate) fn older_than(&self, age_ms: u64, now: WallTime) -> Offset {
+        let end = match now.0.checked_sub(age_ms) {
+            _ if age_ms == 0 => self.next_offset,
+            Some(time) => self.offset_at(WallTime(time + 1)),
+            None => self.first_offset,
+        };
+        end.min(self.readable_end())
     }
 
-    /// The first message that a stream keeps with these settings.
+    /// The first offset that a stream keeps with these settings.
     pub(crate) fn first_to_keep(&self, settings: &QueueSettings, now: WallTime) -> Offset {
-        let Some(stream) = self.stream.as_deref().filter(|_| self.kept() > 0) else {
+        let Some(stream) = self.stream.as_deref().filter(|_| self.can_cut()) else {
             return self.first_offset;
         };
-        let by_count = settings
-            .max_messages
-            .map(|max| Offset(self.next_offset.0.saturating_sub(max)));
+        let by_count = settings.max_messages.map(|max| {
+            let surplus = self.stored().saturating_sub(max);
+            self.behind(surplus, self.gaps().spans.ranges_from(self.first_offset))
+        });
+        let first_time = stream.totals.first_time;
         let by_age = settings
             .max_age_ms
-            .and_then(|age| now.0.checked_sub(age).map(WallTime))
-            .filter(|too_old| stream.first_time <= *too_old)
-            .map(|too_old| self.offset_at(too_old.plus_ms(1)));
-        let by_bytes = settings
-            .max_bytes
-            .filter(|max| stream.kept_bytes() > u128::from(*max))
-            .map(|max| self.offset_after(stream, stream.bytes_before_end - u128::from(max)));
+            .filter(|age| now.0.checked_sub(*age) >= Some(first_time.0))
+            .map(|age| self.older_than(age, now));
+        let by_bytes = settings.max_bytes.map(|max| self.newest_bytes_from(max));
         let limits = [by_count, by_age, by_bytes].into_iter().flatten();
-        limits.fold(self.first_offset, Offset::max)
+        self.cut_point(limits.fold(self.first_offset, Offset::max))
     }
 
-    /// The first message at which the running byte total is at least `bytes`, or else the newest one. `bytes` must exceed `bytes_before_first`.
-    fn offset_after(&self, stream: &Stream, bytes: u128) -> Offset {
-        let from = stream.last_mark(self.first_offset, |mark| mark.bytes_before < bytes);
-        let mut missing = bytes - from.bytes_before;
-        let mut found = Offset(self.next_offset.0.saturating_sub(1));
-        self.runs.each_run_in(from.offset, found, |start, run| {
-            let (count, whole) = (run.count, u128::from(run.bytes));
-            // The first run may begin before the mark. Add its bytes before the mark to `missing`, which then counts from the run's start.
-            let passed = saturating_u32(from.offset.0.saturating_sub(start.0));
-            missing += u128::from(RunPart { start, run, count }.bytes(start, passed));
-            if missing > whole {
-                missing -= whole;
-                return true;
-            }
-            let messages = (missing * u128::from(count)).div_ceil(whole.max(1));
-            found = found.min(start.plus(u64::try_from(messages).unwrap_or(u64::MAX)));
-            false
-        });
-        found
+    /// Where a cut of the messages below an offset ends.
+    pub(crate) fn cut_point(&self, below: Offset) -> Offset {
+        self.before_gap(below.min(self.readable_end()))
     }
 
-    /// Trims the retained messages before `below`, which must not exceed the end offset.
+    /// Trims the retained messages before `below`, which must not exceed the readable end.
     fn cut(&mut self, below: Offset) {
-        let Some(stream) = self.stream.as_deref() else {
-            return;
-        };
-        let from = stream.last_mark(self.first_offset, |mark| mark.offset < below);
-        let mut bytes_before = from.bytes_before;
-        let (mut last_cut_time, mut first_time) = (from.time, from.time);
-        let end = below.plus(1).min(self.next_offset);
-        self.runs.each_run_in(from.offset, end, |start, run| {
-            let (first, count) = (start.max(from.offset), run.count);
-            if first < below {
-                let cut = saturating_u32(below.min(start.plus(count.into())).0 - first.0);
-                bytes_before += u128::from(RunPart { start, run, count }.bytes(first, cut));
-                last_cut_time = run.published_at;
-            }
-            first_time = run.published_at;
-            true
-        });
+        let (gaps, last_time) = (
+            self.gaps_in(self.first_offset, below),
+            self.cut_totals(below),
+        );
         self.first_offset = below;
         if let Some(stream) = self.stream.as_deref_mut() {
-            stream.bytes_before_first = bytes_before;
             stream.deleted.remove(Offset(0), below);
-            (stream.last_cut_time, stream.first_time) = (Some(last_cut_time), first_time);
-            let passed = stream.marks.iter().take_while(|mark| mark.offset <= below);
-            stream.marks.drain(..passed.count());
+            stream.last_cut_time = last_time.or(stream.last_cut_time);
+            if gaps > 0 {
+                stream.gaps.uncut -= gaps;
+            }
         }
     }
 
     /// Adds a stream's kept messages to its view, which so far covers only its delayed ones.
     pub(crate) fn stream_view<'a>(&self, view: QueueView<'a>) -> QueueView<'a> {
-        let stream = self.stream.as_deref().filter(|_| self.kept() > 0);
-        let bytes = u64::try_from(stream.map_or(0, Stream::kept_bytes)).unwrap_or(u64::MAX);
+        let Some(stream) = self.stream.as_deref() else {
+            return view;
+        };
+        let totals = Some(&stream.totals).filter(|_| self.stored() > 0);
+        let bytes = u64::try_from(stream.totals.bytes()).unwrap_or(u64::MAX);
+        let end = self.readable_end();
+        let held = self.stored_range(end, self.next_offset);
         QueueView {
             bytes: view.bytes.saturating_add(bytes),
-            next_offset: self.next_offset,
+            next_offset: end,
             stream: Some(StreamView {
                 first_offset: self.first_offset,
-                end_offset: self.next_offset,
-                first_time: stream.map(|stream| stream.first_time),
-                last_time: stream.map(|stream| stream.last_time),
+                end_offset: end,
+                first_time: totals.map(|totals| totals.first_time),
+                last_time: totals.map(|totals| totals.last_time),
                 bytes,
-                deleted: self.deleted().len(),
-                groups: self.stream.as_deref().map_or(0, |stream| stream.groups),
+                deleted: self.deleted().len() + self.readable_gaps(),
+                held_back: self.held_back(),
+                held_since: held.and_then(|held| Some(self.get(held.start)?.published_at)),
+                aborted: stream.aborted,
+                compacted: stream.compacted,
+                groups: stream.groups,
             }),
             ..view
         }
@@ -249,33 +187,24 @@ impl Messages {
             end_offset: self.next_offset,
             freed_below: stream.freed_below,
             last_cut_time: stream.last_cut_time,
+            aborted: stream.aborted,
+            compacted: stream.compacted,
         })
     }
 
-    /// Rebuilds a stream's times, byte totals and sparse index after a restore. Returns false if the timestamps are out of order.
+    /// Finds a stream's deleted messages and its totals after a restore. Returns false if the timestamps are out of order.
     pub(super) fn weigh(&mut self) -> bool {
         let Some(stream) = self.stream.as_deref_mut() else {
             return false;
         };
-        let (from, mut is_in_order) = (self.first_offset, true);
+        let from = self.first_offset;
         for (first, span) in stream.expiries.iter() {
             let (first, end) = (first.max(from), first.plus(span.count));
             if span.value == DELETED && first < end {
                 stream.deleted.insert(first, end.0 - first.0, ());
             }
         }
-        self.runs.each_run_in(from, self.next_offset, |start, run| {
-            let (first, count) = (start.max(from), run.count);
-            if first == from {
-                stream.first_time = run.published_at;
-            }
-            is_in_order = stream.last_time <= run.published_at;
-            let kept = count - saturating_u32(first.0 - start.0);
-            let bytes = RunPart { start, run, count }.bytes(first, kept);
-            stream.note_run(first, run.published_at, bytes);
-            is_in_order
-        });
-        is_in_order
+        self.derive_totals()
     }
 }
 
@@ -287,6 +216,8 @@ impl MessageStore {
         self[source].stream = Some(Box::new(Stream {
             freed_below: row.freed_below,
             last_cut_time: row.last_cut_time,
+            aborted: row.aborted,
+            compacted: row.compacted,
             ..Stream::default()
         }));
         source
@@ -294,21 +225,22 @@ impl MessageStore {
 
     /// Appends a run to a stream. Its timestamp must not be earlier than that of the stream's last message.
     pub(crate) fn keep(&mut self, source: Source, run: Run, expires_at: Option<WallTime>) {
+        let is_oldest = self[source].stored() == 0;
         let first = self.append(source, run, Priority::DEFAULT, true);
         let messages = &mut self[source];
         let Some(stream) = messages.stream.as_deref_mut() else {
             return;
         };
-        if first == messages.first_offset {
-            stream.first_time = run.published_at;
+        if is_oldest {
+            stream.totals.first_time = run.published_at;
         }
-        stream.note_run(first, run.published_at, run.bytes);
+        stream.totals.note_run(first, run.published_at, run.bytes);
         if let Some(at) = expires_at {
             stream.expiries.insert(first, run.count.into(), at);
         }
     }
 
-    /// Cuts the kept messages below an offset. Returns how many.
+    /// Cuts the kept messages below an offset. Returns the number of offsets.
     pub(crate) fn cut(&mut self, source: Source, below: Offset) -> u64 {
         let messages = &mut self.slots[source.slot()];
         let count = below.0.saturating_sub(messages.first_offset.0);
@@ -333,11 +265,11 @@ impl MessageStore {
     /// Schedules the stream in `aging` for the time at which its oldest message reaches `max_age_ms`; `None` unschedules it.
     pub(crate) fn watch_age(&mut self, source: Source, max_age_ms: Option<u64>) {
         let messages = &mut *self.slots[source.slot()];
-        let age = max_age_ms.filter(|_| messages.kept() > 0);
+        let age = max_age_ms.filter(|_| messages.can_cut());
         let Some(stream) = messages.stream.as_deref_mut() else {
             return;
         };
-        let due = age.map(|age| stream.first_time.plus_ms(age));
+        let due = age.map(|age| stream.totals.first_time.plus_ms(age));
         if due == stream.ages_at {
             return;
         }

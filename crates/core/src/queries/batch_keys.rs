@@ -41,8 +41,9 @@ impl State {
         let loaded = messages.batch_keys().loaded.at_or_after(at);
         let end = at
             .plus(KEY_BLOCK)
-            .min(loaded.map_or(messages.next_offset, |(first, _)| first));
-        if messages.bytes_of(from, saturating_u32(ahead)) < KEYS_AHEAD_BYTES {
+            .min(loaded.map_or(messages.next_offset, |(first, _)| first))
+            .min(messages.readable_end());
+        if messages.bytes_below(from.plus(ahead)) - messages.bytes_below(from) < KEYS_AHEAD_BYTES {
             while let Some(range) = messages.unloaded_in(at, end) {
                 found.extend(self.runs(stream, range.start, range.end, usize::MAX));
                 at = range.end;
@@ -92,7 +93,7 @@ impl State {
         (found, Some(from))
     }
 
-    fn groups_of(&self, stream: QueueId) -> impl Iterator<Item = &Queue> {
+    pub(crate) fn groups_of(&self, stream: QueueId) -> impl Iterator<Item = &Queue> {
         let stream = self.queues.get(&stream).into_iter();
         let groups = stream
             .flat_map(|stream| self.named_groups(&stream.namespace, Some(&stream.name), None));

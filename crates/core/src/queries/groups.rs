@@ -76,7 +76,7 @@ impl State {
     /// Resolves a stream position to an offset. Fails if it is outside the retained range.
     pub(crate) fn offset_of(&self, kept: Source, at: StreamPosition) -> Result<Offset, Rejection> {
         let kept = &self.context.messages[kept];
-        let (first_offset, end_offset) = (kept.first_offset, kept.next_offset);
+        let (first_offset, end_offset) = (kept.first_offset, kept.readable_end());
         match at {
             StreamPosition::Earliest => Ok(first_offset),
             StreamPosition::Latest => Ok(end_offset),

@@ -3,6 +3,7 @@
 mod ancestors;
 mod batch_keys;
 pub(crate) mod caps;
+pub(crate) mod compaction;
 pub(crate) mod explain_route;
 mod groups;
 pub(crate) mod holders;
@@ -14,6 +15,7 @@ pub(crate) mod runs;
 pub(crate) mod status;
 mod streams;
 pub(crate) mod survey;
+mod transactional;
 mod workers;
 
 use alloc::string::String;

@@ -1,8 +1,9 @@
 //! Reading the partitions of a stream: their offsets, their messages, and the search by time.
 
 use alloc::vec::Vec;
+use core::ops::Range;
 
-use crate::data::id::{QueueId, WallTime, saturating_u32};
+use crate::data::id::{Offset, QueueId, WallTime, saturating_u32};
 use crate::data::limits::{PLACES_PER_COMMAND_MAX, ROWS_PER_HOLD};
 use crate::data::outcome::Rejection;
 use crate::data::partitions::{PartitionRun, PartitionView};
@@ -33,20 +34,17 @@ impl State {
         let messages = self
             .kept_by(stream)
             .filter(|_| partition < self.partition_count(stream))?;
-        Some(PartitionView {
-            start: messages.partition_offset(partition, self.first_within_max_age(stream)),
-            end: messages.partition_end(partition),
-        })
+        Some(messages.partition_from(partition, self.first_within_max_age(stream)))
     }
 
-    /// A partition's messages from an offset on, which must not be before its start. The list ends with the run that reaches `bytes_max`,
-    /// or at `runs_max`.
+    /// A partition's kept messages at these offsets, also the trimmed and the uncommitted ones. The list ends with the run that reaches
+    /// `bytes_max`, or at `runs_max`. Gaps are left out.
     #[must_use]
     pub fn partition_runs(
         &self,
         stream: QueueId,
         partition: u32,
-        from: u64,
+        offsets: Range<u64>,
         bytes_max: u64,
         runs_max: usize,
     ) -> Vec<PartitionRun> {
@@ -55,30 +53,38 @@ impl State {
             return found;
         };
         let mut has_room = runs_max > 0;
-        for piece in messages.pieces(partition, from) {
-            let (mut at, end) = (piece.in_stream(from), piece.stream_end());
-            // A batch of which a message is deleted cannot be passed on as it is, unless that is before the partition's start.
-            let is_whole = |first| messages.deleted().alike(first, end) == (None, end);
-            let is_batch = piece.is_batch
-                && (is_whole(piece.stream_offset)
-                    || is_whole(piece.in_stream(messages.partition(partition).start.min(from))));
+        for (piece, part) in messages.parts(partition, offsets.start, offsets.end) {
+            let (mut at, end) = (part.first.max(messages.first_offset), part.end());
             while at < end && has_room {
                 let (deleted, stop) = messages.deleted().alike(at, end);
                 messages.runs.each_run_in(at, stop, |start, run| {
-                    let first = start.max(at);
-                    let count = saturating_u32(start.plus(run.count.into()).min(stop).0 - first.0);
+                    let (first, run_end) = (start.max(at), start.plus(run.count.into()));
+                    let count = saturating_u32(run_end.min(stop).0 - first.0);
+                    let offset = piece.in_partition(first);
+                    let is_whole = |from| {
+                        messages.deleted().alike(from, run_end) == (None, run_end)
+                            && messages.gap_at(from, run_end) == (false, run_end)
+                    };
+                    let untrimmed = || {
+                        let before = offset.saturating_sub(messages.partition(partition).start);
+                        Offset(first.0.saturating_sub(before)).max(start)
+                    };
+                    let is_intact = piece.is_batch
+                        && stop == run_end
+                        && (start >= messages.first_offset && is_whole(start)
+                            || untrimmed() >= messages.first_offset && is_whole(untrimmed()));
                     let run = PartitionRun {
-                        offset: piece.in_partition(first),
+                        offset,
                         stream_offset: first,
                         count,
                         body: deleted.is_none().then(|| run.body_at(first.0 - start.0)),
-                        bytes: if is_batch {
-                            run.bytes
-                        } else {
-                            share(run.bytes, count, run.count)
+                        bytes: match is_intact {
+                            true => run.bytes,
+                            false => share(run.bytes, count, run.count),
                         },
                         published_at: run.published_at,
-                        is_batch,
+                        is_batch: piece.is_batch,
+                        is_intact,
                     };
                     bytes = bytes.saturating_add(run.body.map_or(0, |_| run.bytes));
                     found.push(run);
@@ -94,6 +100,19 @@ impl State {
         found
     }
 
+    /// The partition's offset of its first kept and untrimmed message at or after an offset of the stream, or else its end.
+    #[must_use]
+    pub fn partition_offset(&self, stream: QueueId, partition: u32, at: Offset) -> Option<u64> {
+        Some(self.kept_by(stream)?.partition_offset(partition, at))
+    }
+
+    /// How many messages a partition has at the offsets `from..to`, which must be between its start and its end.
+    #[must_use]
+    pub fn count_in_partition(&self, stream: QueueId, partition: u32, from: u64, to: u64) -> u64 {
+        let messages = self.kept_by(stream);
+        messages.map_or(0, |it| it.count_in_partition(partition, from, to))
+    }
+
     /// Some of the messages before a partition's start that its stream still shows, from an offset of the partition on. Also returns the
     /// offset from which to look for more; `None` if there are no more.
     #[must_use]
@@ -107,7 +126,10 @@ impl State {
         let (start, mut found, mut next) = (messages.partition(partition).start, Vec::new(), from);
         for piece in messages.pieces(partition, from).take(ROWS_PER_HOLD) {
             let first = piece.in_stream(from).max(messages.first_offset);
-            let end = piece.in_stream(start).min(piece.stream_end());
+            let end = piece
+                .in_stream(start)
+                .min(piece.stream_end())
+                .min(messages.readable_end());
             let more = messages.undeleted(first..end, false, PLACES_PER_COMMAND_MAX - found.len());
             found.extend(more.iter().map(|it| it.at));
             if let Some(last) = found.get(PLACES_PER_COMMAND_MAX - 1) {

@@ -76,7 +76,7 @@ impl State {
         };
         let kept = &self.context.messages[kept];
         let after = range.end().next();
-        let end = after.map_or(kept.next_offset, |after| kept.offset_from(after));
+        let end = after.map_or(kept.readable_end(), |after| kept.offset_from(after));
         kept.undeleted(kept.offset_from(*range.start())..end, is_reversed, max)
     }
 

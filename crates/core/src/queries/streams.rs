@@ -6,7 +6,7 @@ use crate::data::digest::word;
 use crate::data::id::{Offset, QueueId, WallTime};
 use crate::data::outcome::Rejection;
 use crate::data::view::{MessageState, Peeked};
-use crate::messages::Messages;
+use crate::messages::{Messages, RunPart};
 use crate::state::State;
 
 impl State {
@@ -17,7 +17,13 @@ impl State {
         word(word(0, self.context.hash_seed), stream.0)
     }
 
-    /// The offset of the first message that came to a stream at this time or later, or its end if there is none. It unpacks a few hundred
+    /// The first offset of a stream at or after `at` that is in no gap.
+    #[must_use]
+    pub fn past_gap(&self, stream: QueueId, at: Offset) -> Offset {
+        self.kept_by(stream).map_or(at, |kept| kept.past_gap(at))
+    }
+
+    /// The offset of the first message that came to a stream at this time or later, or its readable end if there is none. It unpacks a few hundred
     /// runs at most, however many the stream keeps.
     ///
     /// # Errors
@@ -39,42 +45,45 @@ impl State {
         if kept.has_cut(time) {
             return Err(Rejection::PositionOutOfRange {
                 first_offset: kept.first_offset,
-                end_offset: kept.next_offset,
+                end_offset: kept.readable_end(),
             });
         }
-        Ok(kept.offset_at(time))
+        Ok(kept.offset_at(time).min(kept.readable_end()))
     }
 }
 
 impl Messages {
-    /// The range of a stream's retained messages at or after `at`, as (first offset, count).
+    /// The first range of a stream's readable messages at or after `at`, as (first offset, count).
     pub(super) fn kept_range(&self, at: Offset) -> Option<(Offset, u64)> {
-        let first = at.max(self.first_offset);
-        (first < self.next_offset).then(|| (first, self.next_offset.0 - first.0))
+        let range = self.stored_range(at.max(self.first_offset), self.readable_end())?;
+        Some((range.start, range.end.0 - range.start.0))
     }
 
-    /// The first `limit` kept messages at or after an offset.
+    /// The first `limit` readable messages at or after an offset.
     pub(super) fn peek_kept(&self, from: Offset, limit: usize) -> Vec<Peeked> {
         let from = from.max(self.first_offset);
-        let end = from.plus(limit as u64).min(self.next_offset);
         let mut peeked = Vec::new();
-        self.runs.each_run_in(from, end, |start, run| {
-            let offsets = start.max(from).0..start.plus(run.count.into()).min(end).0;
-            peeked.extend(offsets.map(Offset).map(|offset| Peeked {
-                offset,
-                message_id: run.id_at(offset.0 - start.0),
-                body: run.body_at(offset.0 - start.0),
-                state: MessageState::Kept,
-                delivery_count: 0,
-                deaths: self.history(offset).deaths,
-                published_at: run.published_at,
-                due: None,
-                expires_at: self.expires_at(offset),
-                redriven_by: None,
-                failures: None,
-            }));
-            true
-        });
+        self.each_stored(
+            from,
+            self.readable_end(),
+            |first, RunPart { start, run, count }| {
+                let offsets = (first.0..first.plus(count.into()).0).take(limit - peeked.len());
+                peeked.extend(offsets.map(Offset).map(|offset| Peeked {
+                    offset,
+                    message_id: run.id_at(offset.0 - start.0),
+                    body: run.body_at(offset.0 - start.0),
+                    state: MessageState::Kept,
+                    delivery_count: 0,
+                    deaths: self.history(offset).deaths,
+                    published_at: run.published_at,
+                    due: None,
+                    expires_at: self.expires_at(offset),
+                    redriven_by: None,
+                    failures: None,
+                }));
+                peeked.len() < limit
+            },
+        );
         peeked
     }
 }

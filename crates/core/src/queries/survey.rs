@@ -185,7 +185,8 @@ impl State {
         let queue = self.queues.get(&queue);
         if let Some(kept) = queue.and_then(|queue| queue.kept) {
             let kept = &self.context.messages[kept];
-            return (kept.first_offset..kept.next_offset).contains(&offset);
+            return (kept.first_offset..kept.next_offset).contains(&offset)
+                && kept.past_gap(offset) == offset;
         }
         queue.is_some_and(|queue| queue.has_offset(&self.context.messages, offset))
     }

@@ -11,8 +11,11 @@ impl Queue {
     #[inline]
     pub(crate) fn waits_for_keys(&self, store: &MessageStore) -> bool {
         self.group.cursor.as_deref().is_some_and(|cursor| {
-            let position = cursor.row.position;
-            store[self.source].is_unloaded(self.uncut(store, position))
+            let (position, stream) = (cursor.row.position, &store[self.source]);
+            let next = || self.next_stored(store, position);
+            stream.batch_keys().unloaded.len() > 0
+                && next() < stream.readable_end()
+                && stream.is_unloaded(next())
                 && self
                     .group
                     .ready
@@ -52,16 +55,14 @@ impl Queue {
             .group
             .cursor_row()
             .filter(|cursor| !cursor.has_positions)?;
-        Some(self.uncut(store, cursor.seeking.unwrap_or(cursor.position)))
+        Some(self.next_stored(store, cursor.seeking.unwrap_or(cursor.position)))
     }
 
     /// The first unloaded key that a group will soon need.
     pub(crate) fn next_unloaded(&self, store: &MessageStore) -> Option<Offset> {
         let from = self.reads_from(store)?;
-        Some(
-            store[self.source]
-                .unloaded_in(from, from.plus(KEYS_AHEAD))?
-                .start,
-        )
+        let stream = &store[self.source];
+        let end = from.plus(KEYS_AHEAD).min(stream.readable_end());
+        Some(stream.unloaded_in(from, end)?.start)
     }
 }

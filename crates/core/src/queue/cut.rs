@@ -176,6 +176,7 @@ impl Queue {
             if let Some(part) = busy {
                 context.sweep_left -= 1;
                 self.pass_busy(part, context);
+                self.skip_gap(&context.messages);
                 continue;
             }
             let first = next.first;
@@ -184,6 +185,7 @@ impl Queue {
             self.group.ready.take_next(count, alone);
             self.forget(first, count, context);
             self.group.pass(end);
+            self.skip_gap(&context.messages);
             self.counters.expired = self.counters.expired.saturating_add(count);
         }
         // The budget ran out while skipping, so wake waiting `Receive` calls to retry in a later entry.

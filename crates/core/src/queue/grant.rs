@@ -113,7 +113,8 @@ impl Queue {
         {
             return 1;
         }
-        let grantable = (ready.len() - ready.aside_len()).min(self.allowed(context.lease_now));
+        let grantable = (ready.len() - ready.aside_len()).saturating_sub(self.ready_gaps());
+        let grantable = grantable.min(self.allowed(context.lease_now));
         if row.mode.plain_turns && grantable <= quantum {
             return 1;
         }
@@ -201,6 +202,7 @@ impl Queue {
         let count = u64::from(lease.count);
         self.group.ready.take_next(count, alone);
         self.begin_lease(first, lease, context);
+        self.skip_gap(&context.messages);
         if context.messages[self.source].has_keys() {
             self.note_heads(first, first.plus(count), context);
         }

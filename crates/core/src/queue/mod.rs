@@ -1,7 +1,7 @@
 //! One queue: its name, settings and counters, the source of its messages, and the [`ConsumerGroup`] that gets them.
 //!
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
-//! Start here, then read `grant`, which leases messages. `tail`, `cut`, `seek` and `corrections` have what is special about the group of a stream.
+//! Start here, then read `grant`, which leases messages. `tail`, `cut`, `gaps`, `seek` and `corrections` have what is special about the group of a stream.
 //! `keys` and `followers` keep the order of each key. `places` and `pending` serve lists and named consumers.
 //! `statuses` records what becomes of single messages. `positions` has the groups of Kafka's consumers, and `batch_keys` the wait for the keys of its records.
 
@@ -15,6 +15,7 @@ pub(crate) mod ending;
 pub(crate) mod expiry;
 pub(crate) mod failures;
 mod followers;
+mod gaps;
 pub(crate) mod grant;
 pub(crate) mod held_bytes;
 mod histories;
@@ -149,7 +150,7 @@ impl Queue {
             },
             consumers: group.consumers.into(),
             active: group.active.as_deref().copied(),
-            next_offset: messages.next_offset,
+            next_offset: messages.readable_end(),
             created_at: self.created_at,
             oldest_ready: oldest.map(|message| message.published_at),
             receivable: self.is_receivable(context),

@@ -159,7 +159,7 @@ impl Queue {
         let place = move |offset| stream.locate(offset).map(|found| found.at);
         let mut at = stream.offset_from(from);
         // Cut messages are in no index of times. A client that pages names one of them, or the offset after it.
-        if at == stream.first_offset {
+        if at <= stream.past_gap(stream.first_offset) {
             let mut near = [from.offset, Offset(from.offset.0.saturating_sub(1))].into_iter();
             let is_named = near.any(|offset| place(offset).is_some_and(|at| at.time == from.time));
             at = at.min(if is_named { from.offset } else { Offset(0) });

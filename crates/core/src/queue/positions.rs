@@ -74,7 +74,7 @@ impl Queue {
         new: Option<(&NewPosition, u64)>,
         context: &mut ApplyContext,
     ) -> u64 {
-        let PartitionView { start, end } = context.messages[self.source].partition(partition);
+        let PartitionView { start, end, .. } = context.messages[self.source].partition(partition);
         let row = new.map(|(new, committed_at)| PositionRow {
             offset: new.offset,
             metadata: new.metadata.clone(),
@@ -119,13 +119,13 @@ impl Queue {
         let stream = &context.messages[self.source];
         let (mut replayed, mut skipped) = (0, 0);
         for (partition, row) in context.positions.of(self.id) {
-            let PartitionView { start, end } = stream.partition(partition);
+            let PartitionView { start, end, .. } = stream.partition(partition);
             let (from, to) = (
                 row.offset.max(start).min(end),
                 stream.partition_offset(partition, to),
             );
-            replayed += from.saturating_sub(to);
-            skipped += to.saturating_sub(from);
+            replayed += stream.count_in_partition(partition, to, from);
+            skipped += stream.count_in_partition(partition, from, to);
         }
         let previous = self
             .view(context)
@@ -146,19 +146,30 @@ impl Queue {
         context: &ApplyContext,
     ) -> QueueView<'a> {
         let stream = &context.messages[self.source];
-        let (mut counters, mut lag, mut oldest) = (self.counters, 0, stream.next_offset);
+        let (mut counters, mut lag, mut oldest) = (self.counters, 0, None);
+        let mut offsets_ahead = 0_u64;
         for (partition, row) in context.positions.of(self.id) {
-            let PartitionView { start, end } = stream.partition(partition);
+            let PartitionView {
+                start, stable_end, ..
+            } = stream.partition(partition);
             let from = row.offset.max(start);
-            lag += end.saturating_sub(from);
+            let ahead = stream.count_in_partition(partition, from, stable_end);
+            lag += ahead;
+            offsets_ahead += stable_end.saturating_sub(from);
             counters.cut = counters
                 .cut
                 .saturating_add(start.saturating_sub(row.cut_from));
-            oldest = oldest.min(stream.stream_offset(partition, from).unwrap_or(oldest));
+            if ahead > 0 {
+                oldest = oldest
+                    .into_iter()
+                    .chain(stream.stream_offset(partition, from))
+                    .min();
+            }
         }
+        let oldest = oldest.unwrap_or(stream.readable_end());
         let accounted_for = [counters.acknowledged, counters.cut, counters.skipped]
             .into_iter()
-            .fold(lag, u64::saturating_add);
+            .fold(offsets_ahead, u64::saturating_add);
         counters.published = accounted_for.saturating_sub(counters.replayed);
         let oldest_time = stream
             .get(oldest)

@@ -50,13 +50,16 @@ impl Queue {
         let below =
             |end: Offset| group.pending_below(end) + end.0.saturating_sub(cursor.seen_end.0);
         let before = below(to);
-        let all = group.messages() + (stream.next_offset.0 - cursor.seen_end.0);
+        let end = stream.readable_end();
+        let all = group.messages() + (end.0 - cursor.seen_end.0);
         let not_done = all - before - group.parked.len_below(to);
+        let kept = stream.first_offset.max(kept_below.unwrap_or_default());
         Some(Outcome::PositionMoved {
             offset: to,
             previous: view.oldest_pending_offset,
-            replayed: stream.next_offset.0 - to.0 - not_done,
-            skipped: before - below(stream.first_offset.max(kept_below.unwrap_or_default())),
+            replayed: (end.0 - to.0 - not_done).saturating_sub(stream.gaps_in(to, cursor.position)),
+            skipped: (before - below(kept))
+                .saturating_sub(stream.gaps_in(cursor.position.max(kept), to)),
         })
     }
 
@@ -101,12 +104,24 @@ impl Queue {
                 || self.replay_some(to, context)
                 || self.forget_some_deliveries(to, context)
                 || self.forget_some_places(context);
-            if !has_worked && let Some(cursor) = &mut self.group.cursor {
-                cursor.row.position = to;
-                (cursor.row.seeking, cursor.row.kept_below) = (None, Offset(0));
-                self.group.became_ready = true;
+            if !has_worked {
+                self.end_seek(to, context);
             }
         }
+    }
+
+    fn end_seek(&mut self, to: Offset, context: &ApplyContext) {
+        let Some(cursor) = &mut self.group.cursor else {
+            return;
+        };
+        let row = &mut cursor.row;
+        (row.position, row.seeking, row.kept_below) = (to, None, Offset(0));
+        // Gaps that were cut before the position during the seek have passed for messages.
+        let gaps = context.messages[self.source].gaps_in(to, row.seen_end);
+        let miscounted = core::mem::replace(&mut row.gaps, gaps);
+        self.counters.cut = (self.counters.cut + gaps).saturating_sub(miscounted);
+        self.group.became_ready = true;
+        self.skip_gap(&context.messages);
     }
 
     fn end_a_delay(&mut self, context: &mut ApplyContext) -> bool {
@@ -133,7 +148,12 @@ impl Queue {
         let count = end.0 - first.0;
         let cut = self.drop_cut(first, count, context);
         self.forget(first, count, context);
-        self.counters.skipped = self.counters.skipped.saturating_add(count - cut);
+        let gaps = context.messages[self.source].gaps_in(first, end);
+        let gaps = gaps.min(self.ready_gaps());
+        if let Some(cursor) = &mut self.group.cursor {
+            cursor.row.gaps -= gaps;
+        }
+        self.counters.skipped = self.counters.skipped.saturating_add(count - cut - gaps);
         true
     }
 
@@ -163,14 +183,17 @@ impl Queue {
             Some((first, count)) if first == to => to.plus(count),
             _ => to,
         };
-        let stream_end = context.messages[self.source].next_offset;
-        let end = ready.at_or_after(first).map_or(stream_end, |(end, _)| end);
+        let stream = &context.messages[self.source];
+        let end = ready.at_or_after(first);
+        let end = end.map_or(stream.readable_end(), |(end, _)| end);
         if first >= end {
             return false;
         }
         context.sweep_left -= 1;
         ready.put(first, end.0 - first.0, PRIORITY_DEFAULT, false);
-        self.counters.replayed = self.counters.replayed.saturating_add(end.0 - first.0);
+        let gaps = stream.gaps_in(first, end);
+        self.counters.replayed = (self.counters.replayed).saturating_add(end.0 - first.0 - gaps);
+        self.add_gaps(gaps, &context.messages);
         true
     }
 
@@ -180,7 +203,7 @@ impl Queue {
             return false;
         };
         // Limit the range, so that messages without any record do not use up the entry's budget.
-        let stream_end = context.messages[self.source].next_offset;
+        let stream_end = context.messages[self.source].readable_end();
         let end = first.plus(SPAN_CHUNK).min(stream_end);
         let end = self.group.charge_sweep(first, end, &mut context.sweep_left);
         self.forget(first, end.0 - first.0, context);

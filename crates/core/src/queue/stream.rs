@@ -25,6 +25,14 @@ impl Queue {
         }
     }
 
+    /// Lists or unlists a stream as one from which the leader removes messages. Must be called when its settings are set.
+    pub(crate) fn note_cleaning(&self, store: &mut MessageStore) {
+        match self.settings.compact || self.settings.max_partition_bytes.is_some() {
+            true => store.cleaned.insert(self.id),
+            false => store.cleaned.remove(&self.id),
+        };
+    }
+
     pub(crate) fn is_stream(&self) -> bool {
         self.kept.is_some()
     }
@@ -49,12 +57,13 @@ impl Queue {
         self.note_kept(context);
     }
 
-    /// Appends the records of a batch to the stream. Returns their first offset in the partition.
+    /// Appends the records of a batch to the stream. Returns their first offset in the partition. `transaction` is as in their [`Piece`].
     pub(crate) fn keep_batch(
         &mut self,
         kept: Source,
         run: Run,
         batch: &Produce,
+        transaction: Option<u64>,
         context: &mut ApplyContext,
     ) -> u64 {
         let messages = &mut context.messages[kept];
@@ -65,6 +74,7 @@ impl Queue {
             count,
             max_time_ms: batch.max_time_ms,
             is_batch: true,
+            transaction,
         };
         let offset = messages.append_piece(batch.partition, piece);
         if let Some(stream) = messages.stream.as_deref_mut().filter(|_| batch.has_keys) {
@@ -79,6 +89,16 @@ impl Queue {
         self.counters.published_bytes = self.counters.published_bytes.saturating_add(run.bytes);
         self.note_kept(context);
         offset
+    }
+
+    /// Called when a transaction has ended or messages were removed, so that readers may get other messages than before.
+    pub(crate) fn note_readable(&mut self, kept: Source, context: &mut ApplyContext) {
+        let stream = context.messages[kept].stream.as_deref();
+        let has_groups = stream.is_some_and(|stream| stream.groups > 0);
+        if has_groups && context.messages.with_batch_keys.contains(&self.id) {
+            context.wanting_keys.push(self.id);
+        }
+        self.note_kept(context);
     }
 
     fn note_kept(&mut self, context: &mut ApplyContext) {
@@ -151,9 +171,16 @@ impl Queue {
         let Some(kept) = self.kept else {
             return 0;
         };
-        let count = self.cut_stream(kept, below.min(context.messages[kept].next_offset), context);
+        let count = self.cut_stream(kept, context.messages[kept].cut_point(below), context);
         self.counters.purged = self.counters.purged.saturating_add(count);
         count
+    }
+
+    /// Cuts the gap at the stream's first offset, if there is one.
+    pub(crate) fn cut_gap(&self, kept: Source, context: &mut ApplyContext) {
+        let messages = &context.messages[kept];
+        let below = messages.past_gap(messages.first_offset);
+        self.cut_stream(kept, below.min(messages.readable_end()), context);
     }
 
     /// Also cuts the deleted messages that would be at the front. Returns how many of the cut ones were not deleted.
@@ -167,12 +194,21 @@ impl Queue {
         before - context.messages[kept].kept()
     }
 
-    /// Checks that every message that entered the stream is still retained or delayed, or was counted as trimmed, purged or cancelled.
+    /// Checks that every message that entered the stream is still retained or delayed, or was counted as it left.
     pub(super) fn stream_is_conserved(&self, kept: &Messages) -> bool {
         let sum = |counts: &[u64]| counts.iter().copied().map(u128::from).sum::<u128>();
         let (c, delayed) = (&self.counters, self.group.messages());
+        let aborted = kept.stream.as_deref().map_or(0, |stream| stream.aborted);
         sum(&[c.published, c.dead_lettered_in, c.redriven_in])
-            == sum(&[kept.kept(), delayed, c.cut, c.purged, c.moved])
+            == sum(&[
+                kept.kept(),
+                delayed,
+                c.cut,
+                c.purged,
+                c.moved,
+                c.compacted,
+                aborted,
+            ])
     }
 
     /// Rebuilds a stream's derived state after a restore. Returns false if the rows are inconsistent, or do not match the queue's kind.

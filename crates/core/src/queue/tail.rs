@@ -20,25 +20,42 @@ const EMPTY_GROUP_EFFORT: u64 = 5;
 /// What happened in a stream since a group caught up.
 #[derive(Clone, Copy, Default)]
 struct StreamDelta {
-    published: u64,
-    /// How many of the group's unread messages the stream has trimmed, including any counted in `published`.
+    /// The offsets that have become readable.
+    new: u64,
+    /// How many of them are those of aborted records. No other gap can be there, since the group catches up before it loses a message.
+    aborted: u64,
+    /// How many of the group's unread offsets the stream has trimmed, including any new ones.
     cut: u64,
+    /// How many of these were gaps.
+    cut_gaps: u64,
 }
 
 impl StreamDelta {
+    #[inline]
     fn of(cursor: &CursorRow, stream: &Messages) -> Self {
         if cursor.has_positions {
             return Self::default();
         }
+        let aborted = stream
+            .aborted_readable()
+            .saturating_sub(cursor.seen_aborted);
+        let cut = stream.first_offset.0.saturating_sub(cursor.position.0);
         Self {
-            published: stream.next_offset.0.saturating_sub(cursor.seen_end.0),
-            cut: stream.first_offset.0.saturating_sub(cursor.position.0),
+            new: stream.readable_end().0.saturating_sub(cursor.seen_end.0),
+            aborted,
+            cut,
+            // After a cut, the group has all gaps that are left ahead of it.
+            cut_gaps: match cut {
+                0 => 0,
+                _ => cut.min((cursor.gaps + aborted).saturating_sub(stream.readable_gaps())),
+            },
         }
     }
 
     fn add_to(self, counters: &mut Counters) {
-        counters.published = counters.published.saturating_add(self.published);
-        counters.cut = counters.cut.saturating_add(self.cut);
+        let published = self.new.saturating_sub(self.aborted);
+        counters.published = counters.published.saturating_add(published);
+        counters.cut = counters.cut.saturating_add(self.cut - self.cut_gaps);
     }
 }
 
@@ -61,15 +78,19 @@ impl Queue {
         };
         let (row, stream) = (&mut cursor.row, &store[self.source]);
         let (unbooked, ready) = (StreamDelta::of(row, stream), &mut self.group.ready);
-        if unbooked.published > 0 {
-            ready.put(row.seen_end, unbooked.published, PRIORITY_DEFAULT, false);
-            row.seen_end = stream.next_offset;
+        if unbooked.new > 0 {
+            ready.put(row.seen_end, unbooked.new, PRIORITY_DEFAULT, false);
+            row.seen_end = row.seen_end.plus(unbooked.new);
+            row.seen_aborted += unbooked.aborted;
+            row.gaps += unbooked.aborted;
         }
         if unbooked.cut > 0 {
             ready.remove(row.position, stream.first_offset);
             row.position = stream.first_offset;
+            row.gaps -= unbooked.cut_gaps;
         }
         unbooked.add_to(&mut self.counters);
+        self.skip_gap(store);
     }
 
     fn unbooked(&self, store: &MessageStore) -> StreamDelta {
@@ -88,9 +109,10 @@ impl Queue {
 
     /// The number of ready messages after a `catch_up`.
     pub(crate) fn ready_count(&self, store: &MessageStore) -> u64 {
-        let StreamDelta { published, cut } = self.unbooked(store);
-        let ready = self.group.ready.len().saturating_add(published);
-        ready.saturating_sub(cut)
+        let unbooked = self.unbooked(store);
+        let gaps = self.ready_gaps() + unbooked.aborted - unbooked.cut_gaps;
+        let ready = self.group.ready.len().saturating_add(unbooked.new);
+        ready.saturating_sub(unbooked.cut + gaps)
     }
 
     /// The number of messages in any state after a `catch_up`.
@@ -113,12 +135,17 @@ impl Queue {
         store: &MessageStore,
         at: Offset,
     ) -> Option<(Offset, u64)> {
-        let at = self.uncut(store, at);
-        self.group.ready.at_or_after(at).or_else(|| {
-            let first = at.max(self.group.cursor_row()?.seen_end);
-            let count = store[self.source].next_offset.0.saturating_sub(first.0);
-            (count > 0 && !self.has_positions()).then_some((first, count))
+        self.without_gaps(store, self.uncut(store, at), |at| {
+            let booked = self.group.ready.at_or_after(at);
+            booked.or_else(|| self.unbooked_range(store, at))
         })
+    }
+
+    /// The offsets from `at` on that `catch_up` would add to a group.
+    fn unbooked_range(&self, store: &MessageStore, at: Offset) -> Option<(Offset, u64)> {
+        let first = at.max(self.group.cursor_row()?.seen_end);
+        let count = store[self.source].readable_end().0.saturating_sub(first.0);
+        (count > 0 && !self.has_positions()).then_some((first, count))
     }
 
     /// The first range of messages in one state at or after an offset, as `catch_up` would leave it.
@@ -131,8 +158,10 @@ impl Queue {
             let first = start.max(at);
             return Some((first, start.plus(count).0 - first.0));
         }
-        let booked = self.group.state_range(uncut);
-        booked.or_else(|| self.ready_at_or_after(store, uncut))
+        self.without_gaps(store, uncut, |at| {
+            let booked = self.group.state_range(at);
+            booked.or_else(|| self.unbooked_range(store, at))
+        })
     }
 
     /// Whether the queue has a message at `at`, in any state.
@@ -145,7 +174,7 @@ impl Queue {
     pub(crate) fn group_view(&self, context: &ApplyContext) -> Option<GroupView> {
         let (cursor, group) = (self.group.cursor_row()?, &self.group);
         let store = &context.messages;
-        let next_offset = self.uncut(store, cursor.seeking.unwrap_or(cursor.position));
+        let next_offset = self.next_stored(store, cursor.seeking.unwrap_or(cursor.position));
         let start = Offset(0);
         let pending = [
             self.ready_at_or_after(store, start).map(|(at, _)| at),
@@ -185,7 +214,7 @@ impl Queue {
         self.group.cursor_row().is_some_and(|cursor| {
             let count = cursor.seen_end.0.checked_sub(cursor.position.0);
             let ready = self.group.ready.at_or_after(cursor.position);
-            cursor.seen_end <= store[self.source].next_offset
+            cursor.seen_end <= store[self.source].readable_end()
                 && count == Some(ready.map_or(0, |(_, count)| count))
         })
     }
@@ -218,8 +247,9 @@ impl Queue {
             c.moved,
             c.cut,
             c.skipped,
+            c.compacted,
             self.group.messages(),
         ];
-        sum(&[c.published, c.redriven_in, c.replayed]) == sum(&accounted_for)
+        sum(&[c.published, c.redriven_in, c.replayed, self.ready_gaps()]) == sum(&accounted_for)
     }
 }

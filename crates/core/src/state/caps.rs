@@ -1,11 +1,12 @@
 //! How much of each [`Cap`] is used and by whom, and whether a command may add to it.
 
 use crate::collections::tally::Tally;
-use crate::context::positions::{position_bytes, position_cost};
+use crate::context::positions::position_bytes;
 use crate::data::cap::{Cap, fits_reserve};
 use crate::data::id::QueueId;
 use crate::data::limits::ALL_POSITIONS_BYTES_MAX;
 use crate::data::outcome::Rejection;
+use crate::data::partitions::position_cost;
 use crate::data::version::{SHARED_POSITIONS, SHARES};
 use crate::state::State;
 use crate::state::namespace::Namespace;
@@ -125,6 +126,7 @@ impl State {
             Cap::Members => Counts::Tally(&context.memberships.member_counts),
             Cap::MemberBytes => Counts::Tally(&context.memberships.bytes),
             Cap::PositionBytes => Counts::ByStream(&context.positions.costs),
+            Cap::TransactionBytes => Counts::Tally(&self.transactionals.bytes),
         }
     }
 

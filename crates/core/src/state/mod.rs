@@ -16,6 +16,7 @@ pub(crate) mod requests;
 mod routing;
 mod schedules;
 mod sequences;
+mod transactionals;
 mod transactions;
 pub(crate) mod users;
 
@@ -108,6 +109,7 @@ pub struct State {
     pub(crate) next_job: JobId,
     pub(crate) schedules: schedules::Schedules,
     pub(crate) sequences: sequences::Sequences,
+    pub(crate) transactionals: transactionals::Transactionals,
     pub(crate) meta_dirty: bool,
     pub(crate) context: ApplyContext,
 }
@@ -137,6 +139,7 @@ impl State {
     /// Adds a queue. Returns false if its id was taken.
     pub(crate) fn insert_queue(&mut self, queue: Box<Queue>) -> bool {
         let id = queue.id;
+        queue.note_cleaning(&mut self.context.messages);
         let is_new = self.queues.insert(id, queue).is_none();
         self.share_settings(id);
         is_new

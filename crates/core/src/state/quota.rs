@@ -1,7 +1,8 @@
 //! Quota usage of namespaces. The counts are updated incrementally, so no command has to scan a namespace.
 
+use crate::command::Allowance;
 use crate::data::id::{ExchangeId, QueueId};
-use crate::data::limits::NAMESPACE_DEDUPLICATION_IDS_MAX;
+use crate::data::limits::{NAMESPACE_DEDUPLICATION_IDS_MAX, QUOTA_ALLOWANCE_BYTES_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::quota::{Quota, QuotaUse};
 use crate::state::State;
@@ -88,6 +89,18 @@ impl State {
 }
 
 impl Namespace {
+    /// How many bytes a namespace with a quota of bytes may hold after a publish. An allowance that has a condition counts as none.
+    pub(crate) fn bytes_max(&self, allowance: Allowance) -> u128 {
+        let (limit, excess) = (self.row.quota.max_bytes, u128::from(self.row.excess_bytes));
+        let whole = u128::from(limit.min(QUOTA_ALLOWANCE_BYTES_MAX));
+        u128::from(limit)
+            + match allowance {
+                Allowance::None | Allowance::HalfIfTemporary | Allowance::HalfIfCompacted => 0,
+                Allowance::Half => excess + whole / 2,
+                Allowance::Whole => excess + whole,
+            }
+    }
+
     pub(crate) fn deduplication_ids_max(&self) -> u64 {
         match self.row.quota.max_deduplication_ids {
             0 => NAMESPACE_DEDUPLICATION_IDS_MAX,

@@ -22,7 +22,7 @@ pub(crate) struct Readers {
 impl Readers {
     /// The waiting groups for which the stream now has messages.
     pub(crate) fn to_wake(&self, stream: &Messages) -> impl Iterator<Item = QueueId> {
-        let behind = self.waiting.range(..(stream.next_offset, QueueId(0)));
+        let behind = self.waiting.range(..(stream.readable_end(), QueueId(0)));
         behind.map(|(_, id)| *id)
     }
 

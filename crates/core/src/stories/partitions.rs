@@ -28,7 +28,10 @@ pub(super) fn batch(partition: u32, count: u32) -> Produce {
         bytes: 100,
         max_time_ms: 0,
         has_keys: false,
+        lacks_key: false,
+        only_tombstones: false,
         sequence: None,
+        transaction: None,
     }
 }
 
@@ -72,7 +75,7 @@ impl Script {
     }
 
     /// The start and the end of each partition.
-    fn partitions(&self) -> Vec<(u64, u64)> {
+    pub(super) fn partitions(&self) -> Vec<(u64, u64)> {
         (0..)
             .map_while(|k| self.state.partition(QueueId(1), k))
             .map(|it| (it.start, it.end))
@@ -120,7 +123,7 @@ fn a_trim_frees_only_what_no_partition_keeps() {
         (script.partitions(), script.kept()),
         (vec![(7, 10), (5, 5)], (12, 15))
     );
-    let [run] = script.state.partition_runs(QueueId(1), 0, 7, 1_000, 9)[..] else {
+    let [run] = script.state.partition_runs(QueueId(1), 0, 7..10, 1_000, 9)[..] else {
         panic!()
     };
     assert_eq!(

@@ -10,7 +10,7 @@ use crate::stories::script::*;
 use crate::stories::streams::*;
 use crate::*;
 
-fn commit(member: Option<MemberRef>, partition: u32, offset: u64) -> Command {
+pub(super) fn commit(member: Option<MemberRef>, partition: u32, offset: u64) -> Command {
     let positions = vec![NewPosition {
         partition,
         offset,

@@ -1,8 +1,9 @@
 //! Timers: they end leases and delays, delete idle queues, and forget old answers.
 //!
 //! This file fires the lease-time timers. `schedule` makes delayed messages ready by wall time. `retention` removes and frees old stream
-//! messages. Message expiry is not a timer: it runs before messages are handed out (see `dead_letters/expiry.rs`).
+//! messages. `aborts` ends forgotten transactions. Message expiry is not a timer: it runs before messages are handed out (see `dead_letters/expiry.rs`).
 
+mod aborts;
 pub(crate) mod idle_queues;
 mod retention;
 pub(crate) mod schedule;
@@ -36,6 +37,7 @@ impl State {
         if left_over.iter().any(|queues| !queues.is_empty())
             || !self.unbound.is_empty()
             || !self.policies.pending.is_empty()
+            || !self.transactionals.aborting.is_empty()
         {
             return Some(now);
         }
@@ -53,7 +55,8 @@ impl State {
         let by_lease_time = timer
             .into_iter()
             .chain(end)
-            .chain(self.context.memberships.next_deadline());
+            .chain(self.context.memberships.next_deadline())
+            .chain(self.transactionals.open.first().map(|(due, _)| *due));
         let by_lease_time = by_lease_time.chain(self.context.deduplication.next_deadline(now));
         let next = by_lease_time.chain(by_wall_time).min()?;
         Some(next.max(now))
@@ -245,6 +248,7 @@ impl State {
         }
         self.forget_transactions();
         self.sequences.forget_due(&self.context);
+        self.transactionals.forget_due(self.context.wall_now);
     }
 
     /// Forgets up to `max` rows by one cleanup. Returns the work done, at least 1.

@@ -8,6 +8,7 @@
 mod bench;
 mod bindings;
 mod commands;
+mod gaps;
 mod groups;
 mod ids;
 mod keys;

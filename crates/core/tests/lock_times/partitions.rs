@@ -32,7 +32,10 @@ fn the_most_partitions() {
             bytes: 100,
             max_time_ms: 0,
             has_keys: true,
+            lacks_key: false,
+            only_tombstones: false,
             sequence,
+            transaction: None,
         })
     };
     bench.apply("produce", (0..=size()).map(produce));

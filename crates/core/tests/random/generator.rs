@@ -1,5 +1,6 @@
 //! Random commands from a seed: mostly sensible, sometimes wild.
 
+mod gaps;
 mod kafka;
 mod labels;
 mod letters;
@@ -12,6 +13,8 @@ mod statuses;
 mod streams;
 mod transactions;
 mod users;
+
+use std::collections::BTreeMap;
 
 use ticketrail_core::command::*;
 use ticketrail_core::limits;
@@ -61,11 +64,15 @@ pub(crate) struct Generator {
     has_redis: bool,
     /// The same for clients of Kafka.
     has_kafka: bool,
+    /// The same for compaction and Kafka's transactions.
+    has_gaps: bool,
     /// The same for results, progress, cancellations and schedules.
     has_statuses: bool,
     /// The same for policies.
     has_policies: bool,
     grants: Vec<Grant>,
+    /// How many batches each transactional producer has sent in an epoch to a partition.
+    batches_sent: BTreeMap<(u64, u32, (QueueId, u32)), u32>,
     fresh: u128,
 }
 
@@ -81,9 +88,11 @@ impl Generator {
             has_rabbitmq: seed % 7 < 3,
             has_redis: seed % 11 < 4,
             has_kafka: false,
+            has_gaps: false,
             has_statuses: seed % 13 < 6,
             has_policies: seed >= 60 && seed.is_multiple_of(2),
             grants: Vec::new(),
+            batches_sent: BTreeMap::new(),
             fresh: 100,
         }
     }
@@ -124,6 +133,9 @@ impl Generator {
         }
         if self.has_kafka && state.version() >= version::PARTITIONS {
             entry.commands.push(self.kafka(state));
+        }
+        if self.has_gaps && state.version() >= version::COMPACTION {
+            entry.commands.push(self.gaps(state));
         }
         if self.has_statuses && state.version() >= version::STATUSES {
             self.add_statuses(state, &mut entry);

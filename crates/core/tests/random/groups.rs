@@ -10,7 +10,9 @@ pub(crate) const WANTED: &str = "
     rejected PositionOutOfRange, row KeptRuns, row KeptDeaths, row KeptExpirySpans, row KeptKeySpans, row AsideSpans, row Held,
     group cut, group replayed, group skipped, group expired, group dead letter, group parked, group redriven,
     group moved, group holds what is cut, outcome Held, outcome Produced, outcome Joined, row Pieces, row PartitionStart,
-    row UnloadedKeySpans, row LoadedKeySpans, row Sequence, row Position, row Membership, row Member, waits for keys, assigned";
+    row UnloadedKeySpans, row LoadedKeySpans, row Sequence, row Position, row Membership, row Member, waits for keys, assigned,
+    outcome ProducerInitialized, rejected Transactional, rejected KeyRequired, row GapSpans, row Transactional, group compacted,
+    group held back, group behind an abort";
 
 /// What the answers said of each group so far.
 #[derive(Default)]
@@ -21,7 +23,7 @@ pub(crate) struct Ledger {
     left: u64,
     /// The first kept offset of its stream before the entry.
     first_kept: BTreeMap<QueueId, Offset>,
-    /// Where each group began.
+    /// How many offsets of its stream each group has not counted.
     start: BTreeMap<QueueId, u64>,
 }
 
@@ -36,14 +38,19 @@ impl Ledger {
         self.note(applied, at);
         let mut reached = Vec::new();
         for view in state.queues_in_order(None) {
-            check_counts(&view, at);
+            let stream = view.group.and_then(|group| state.queue_by_id(group.stream));
+            let compacted = stream.as_ref().map_or(0, |it| it.counters.compacted);
+            let stream = stream.and_then(|it| it.stream);
+            let gaps_max = compacted + stream.map_or(0, |it| it.deleted + it.aborted);
+            check_counts(&view, gaps_max, at);
             let Some(group) = view.group.filter(|group| !group.has_positions) else {
                 continue;
             };
-            let stream = state.queue_by_id(group.stream).and_then(|view| view.stream);
             let (stream, c) = (stream.expect("a group has its stream"), view.counters);
             let start = stream.end_offset.0 - c.published;
-            assert_eq!(*self.start.entry(view.id).or_insert(start), start, "{at}");
+            // No group counts aborted records.
+            let before = self.start.insert(view.id, start).unwrap_or(start);
+            assert!((before..=before + stream.aborted).contains(&start), "{at}");
             let sought = self.sought.get(&view.id).copied().unwrap_or_default();
             assert_eq!(c.replayed, sought.0, "{at}");
             assert!(
@@ -57,7 +64,7 @@ impl Ledger {
             );
             let tail = stream.end_offset.0 - group.next_offset.0;
             assert!(
-                tail <= stream.kept() + stream.deleted && tail <= view.ready,
+                tail <= stream.kept() + stream.deleted && tail <= view.ready + stream.deleted,
                 "{at}"
             );
             self.first_kept.insert(view.id, stream.first_offset);
@@ -70,6 +77,9 @@ impl Ledger {
                 ("parked", view.parked),
                 ("redriven", c.redriven_in),
                 ("moved", c.moved),
+                ("compacted", c.compacted),
+                ("held back", stream.held_back),
+                ("behind an abort", stream.aborted),
                 (
                     "holds what is cut",
                     (group.oldest_pending_offset < stream.first_offset).into(),
@@ -109,13 +119,22 @@ impl Ledger {
 }
 
 /// The sum that the public proto promises.
-fn check_counts(view: &QueueView<'_>, at: &str) {
-    let (c, kept) = (view.counters, view.stream.map_or(0, |stream| stream.kept()));
+fn check_counts(view: &QueueView<'_>, gaps_max: u64, at: &str) {
+    let (c, kept) = (
+        view.counters,
+        view.stream.map_or(0, |it| it.kept() + it.held_back),
+    );
+    let aborted = view.stream.map_or(0, |it| it.aborted);
     let came = c.published + c.dead_lettered_in + c.redriven_in + c.replayed;
     let there = view.ready + view.delayed + view.in_flight + view.parked + kept;
     let done = c.acknowledged + c.dead_lettered_out + c.moved;
-    let lost = c.expired + c.dropped + c.purged + c.cut + c.skipped;
-    assert_eq!(came, there + done + lost, "{at}, queue {}", view.id);
+    let lost = c.expired + c.dropped + c.purged + c.cut + c.skipped + c.compacted + aborted;
+    // A group with positions counts offsets, but its lag has no gaps.
+    let gaps = match view.group.is_some_and(|group| group.has_positions) {
+        true => came.saturating_sub(there + done + lost).min(gaps_max),
+        false => 0,
+    };
+    assert_eq!(came, there + done + lost + gaps, "{at}, queue {}", view.id);
 }
 
 /// A group's oldest pending message is the first one that a peek shows, of those that are not parked.
@@ -146,4 +165,25 @@ pub(crate) fn held_bodies(state: &State) -> impl Iterator<Item = BodyRef> {
         held.extend(cut.map(|message| ((stream, message.offset), message.body)));
     }
     held.into_values()
+}
+
+/// The bodies of the messages behind the readable ends of streams.
+pub(crate) fn held_back_bodies(state: &State) -> Vec<BodyRef> {
+    let mut bodies = Vec::new();
+    for view in state.queues_in_order(None) {
+        let Some(stream) = view.stream.filter(|it| it.held_back > 0) else {
+            continue;
+        };
+        // One by one, since a wild run has any number of bytes.
+        let runs = (0..state.partition_count(view.id)).flat_map(|k| {
+            let at = move |from| state.partition_runs(view.id, k, from..u64::MAX, 1, 1).pop();
+            std::iter::successors(at(0), move |run| at(run.offset + u64::from(run.count)))
+        });
+        for run in runs.filter(|run| run.stream_offset >= stream.end_offset) {
+            let body = run.body.expect("no such message can be deleted");
+            let items = body.item..body.item + run.count;
+            bodies.extend(items.map(|item| BodyRef { item, ..body }));
+        }
+    }
+    bodies
 }

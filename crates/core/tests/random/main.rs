@@ -203,6 +203,7 @@ fn live_bodies(state: &State) -> Vec<BodyRef> {
         .flat_map(|id| all_messages(state, id))
         .map(|message| message.body)
         .chain(groups::held_bodies(state))
+        .chain(groups::held_back_bodies(state))
         .chain(statuses::output_bodies(state))
         .collect();
     live.sort_unstable();
@@ -275,7 +276,7 @@ fn check_routes(state: &State, twin: &State, seed: u64) {
 #[test]
 fn a_survey_misses_nothing_while_messages_come_move_and_go() {
     let (mut surveys, mut only_moved) = (0, 0);
-    for seed in seeds(40) {
+    for seed in seeds(90) {
         let mut generator = generator(seed + 5_000, false, seed % 4 == 2);
         let mut state = bootstrapped(seed);
         let mut told = BTreeSet::new();
@@ -312,6 +313,11 @@ fn a_survey_misses_nothing_while_messages_come_move_and_go() {
 
 /// Two ways to look at a queue agree.
 fn check_views(state: &State, seed: u64) {
+    let with_gaps = state.rows().into_iter().filter_map(|(key, _)| match key {
+        RowKey::GapSpans(id, _) => Some(id),
+        _ => None,
+    });
+    let with_gaps: BTreeSet<QueueId> = with_gaps.collect();
     for id in (1..200).map(QueueId) {
         let Some(queue) = state.queue_by_id(id) else {
             continue;
@@ -342,9 +348,12 @@ fn check_views(state: &State, seed: u64) {
             of(MessageState::Parked),
             of(MessageState::Kept),
         ];
-        let kept = queue
-            .stream
-            .map_or(0, |stream| stream.kept() + stream.deleted);
+        // A peek shows deleted messages, but no gaps.
+        let (kept, deleted) = queue.stream.map_or((0, 0), |it| (it.kept(), it.deleted));
+        let kept = match with_gaps.contains(&id) {
+            true => of(MessageState::Kept).clamp(kept, kept + deleted),
+            false => kept + deleted,
+        };
         let counted = [
             queue.ready,
             queue.delayed,
@@ -357,7 +366,7 @@ fn check_views(state: &State, seed: u64) {
             .windows(2)
             .all(|pair| pair[0].offset < pair[1].offset);
         assert!(offsets, "seed {seed}, queue {id}");
-        if all.is_empty() {
+        if all.is_empty() && queue.stream.is_none_or(|it| it.held_back == 0) {
             assert_eq!(queue.bytes, 0, "seed {seed}, queue {id}");
         }
     }

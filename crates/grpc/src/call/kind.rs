@@ -41,6 +41,7 @@ pub(super) fn kind_of(path: &str) -> Option<CallKind> {
         | "StreamService/GetGroup"
         | "StreamService/ListGroups"
         | "StreamService/ReadStream"
+        | "TransactionService/ListTransactions"
         | "UserService/WhoAmI"
         | "UserService/GetUser"
         | "UserService/ListUsers"

@@ -71,6 +71,8 @@ fn line(call: &str) -> Option<Need> {
         | "StreamService/SeekGroup"
         | "StreamService/DeleteGroup"
         | "StreamService/ReadStream"
+        | "TransactionService/ListTransactions"
+        | "TransactionService/AbortTransaction"
         // To declare a namespace that exists needs only `watch`.
         | "TopologyService/CreateNamespace"
         | "TopologyService/GetNamespace"

@@ -40,4 +40,24 @@ impl TransactionService for Transactions {
             duplicate: transacted.duplicate,
         }))
     }
+
+    async fn list_transactions(
+        &self,
+        request: Request<v1::ListTransactionsRequest>,
+    ) -> Answer<v1::ListTransactionsResponse> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let page = broker.list_open_transactions(&request, deadline).await?;
+        Ok(Response::new(page))
+    }
+
+    async fn abort_transaction(
+        &self,
+        request: Request<v1::AbortTransactionRequest>,
+    ) -> Answer<v1::AbortTransactionResponse> {
+        let (request, deadline, broker) = admitted(&self.0, request)?;
+        let aborted = broker.abort_open_transaction(&request, deadline).await?;
+        Ok(Response::new(v1::AbortTransactionResponse {
+            position: aborted.position.map(public::commit_position),
+        }))
+    }
 }

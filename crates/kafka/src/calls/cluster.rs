@@ -4,7 +4,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ticketrail_broker::StreamOutline;
 use ticketrail_core::Right;
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 
 use super::{operations, unsupported};
 use crate::addresses::{Broker, Brokers};
@@ -32,9 +32,19 @@ pub(crate) async fn find_coordinator(
 ) -> Result<FindCoordinatorResponse, Problem> {
     match request.key_type {
         GROUP => {}
-        TRANSACTION => return Ok(request.refuse(&unsupported::transaction_coordinator(call))),
+        TRANSACTION => match call.broker.await_transactional_ids(call.deadline).await {
+            Err(problem) if problem.reason() == Reason::NotYet => {
+                return Ok(request.refuse(&unsupported::coordinator_during_upgrade(call)));
+            }
+            ready => ready?,
+        },
         SHARE => return Ok(unsupported::share_groups(call, request).await),
-        _ => return Err(Problem::invalid_field("key_type", "0, for a group")),
+        _ => {
+            return Err(Problem::invalid_field(
+                "key_type",
+                "0 for a group, or 1 for a transaction",
+            ));
+        }
     }
     let brokers = call.brokers().await?;
     call.note_directed(&brokers);

@@ -157,10 +157,13 @@ async fn alter(
             return Err(Error::new(Code::InvalidRequest, text));
         }
         let (topic, changes) = (topics.by_name(&name, Right::Configure)?, changes?);
-        topics.check_retention(&topic, &changes)?;
+        let changed = topics.check_changes(&topic, &changes)?;
         match validate_only {
             true => Ok(()),
-            false => topics.configure(&topic, &changes).await.map_err(refusal),
+            false => topics
+                .configure(&topic, &changes, changed)
+                .await
+                .map_err(refusal),
         }
     };
     let error = altered.await.err().unwrap_or_default();

@@ -12,4 +12,6 @@ pub(crate) mod positions;
 pub(crate) mod produce;
 pub(crate) mod records;
 pub(crate) mod topics;
+pub(crate) mod transaction_tools;
+pub(crate) mod transactions;
 pub(crate) mod unsupported;

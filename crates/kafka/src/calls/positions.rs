@@ -102,10 +102,7 @@ async fn store(
         member: member.cloned(),
         stream: topic.to_owned(),
         positions,
-        idle_expiry_ms: call
-            .settings()
-            .position_retention
-            .map(|time| time.as_millis() as u64),
+        idle_expiry_ms: idle_expiry_ms(call),
     };
     call.broker
         .commit_positions(commit, call.deadline)
@@ -138,7 +135,13 @@ async fn growing_partitions(
     Ok(growing)
 }
 
-fn position_of(it: &CommitPartition, epoch: i32) -> Result<NewPosition, Code> {
+/// The idle expiry of a group that a commit creates.
+pub(super) fn idle_expiry_ms(call: &Call) -> Option<u64> {
+    let retention = call.settings().position_retention;
+    retention.map(|time| time.as_millis() as u64)
+}
+
+pub(super) fn position_of(it: &CommitPartition, epoch: i32) -> Result<NewPosition, Code> {
     let metadata = it.metadata.clone().unwrap_or_default();
     if metadata.len() > POSITION_METADATA_BYTES_MAX {
         return Err(Code::OffsetMetadataTooLarge);
@@ -175,7 +178,7 @@ pub(crate) async fn fetch(
         let later = Code::CoordinatorLoadInProgress;
         let wanted = match is_full {
             true => Err(later),
-            false => Wanted::of(call, &groups, id, topics.as_deref()),
+            false => Wanted::of(call, &groups, id, topics.as_deref(), request.require_stable),
         };
         let more = wanted.as_ref().map_or(0, |wanted| wanted.bytes(&groups));
         // The first group always fits, or its positions could never be read. The cluster's cap bounds them.
@@ -222,6 +225,8 @@ struct Wanted {
     group: GroupName,
     /// Topics with their partitions.
     topics: Vec<(String, Vec<u32>)>,
+    /// Whether a position that an open transaction is about to move gets an error, at which the client asks again.
+    only_stable: bool,
 }
 
 impl Wanted {
@@ -231,10 +236,11 @@ impl Wanted {
         groups: &Groups<'_>,
         id: &str,
         asked: Option<&[Topic<i32>]>,
+        only_stable: bool,
     ) -> Result<Self, Code> {
         let (group, mut seen) = (group_name(call, id)?, BTreeSet::new());
         let mut topics =
-            asked.map_or_else(|| groups.partitions_with_positions(&group), |_| Vec::new());
+            asked.map_or_else(|| Self::all(groups, &group, only_stable), |_| Vec::new());
         for Topic { name, partitions } in asked.unwrap_or_default() {
             let partitions = partitions
                 .iter()
@@ -247,7 +253,23 @@ impl Wanted {
         if asked.is_none() && topics.is_empty() {
             groups.describe(&group, Right::Watch).map_err(code_of)?;
         }
-        Ok(Self { group, topics })
+        Ok(Self {
+            group,
+            topics,
+            only_stable,
+        })
+    }
+
+    /// The partitions in which a group has a position, or with `only_stable` is about to get one.
+    fn all(groups: &Groups<'_>, group: &GroupName, only_stable: bool) -> Vec<(String, Vec<u32>)> {
+        let mut topics = groups.partitions_with_positions(group);
+        for (name, partitions) in topics.iter_mut().filter(|_| only_stable) {
+            partitions.extend(groups.pending_partitions(group, name));
+            partitions.sort_unstable();
+            partitions.dedup();
+        }
+        topics.retain(|(_, partitions)| !partitions.is_empty());
+        topics
     }
 
     /// The memory that [`Self::read`] and its part of the answer will take.
@@ -260,12 +282,27 @@ impl Wanted {
     }
 
     fn read(self, groups: &Groups<'_>) -> Result<Vec<Topic<CommittedOffset>>, Code> {
-        let Self { group, topics } = self;
+        let Self {
+            group,
+            topics,
+            only_stable,
+        } = self;
         let answer = |(name, partitions): (String, Vec<u32>)| {
+            let pending = match only_stable {
+                true => groups.pending_partitions(&group, &name),
+                false => BTreeSet::new(),
+            };
             let found = groups
                 .positions(&group, &name, &partitions)
                 .map_err(code_of)?;
             let partitions = partitions.into_iter().zip(found).map(|(index, position)| {
+                if pending.contains(&index) {
+                    return CommittedOffset {
+                        index: index as i32,
+                        error_code: Code::UnstableOffsetCommit,
+                        ..Default::default()
+                    };
+                }
                 let epoch = position.as_ref().and_then(|it| it.epoch);
                 let (offset, metadata) =
                     position.map_or((-1, String::new()), |it| (it.offset as i64, it.metadata));

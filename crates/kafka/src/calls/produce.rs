@@ -1,4 +1,4 @@
-//! Produce and InitProducerId. A connection has many Produce requests in flight, and their batches are stored in their order.
+//! Produce. A connection has many Produce requests in flight, and their batches are stored in their order.
 
 use std::collections::VecDeque;
 
@@ -40,23 +40,10 @@ struct Open {
     _share: MessageShare,
 }
 
-pub(crate) async fn init_producer_id(
-    call: &Call,
-    request: InitProducerIdRequest,
-) -> InitProducerIdResponse {
-    match request.transactional_id {
-        Some(_) => request.refuse(&unsupported::transactions()),
-        None => InitProducerIdResponse {
-            producer_id: call.broker.new_producer_id(),
-            producer_epoch: 0,
-            ..Default::default()
-        },
-    }
-}
-
 impl Producing {
     pub(crate) async fn start(&mut self, call: Call, request: ProduceRequest, share: MessageShare) {
         let checked = check_request(&call, &request);
+        let transaction = request.transactional_id.as_deref();
         let mut open = Open {
             response: ProduceResponse::default(),
             sent: VecDeque::new(),
@@ -73,7 +60,10 @@ impl Producing {
             for batch in batches {
                 let index = batch.index;
                 let sent = match &checked {
-                    Ok(()) => self.send(&call, &name, batch, &mut open.problem).await,
+                    Ok(()) => {
+                        self.send(&call, transaction, &name, batch, &mut open.problem)
+                            .await
+                    }
                     Err(error) => Err(error.clone()),
                 };
                 open.sent.extend(
@@ -160,6 +150,7 @@ impl Producing {
     async fn send(
         &mut self,
         call: &Call,
+        transaction: Option<&str>,
         topic: &str,
         batch: ProducePartition,
         first_problem: &mut Option<Problem>,
@@ -168,7 +159,8 @@ impl Producing {
         check_name(topic)?;
         let sent = self
             .publisher
-            .send(
+            .send_in(
+                transaction.map(|name| call.in_transaction(name)),
                 &call.broker,
                 call.partition(topic, batch.index),
                 batch.records,
@@ -198,8 +190,6 @@ fn check_request(call: &Call, request: &ProduceRequest) -> Result<(), Error> {
         let why = "Produce before version 3 has a format of records that is not supported; configure the client for Kafka 0.11 or later";
         NOTICES.once(why);
         Err(Error::new(Code::UnsupportedVersion, why))
-    } else if request.transactional_id.is_some() {
-        Err(unsupported::transactions())
     } else if !(-1..=1).contains(&request.acks) {
         Err(Error::new(
             Code::InvalidRequiredAcks,
@@ -212,8 +202,12 @@ fn check_request(call: &Call, request: &ProduceRequest) -> Result<(), Error> {
 
 fn error_of(refusal: &BatchRefusal) -> Error {
     let code = match refusal {
+        BatchRefusal::Problem(problem) if problem.reason() == Reason::NotYet => {
+            return unsupported::transactions_during_upgrade();
+        }
         BatchRefusal::Problem(problem) => return Error::of(problem, Subject::Writing),
-        BatchRefusal::Batch(BatchError::Transactional) => return unsupported::transactions(),
+        BatchRefusal::LacksTransaction => Code::TransactionalIdAuthorizationFailed,
+        BatchRefusal::OutsideTransaction => Code::InvalidTxnState,
         BatchRefusal::Time(_) => Code::InvalidTimestamp,
         BatchRefusal::Batch(BatchError::Checksum) => Code::CorruptMessage,
         BatchRefusal::Batch(BatchError::Codec(_)) => Code::UnsupportedCompressionType,

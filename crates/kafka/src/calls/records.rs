@@ -7,7 +7,9 @@ use std::cmp::Ordering;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-use ticketrail_broker::{Fetch, FetchFrom, OffsetQuery, Problem};
+use ticketrail_broker::{
+    Fetch, FetchFrom, FoundOffset, OffsetQuery, Offsets, PartitionRef, Problem,
+};
 
 use crate::call::{Call, stream_name};
 use crate::error::{Code, Subject};
@@ -16,6 +18,8 @@ use crate::wire::*;
 
 /// kafka-go, which has no later version than 10, hands a transaction's marker to its program as a record.
 const MARKERS_FROM: i16 = 11;
+/// The isolation level that stops at a partition's first open transaction.
+const READ_COMMITTED: i8 = 1;
 
 pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchResponse, Problem> {
     // No answer opens a session, so clients always send whole requests. This client has had one with another broker.
@@ -52,6 +56,7 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
         bytes_min: size(request.min_bytes),
         bytes_max: size(request.max_bytes),
         wait: Duration::from_millis(size(request.max_wait_ms) as u64).min(wait_max),
+        only_committed: request.isolation_level == READ_COMMITTED,
         skips_markers: call.version >= MARKERS_FROM,
         leader_epoch: if tells_epoch { epoch } else { -1 },
     };
@@ -70,7 +75,7 @@ pub(crate) async fn fetch(call: &Call, request: FetchRequest) -> Result<FetchRes
             Ok(read) => FetchedPartition {
                 index: it.index,
                 high_watermark: read.view.end as i64,
-                last_stable_offset: read.view.end as i64,
+                last_stable_offset: read.view.stable_end as i64,
                 log_start_offset: read.view.start as i64,
                 records: read.batches,
                 ..Default::default()
@@ -94,6 +99,7 @@ pub(crate) async fn list_offsets(
 ) -> Result<ListOffsetsResponse, Problem> {
     let offsets = call.broker.offsets(call.deadline).await?;
     let (epoch, mut response) = (call.broker.leader_epoch(), ListOffsetsResponse::default());
+    let only_committed = request.isolation_level == READ_COMMITTED;
     for Topic {
         name,
         partitions: asked,
@@ -109,6 +115,7 @@ pub(crate) async fn list_offsets(
             tokio::task::consume_budget().await;
             let query = match timestamp {
                 0.. => Ok(OffsetQuery::Time(timestamp)),
+                -1 if only_committed => Ok(OffsetQuery::StableEnd),
                 -1 => Ok(OffsetQuery::End),
                 -2 => Ok(OffsetQuery::Start),
                 -3 if call.version >= 7 => Ok(OffsetQuery::MaxTime),
@@ -116,10 +123,14 @@ pub(crate) async fn list_offsets(
             };
             let found = async {
                 check_epoch(current_leader_epoch, epoch)?;
-                offsets
-                    .find(call.partition(&name, index), query?)
-                    .await
-                    .map_err(|it| Code::of(&it, Subject::Reading))
+                find(
+                    &offsets,
+                    call.partition(&name, index),
+                    query?,
+                    only_committed,
+                )
+                .await
+                .map_err(|it| Code::of(&it, Subject::Reading))
             };
             partitions.push(match found.await {
                 Ok(Some(found)) => ListedOffset {
@@ -139,6 +150,23 @@ pub(crate) async fn list_offsets(
         response.topics.push(Topic { name, partitions });
     }
     Ok(response)
+}
+
+async fn find(
+    offsets: &Offsets<'_>,
+    at: PartitionRef<'_>,
+    query: OffsetQuery,
+    only_committed: bool,
+) -> Result<Option<FoundOffset>, Problem> {
+    // The stable end is read first: a record that is found before it cannot be aborted any more.
+    let end = match query {
+        OffsetQuery::Time(_) | OffsetQuery::MaxTime if only_committed => {
+            offsets.find(at, OffsetQuery::StableEnd).await?
+        }
+        _ => None,
+    };
+    let found = offsets.find(at, query).await?;
+    Ok(found.filter(|it| end.is_none_or(|end| it.offset < end.offset)))
 }
 
 pub(crate) async fn end_of_epoch(

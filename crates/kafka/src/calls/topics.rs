@@ -6,15 +6,15 @@ use std::collections::HashMap;
 
 use futures::{StreamExt as _, stream};
 use ticketrail_broker::{Name, StreamShape, Valid};
-use ticketrail_core::Right;
 use ticketrail_core::limits::PARTITIONS_MAX;
+use ticketrail_core::{Labels, Right};
 use ticketrail_proto::error::Problem;
 
 use super::configs::{reserve_configs, source};
 use crate::call::Call;
 use crate::error::{Code, Error};
 use crate::limits::TOPICS_TOGETHER;
-use crate::topics::{Configs, Shown, Topics, refusal};
+use crate::topics::{Changed, Configs, Shown, Topics, refusal};
 use crate::wire::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
     CreatedConfig, CreatedTopic, DeleteTopicsRequest, DeleteTopicsResponse, DeletedTopic,
@@ -174,9 +174,10 @@ async fn create_one(
 ) -> Result<CreatedTopic, Error> {
     let (partitions, configs) = (partitions_of(call, new)?, Configs::of(call));
     let changes = configs.replace(new.configs.clone())?;
+    let Changed { shape, labels } =
+        changes.apply(configs.default_shape(partitions), &Labels::default())?;
     topics.reserve_partitions(partitions).await?;
-    let shape = changes.apply(configs.default_shape(partitions));
-    let labels = Valid::labels(&changes.labels().0, "configs").map_err(refusal)?;
+    let labels = Valid::labels(&labels, "configs").map_err(refusal)?;
     let config = |it: Shown| CreatedConfig {
         name: it.config.name,
         source: source(&it),
@@ -276,13 +277,17 @@ async fn enlarge_one(
         return Err(wrong_assignment());
     }
     topics.reserve_partitions(partitions - now).await?;
-    // `retention.bytes` is for each partition, and stays the same.
-    let enlarged = |now: StreamShape| StreamShape {
-        partitions,
-        max_bytes: now
-            .max_bytes
-            .and_then(|it| it.div_ceil(now.partitions).checked_mul(partitions)),
-        ..now
+    let enlarged = |now: StreamShape| {
+        let max_bytes = match (now.max_bytes, now.max_partition_bytes) {
+            // This limit stands for `retention.bytes`, which is for each partition and stays the same.
+            (Some(all), None) => all.div_ceil(now.partitions).checked_mul(partitions),
+            (all, _) => all,
+        };
+        Ok::<_, Problem>(StreamShape {
+            partitions,
+            max_bytes,
+            ..now
+        })
     };
     match validate_only {
         true => Ok(()),

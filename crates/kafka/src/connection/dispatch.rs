@@ -113,7 +113,7 @@ impl Connection {
         let kind = match row.subject {
             Subject::Reading | Subject::Cluster => CallKind::Read,
             Subject::Writing | Subject::Topics => CallKind::Topology,
-            Subject::Groups => CallKind::Settle,
+            Subject::Groups | Subject::Transactions => CallKind::Settle,
         };
         let call = match self.admit(row.api.method, kind, header.version).await {
             Ok(call) => call,
@@ -129,9 +129,11 @@ impl Connection {
         }
         let admission = gateway.admission();
         // Other calls may wait long for records, members or the memory of their answers. They must hold up no commit.
+        let commits =
+            row.api.key == OffsetCommitRequest::API.key || row.subject == Subject::Transactions;
         let budget = match waits {
             true => &admission.memory.waiting_calls,
-            false if row.api.key == OffsetCommitRequest::API.key => &admission.reserved,
+            false if commits => &admission.reserved,
             false => &admission.memory.large_calls,
         };
         let (running, _, decoded) = decode(&call, budget, &row.api, header.rest.len(), |max| {

@@ -5,7 +5,8 @@ use ticketrail_proto::error::Problem;
 
 use crate::call::Call;
 use crate::calls::{
-    cluster, configs, groups, members, metadata, positions, produce, records, topics, unsupported,
+    cluster, configs, groups, members, metadata, positions, records, topics, transaction_tools,
+    transactions, unsupported,
 };
 use crate::error::{Error, Subject};
 use crate::wire::*;
@@ -31,7 +32,7 @@ macro_rules! table {
 
 table! {
     MetadataRequest => metadata::metadata, Reading, Anywhere;
-    InitProducerIdRequest => produce::init_producer_id, Cluster, Anywhere;
+    InitProducerIdRequest => transactions::init_producer_id, Cluster, Anywhere;
     FetchRequest => records::fetch, Reading, Waiting;
     ListOffsetsRequest => records::list_offsets, Reading, Directed;
     OffsetForLeaderEpochRequest => records::end_of_epoch, Reading, Directed;
@@ -49,6 +50,14 @@ table! {
     FindCoordinatorRequest => cluster::find_coordinator, Groups, Anywhere;
     DescribeClusterRequest => cluster::describe, Cluster, Anywhere;
     DescribeLogDirsRequest => cluster::describe_log_dirs, Cluster, Directed;
+
+    AddPartitionsToTxnRequest => transactions::add_partitions, Transactions, Directed;
+    AddOffsetsToTxnRequest => transactions::add_offsets, Transactions, Directed;
+    TxnOffsetCommitRequest => transactions::commit_offsets, Transactions, Directed;
+    EndTxnRequest => transactions::end, Transactions, Directed;
+    ListTransactionsRequest => transaction_tools::list, Cluster, Directed;
+    DescribeTransactionsRequest => transaction_tools::describe, Cluster, Directed;
+    DescribeProducersRequest => transaction_tools::describe_producers, Reading, Directed;
 
     CreateTopicsRequest => topics::create, Topics, Directed;
     DeleteTopicsRequest => topics::delete, Topics, Directed;

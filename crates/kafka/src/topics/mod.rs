@@ -1,21 +1,20 @@
 //! Topics as streams: their names, ids and settings, and how they are found, created and changed.
 
 mod configs;
+mod shape;
 mod table;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use ticketrail_broker::{
-    Name, Namespace, StreamOutline, StreamOutlines, StreamShape, Valid, queue_settings,
-};
+use ticketrail_broker::{Name, Namespace, StreamOutline, StreamOutlines, StreamShape, Valid};
 use ticketrail_core::{Labels, QueueId, QueueSettings, Right};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::{settings, v1};
 use tokio::sync::OnceCell;
 
-pub(crate) use self::configs::{Changes, Configs, Shown, batch_rules};
+pub(crate) use self::configs::{Changed, Changes, Configs, Shown, batch_rules};
 pub(crate) use self::table::Values;
 use crate::call::{Call, NOTICES};
 use crate::error::{Code, Error, Subject};
@@ -143,26 +142,22 @@ impl<'a> Topics<'a> {
         shape: StreamShape,
         labels: Valid<Labels>,
     ) -> Result<bool, Problem> {
-        let settings = Valid::queue_settings(Some(&stream_settings(shape)))?;
         self.call
             .broker
-            .declare_queue(name, settings, labels, self.call.deadline)
+            .declare_queue(name, shape.settings(), labels, self.call.deadline)
             .await
     }
 
-    /// Changes partitions or retention. `change` is called again if somebody else changes the stream meanwhile.
+    /// Changes partitions, retention or compaction. `change` is called again if somebody else changes the stream meanwhile.
     pub(crate) async fn reshape(
         &self,
         name: &str,
-        change: &(dyn Fn(StreamShape) -> StreamShape + Sync),
+        change: &(dyn Fn(StreamShape) -> Result<StreamShape, Problem> + Sync),
     ) -> Result<(), Problem> {
         let stream = Name::new(self.call.namespace(), name, "name")?.into();
-        let paths = ["partitions", "max_age", "max_bytes", "keep_forever"].map(String::from);
         let changes = |now: &QueueSettings| {
-            let mut wanted = stream_settings(change(now.into()));
-            wanted.keep_forever &= now.max_messages.is_none();
-            wanted.partitions = wanted.partitions.or(now.partitions);
-            Valid::changes(&queue_settings::update(Some(&wanted), &paths)?, stream, now)
+            let now = StreamShape::from(now);
+            change(now).map(|wanted| wanted.changes_from(now))
         };
         self.call
             .broker
@@ -177,13 +172,14 @@ impl<'a> Topics<'a> {
         found.map_or(own, |(_, shape)| shape)
     }
 
-    /// Refuses a retention that the topic's policy would override.
-    pub(crate) fn check_retention(
+    /// What changes make of a topic. Refuses a retention that its policy would override.
+    pub(crate) fn check_changes(
         &self,
         topic: &StreamOutline,
         changes: &Changes,
-    ) -> Result<(), Error> {
-        let asked = changes.apply(topic.own_shape);
+    ) -> Result<Changed, Error> {
+        let changed = changes.apply(topic.own_shape, &topic.labels)?;
+        let asked = changed.shape;
         if let Some((policy, in_effect)) = self.streams.under_policy(&topic.name, asked)
             && let Some((config, value)) = changes.overridden(asked, in_effect)
         {
@@ -192,26 +188,50 @@ impl<'a> Topics<'a> {
             );
             return Err(Error::new(Code::PolicyViolation, text));
         }
-        Ok(())
+        Ok(changed)
     }
 
-    /// Changes the retention, and then the labels. After an error, the client repeats the call.
+    /// Sets labels, changes the stream, and removes labels, so that no value is lost between the steps. After an error, the client repeats
+    /// the call.
     pub(crate) async fn configure(
         &self,
         topic: &StreamOutline,
         changes: &Changes,
+        changed: Changed,
     ) -> Result<(), Problem> {
-        let (set, mut remove) = changes.labels();
-        let set = Valid::labels(&set, "configs")?;
-        remove.retain(|key| topic.labels.iter().any(|(there, _)| there == key));
-        if changes.apply(topic.own_shape) != topic.own_shape {
-            self.reshape(&topic.name, &|shape| changes.apply(shape))
-                .await?;
+        let obsolete = changed.obsolete(&topic.labels);
+        let mut new = changed.labels;
+        new.retain(|key, value| {
+            !topic
+                .labels
+                .iter()
+                .any(|it| it == (key.as_str(), value.as_str()))
+        });
+        self.relabel(&topic.name, &new, Vec::new()).await?;
+        if changed.shape != topic.own_shape {
+            let change = |now| match changes.apply(now, &topic.labels) {
+                Ok(changed) => Ok(changed.shape),
+                Err(error) => Err(Problem::new(
+                    Reason::InvalidField,
+                    error.message.unwrap_or_default(),
+                )),
+            };
+            self.reshape(&topic.name, &change).await?;
         }
-        if topic.labels.changed(&set, &remove) == topic.labels {
+        self.relabel(&topic.name, &BTreeMap::new(), obsolete).await
+    }
+
+    async fn relabel(
+        &self,
+        name: &str,
+        set: &BTreeMap<String, String>,
+        remove: Vec<String>,
+    ) -> Result<(), Problem> {
+        if set.is_empty() && remove.is_empty() {
             return Ok(());
         }
-        let name = Name::new(self.call.namespace(), &topic.name, "name")?;
+        let set = Valid::labels(set, "configs")?;
+        let name = Name::new(self.call.namespace(), name, "name")?;
         self.call
             .broker
             .configure_queue(name, None, set, remove, self.call.deadline)
@@ -222,15 +242,4 @@ impl<'a> Topics<'a> {
 /// The error for one topic of a call that creates, changes or deletes topics.
 pub(crate) fn refusal(problem: Problem) -> Error {
     Error::of(&problem, Subject::Topics)
-}
-
-fn stream_settings(shape: StreamShape) -> v1::QueueSettings {
-    v1::QueueSettings {
-        kind: v1::QueueKind::Stream.into(),
-        partitions: Some(shape.partitions).filter(|it| *it > 1),
-        max_age: shape.max_age_ms.map(settings::duration),
-        max_bytes: shape.max_bytes,
-        keep_forever: shape.max_age_ms.is_none() && shape.max_bytes.is_none(),
-        ..Default::default()
-    }
 }

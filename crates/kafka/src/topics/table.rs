@@ -1,8 +1,16 @@
 //! All settings that a topic has on Kafka 3 or 4, and what becomes of each here.
 
 use self::Support::{Harmless, OnlyDefault, Works};
-use self::Values::{Boolean, Int, List, Long, OneOf, Ratio, Version};
+use self::Values::{Boolean, Int, List, Long, OneOf, Policies, Ratio, Version};
 
+pub(super) const CLEANUP_POLICY: &str = "cleanup.policy";
+// Its words.
+pub(super) const COMPACT: &str = "compact";
+pub(super) const DELETE_OLD: &str = "delete";
+pub(super) const MIN_LAG: &str = "min.compaction.lag.ms";
+pub(super) const MAX_LAG: &str = "max.compaction.lag.ms";
+pub(super) const TOMBSTONE_RETENTION: &str = "delete.retention.ms";
+pub(super) const SEGMENT_MS: &str = "segment.ms";
 pub(super) const RETENTION_MS: &str = "retention.ms";
 pub(super) const RETENTION_BYTES: &str = "retention.bytes";
 pub(super) const MAX_MESSAGE_BYTES: &str = "max.message.bytes";
@@ -36,6 +44,8 @@ pub(crate) enum Values {
     Ratio,
     OneOf(&'static [&'static str]),
     List,
+    /// A list of `compact`, `delete` or both.
+    Policies,
     /// A release of Kafka.
     Version,
 }
@@ -50,13 +60,12 @@ pub(super) enum Support {
     OnlyDefault(&'static str),
 }
 
-const NEVER: &str = "9223372036854775807";
+pub(super) const NEVER: &str = "9223372036854775807";
 const CODECS: &[&str] = &["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"];
 
 const FILES: Support = Harmless("no effect: all topics share the files of one log");
 const DURABLE: Support =
     Harmless("no effect: a confirmed record is always on the disks of a majority");
-const COMPACTION: Support = Harmless("no effect: it concerns compacted topics");
 const LEVEL: Support = Harmless("no effect: only producers compress");
 const TIERS: Support = Harmless("no effect: it concerns tiered storage");
 const THROTTLE: Support = OnlyDefault("replication cannot be throttled for a topic");
@@ -64,12 +73,12 @@ const FORMAT: Support = Harmless("no effect: all records have the format of Kafk
 
 #[rustfmt::skip]
 pub(super) static CONFIGS: &[Config] = &[
-    config("cleanup.policy", List, "delete", OnlyDefault("compaction is not supported; `retention.ms=-1` keeps all records")),
+    config(CLEANUP_POLICY, Policies, DELETE_OLD, Works("`compact` keeps the last record of each key, and `delete` applies the retention")),
     config("compression.gzip.level", Int(-1, 9), "-1", LEVEL),
     config("compression.lz4.level", Int(1, 17), "9", LEVEL),
     config("compression.type", OneOf(CODECS), "producer", Harmless("no effect: a batch is stored with the codec of its producer")),
     config("compression.zstd.level", Int(-131_072, 22), "3", LEVEL),
-    config("delete.retention.ms", Long(0), "86400000", COMPACTION),
+    config(TOMBSTONE_RETENTION, Long(0), "86400000", Works("how long a tombstone outlasts the records that it replaces")),
     config("file.delete.delay.ms", Long(0), "60000", FILES),
     config("flush.messages", Long(1), NEVER, DURABLE),
     config("flush.ms", Long(0), NEVER, DURABLE),
@@ -78,7 +87,7 @@ pub(super) static CONFIGS: &[Config] = &[
     config("leader.replication.throttled.replicas", List, "", THROTTLE),
     config("local.retention.bytes", Long(-2), "-2", TIERS),
     config("local.retention.ms", Long(-2), "-2", TIERS),
-    config("max.compaction.lag.ms", Long(1), NEVER, COMPACTION),
+    config(MAX_LAG, Long(1), NEVER, Works("how long after its arrival a record makes a compaction due")),
     config(MAX_MESSAGE_BYTES, Int(0, i32::MAX), "1048588", Works("the largest batch, as it is sent")),
     config(DOWNCONVERSION, Boolean, "true", FORMAT),
     config(FORMAT_VERSION, Version, "3.0-IV1", FORMAT),
@@ -86,20 +95,20 @@ pub(super) static CONFIGS: &[Config] = &[
     config(BEFORE_MAX, Long(0), NEVER, Works("how far a record's time may be behind the node's clock")),
     config(DIFFERENCE_MAX, Long(0), NEVER, Works("the default of `message.timestamp.before.max.ms` and `message.timestamp.after.max.ms`")),
     config(TIMESTAMP_TYPE, OneOf(&["CreateTime", LOG_APPEND_TIME]), "CreateTime", Works("whether a record has its producer's time, or that of its arrival")),
-    config("min.cleanable.dirty.ratio", Ratio, "0.5", COMPACTION),
-    config("min.compaction.lag.ms", Long(0), "0", COMPACTION),
+    config("min.cleanable.dirty.ratio", Ratio, "0.5", Harmless("no effect: the leader decides when a compaction is worth its work")),
+    config(MIN_LAG, Long(0), "0", Works("how long after its arrival a record is safe from compaction")),
     config("min.insync.replicas", Int(1, i32::MAX), "1", DURABLE),
     config("preallocate", Boolean, "false", FILES),
     config("remote.log.copy.disable", Boolean, "false", TIERS),
     config("remote.log.delete.on.disable", Boolean, "false", TIERS),
     config("remote.storage.enable", Boolean, "false", OnlyDefault("tiered storage is not supported")),
-    config(RETENTION_BYTES, Long(-1), "-1", Works("times the partitions, the stream's `max_bytes`, which all partitions share")),
+    config(RETENTION_BYTES, Long(-1), "-1", Works("the stream's `max_partition_bytes`: what each partition keeps")),
     // `kafka.default_retention` takes the place of this default.
     config(RETENTION_MS, Long(-1), "-1", Works("the stream's `max_age`, counted from a record's arrival")),
     config("segment.bytes", Int(14, i32::MAX), "1073741824", FILES),
     config("segment.index.bytes", Int(4, i32::MAX), "10485760", FILES),
     config("segment.jitter.ms", Long(0), "0", FILES),
-    config("segment.ms", Long(1), "604800000", FILES),
+    config(SEGMENT_MS, Long(1), "604800000", Works("if a compacted topic sets it, a record makes a compaction due after this time")),
     config("unclean.leader.election.enable", Boolean, "false", DURABLE),
 ];
 
@@ -115,6 +124,11 @@ const fn config(
         default,
         support,
     }
+}
+
+/// The items of a list.
+pub(super) fn words(list: &str) -> impl Iterator<Item = &str> {
+    list.split(',').map(str::trim).filter(|it| !it.is_empty())
 }
 
 impl Config {
@@ -133,7 +147,7 @@ impl Values {
             Int(..) => 3,
             Long(_) => 5,
             Ratio => 6,
-            List => 7,
+            List | Policies => 7,
         }
     }
 
@@ -153,6 +167,18 @@ impl Values {
             OneOf(words) if !words.contains(&text) => Err(format!("one of {}", words.join(", "))),
             Version if !text.starts_with(|it: char| it.is_ascii_digit()) => {
                 Err("a release of Kafka, such as 2.8".into())
+            }
+            Policies => {
+                let mut all: Vec<&str> = words(text).collect();
+                all.dedup();
+                if all.is_empty() || all.iter().any(|it| ![COMPACT, DELETE_OLD].contains(it)) {
+                    return Err(
+                        "`compact`, `delete` or both; `retention.ms=-1` keeps all records".into(),
+                    );
+                }
+                // Any further word repeats one of the first two.
+                all.truncate(2);
+                Ok(all.join(","))
             }
             Ratio | OneOf(_) | List | Version => Ok(text.to_owned()),
         }

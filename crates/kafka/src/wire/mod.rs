@@ -61,6 +61,7 @@ mod reader;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod transactions;
 mod unsupported;
 mod writer;
 
@@ -71,6 +72,7 @@ pub(crate) use self::data::*;
 pub(crate) use self::groups::*;
 pub(crate) use self::reader::{Decode, Header, Malformed, Reader};
 pub(crate) use self::topics::*;
+pub(crate) use self::transactions::*;
 pub(crate) use self::unsupported::*;
 pub(crate) use self::writer::{Encode, NoItems, Writer};
 use crate::error::Error;

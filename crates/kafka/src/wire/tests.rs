@@ -116,3 +116,30 @@ fn large_records_are_not_copied() {
     assert_eq!(parts[1].as_ptr(), large.as_ptr());
     assert_eq!(parts[2..], ["\x02z"]);
 }
+
+#[test]
+fn a_commit_in_a_transaction_has_a_member_from_version_3_on() {
+    // The id `x`, the group `g`, producer 5 in epoch 1, and offset 9 for partition 2 of `t`.
+    let old = b"\0\x01x\0\x01g\0\0\0\0\0\0\0\x05\0\x01\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x02\0\0\0\0\0\0\0\x09\xff\xff";
+    // The same from the member `m` of generation 4, in leader epoch 3.
+    let new = b"\0\x02x\x02g\0\0\0\0\0\0\0\x05\0\x01\0\0\0\x04\x02m\0\x02\x02t\x02\0\0\0\x02\0\0\0\0\0\0\0\x09\0\0\0\x03\0\0\0\0";
+    for (version, body, member, epoch) in [(0, &old[..], (-1, ""), -1), (3, &new[..], (4, "m"), 3)]
+    {
+        let request = decode::<TxnOffsetCommitRequest>(version, body).unwrap();
+        assert_eq!((request.producer_id, request.producer_epoch), (5, 1));
+        assert_eq!((request.generation_id, &*request.member_id), member);
+        let it = &request.topics[0].partitions[0];
+        assert_eq!((it.index, it.offset, it.leader_epoch), (2, 9, epoch));
+    }
+}
+
+#[test]
+fn a_refusal_to_add_partitions_names_each_of_them() {
+    let body = b"\0\x01x\0\0\0\0\0\0\0\x05\0\x01\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x02";
+    let request = decode::<AddPartitionsToTxnRequest>(0, body).unwrap();
+    let response = request.refuse(&Error::new(Code::ConcurrentTransactions, ""));
+    assert_eq!(
+        Writer::frame(&AddPartitionsToTxnRequest::API, 3, 7, &response).concat(),
+        b"\0\0\0\x16\0\0\0\x07\0\0\0\0\0\x02\x02t\x02\0\0\0\x02\0\x33\0\0\0"
+    );
+}

@@ -1,14 +1,46 @@
-//! Unpacks the records of a batch, and stops at a bound.
+//! Unpacks the records of a batch, and stops at a bound. Packs those of a thinned batch again.
 
-use std::io::Read;
+use std::io::{self, Read, Write as _};
 
-use bytes::Bytes;
+use bytes::{BufMut as _, Bytes};
+use lz4_flex::frame::{BlockSize, FrameEncoder, FrameInfo};
 
 use super::BatchError;
 
 const DAMAGED: BatchError = BatchError::Malformed("its compressed records cannot be unpacked");
 /// Java's and Python's clients cut snappy into blocks, behind this mark and two versions. librdkafka sends one bare block.
 const SNAPPY_BLOCKS: &[u8] = b"\x82SNAPPY\0";
+/// The size of such a block, as Java's client has it.
+const SNAPPY_BLOCK_BYTES: usize = 32 << 10;
+
+/// Uses the fastest level, since a fetch may wait for it.
+pub(super) fn pack(codec: u16, records: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
+    match codec {
+        1 => {
+            let mut gzip = flate2::write::GzEncoder::new(out, flate2::Compression::fast());
+            gzip.write_all(records)?;
+            gzip.finish()?;
+        }
+        2 => {
+            out.put_slice(SNAPPY_BLOCKS);
+            out.put_slice(&[0, 0, 0, 1, 0, 0, 0, 1]);
+            for block in records.chunks(SNAPPY_BLOCK_BYTES) {
+                let packed = snap::raw::Encoder::new().compress_vec(block)?;
+                out.put_u32(packed.len() as u32);
+                out.put_slice(&packed);
+            }
+        }
+        3 => {
+            let info = FrameInfo::new().block_size(BlockSize::Max64KB);
+            let mut lz4 = FrameEncoder::with_frame_info(info, out);
+            lz4.write_all(records)?;
+            lz4.finish()?;
+        }
+        4 => out.put_slice(&zstd::bulk::compress(records, 1)?),
+        _ => out.put_slice(records),
+    }
+    Ok(())
+}
 
 pub(super) fn unpack(codec: u16, packed: Bytes, bytes_max: usize) -> Result<Bytes, BatchError> {
     let (mut input, mut out) = (&packed[..], Vec::new());

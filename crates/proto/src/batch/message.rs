@@ -73,7 +73,9 @@ pub fn key_of(message: &v1::Message) -> Option<&[u8]> {
     Some(message.properties.as_ref()?.ordering_key()).filter(|key| !key.is_empty())
 }
 
-pub(super) fn value_of(message: &v1::Message) -> Option<&[u8]> {
+/// A message's body, unless it is a tombstone.
+#[must_use]
+pub fn value_of(message: &v1::Message) -> Option<&[u8]> {
     let extra = message
         .properties
         .as_ref()

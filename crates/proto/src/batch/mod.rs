@@ -1,4 +1,5 @@
 //! Kafka's record batches, in its format 2. A batch is stored as its producer sent it, so this is a stored format, too.
+//! It is *thinned* once records are removed from its stream. The others keep their items, which are their offsets from its first one.
 //!
 //! [`Batch`] reads the header, `compression` unpacks the rest, and `records` reads that. `message` converts between records and our
 //! messages, and `writer` makes a batch of messages.
@@ -12,9 +13,9 @@ mod writer;
 
 use bytes::{BufMut as _, Bytes};
 
-pub use self::message::key_of;
+pub use self::message::{key_of, value_of};
 pub use self::records::{Record, Records};
-pub use self::writer::BatchWriter;
+pub use self::writer::{BatchWriter, write_marker};
 
 /// The most that any batch may unpack to. It can never be lowered, since stored batches must stay readable.
 pub const UNPACKED_BYTES_MAX: usize = 64 << 20;
@@ -69,9 +70,6 @@ pub enum BatchError {
     /// Its codec is unknown.
     #[error("the record batch has the unknown compression type {0}; use gzip, snappy, lz4 or zstd")]
     Codec(u16),
-    /// It is part of a transaction.
-    #[error("Kafka's transactions are not supported; remove `transactional.id` from the producer")]
-    Transactional,
     /// It unpacks to more than these bytes.
     #[error("the record batch unpacks to more than {0} bytes; lower the producer's `batch.size`")]
     TooLarge(usize),
@@ -111,12 +109,8 @@ impl Batch {
             self.attributes() & !(CODEC | APPEND_TIME | TRANSACTIONAL) == 0,
             "it has attributes that only a broker may set",
         )?;
-        if self.attributes() & TRANSACTIONAL != 0 {
-            return Err(BatchError::Transactional);
-        }
-        let last = u32::from_be_bytes(self.field(LAST_OFFSET_DELTA));
         require(
-            last.checked_add(1) == Some(self.count()),
+            self.count() > 0 && !self.is_thinned(),
             "its count of records does not fit its last offset",
         )?;
         let Ok(id) = i64::from_be_bytes(self.field(PRODUCER_ID)).try_into() else {
@@ -150,6 +144,24 @@ impl Batch {
         u32::from_be_bytes(self.field(COUNT))
     }
 
+    /// The number of offsets from its first one to its last record.
+    #[must_use]
+    pub fn offsets(&self) -> u32 {
+        u32::from_be_bytes(self.field(LAST_OFFSET_DELTA)).wrapping_add(1)
+    }
+
+    /// Whether some of these offsets have no record.
+    #[must_use]
+    pub fn is_thinned(&self) -> bool {
+        self.count() != self.offsets()
+    }
+
+    /// Whether its producer has sent it as part of a transaction.
+    #[must_use]
+    pub fn is_transactional(&self) -> bool {
+        self.attributes() & TRANSACTIONAL != 0
+    }
+
     /// Whether the records are compressed.
     #[must_use]
     pub fn is_compressed(&self) -> bool {
@@ -169,6 +181,7 @@ impl Batch {
                 bytes_max,
             )?,
             count: self.count(),
+            offsets: self.offsets(),
             base_time_ms: time(BASE_TIME),
             append_time_ms: (self.attributes() & APPEND_TIME != 0).then(|| time(MAX_TIME)),
         })
@@ -182,6 +195,36 @@ impl Batch {
         (&mut bytes[MAX_TIME..]).put_i64(time_ms);
         seal(&mut bytes);
         Self(bytes.into())
+    }
+
+    /// A copy with only the `wanted` ones of its `records`, each as it was, and with the same codec. `None` if there is none.
+    ///
+    /// # Errors
+    /// The records are malformed.
+    pub fn thinned(
+        &self,
+        records: &Records,
+        mut wanted: impl FnMut(u32) -> bool,
+    ) -> Result<Option<Self>, BatchError> {
+        let (mut kept, mut count, mut last, mut max_time_ms) = (Vec::new(), 0, None, i64::MIN);
+        records.each(|record| {
+            if wanted(record.item) {
+                kept.put_slice(record.encoded);
+                (count, last) = (count + 1, Some(record.item));
+                max_time_ms = max_time_ms.max(record.time_ms);
+            }
+        })?;
+        let Some(last) = last.filter(|_| count < self.count()) else {
+            return Ok(last.map(|_| self.clone()));
+        };
+        let mut bytes = self.0[..HEADER_BYTES].to_vec();
+        (&mut bytes[LAST_OFFSET_DELTA..]).put_u32(last);
+        (&mut bytes[MAX_TIME..]).put_i64(max_time_ms);
+        (&mut bytes[COUNT..]).put_u32(count);
+        compression::pack(self.attributes() & CODEC, &kept, &mut bytes)
+            .expect("writing to memory cannot fail");
+        seal(&mut bytes);
+        Ok(Some(Self(bytes.into())))
     }
 
     /// Writes the batch for a consumer. The checksum covers neither the offset nor the leader's epoch.

@@ -1,5 +1,7 @@
 //! Reads the unpacked records of a batch. No length or count in them is trusted.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 
 use super::{BatchError, require};
@@ -9,6 +11,7 @@ use super::{BatchError, require};
 pub struct Records {
     pub(super) bytes: Bytes,
     pub(super) count: u32,
+    pub(super) offsets: u32,
     pub(super) base_time_ms: i64,
     pub(super) append_time_ms: Option<i64>,
 }
@@ -29,6 +32,8 @@ pub struct Record<'a> {
     /// Its size, with key and headers.
     pub bytes: usize,
     headers: &'a [u8],
+    /// All of it, with its length.
+    pub(super) encoded: &'a [u8],
 }
 
 impl Records {
@@ -37,23 +42,43 @@ impl Records {
     /// # Errors
     /// A record is malformed or out of order, or there are more or fewer than the header states.
     pub fn each<'a>(&'a self, mut each: impl FnMut(Record<'a>)) -> Result<(), BatchError> {
-        let rest = &mut &self.bytes[..];
-        for item in 0..self.count {
+        let (rest, mut next) = (&mut &self.bytes[..], 0);
+        for left in (0..self.count).rev() {
             require(!rest.is_empty(), "it has fewer records than it states")?;
             let record = self.record(rest).ok_or(BatchError::Malformed(
                 "a record has a wrong length, or a header's name is not UTF-8",
             ))?;
             require(
-                record.item == item,
+                (next..self.offsets.saturating_sub(left)).contains(&record.item),
                 "the offsets of its records do not count up from 0",
             )?;
+            next = record.item + 1;
             each(record);
         }
         require(rest.is_empty(), "it has more records than it states")
     }
 
+    /// The items that have a record, as ranges.
+    ///
+    /// # Errors
+    /// As [`Self::each`].
+    pub fn items(&self) -> Result<Vec<Range<u32>>, BatchError> {
+        let mut all: Vec<Range<u32>> = Vec::new();
+        if self.count == self.offsets {
+            all.push(0..self.count);
+            return Ok(all);
+        }
+        self.each(|Record { item, .. }| match all.last_mut() {
+            Some(last) if last.end == item => last.end += 1,
+            _ => all.push(item..item + 1),
+        })?;
+        Ok(all)
+    }
+
     fn record<'a>(&self, rest: &mut &'a [u8]) -> Option<Record<'a>> {
+        let from = *rest;
         let whole = nullable(rest)??;
+        let encoded = &from[..from.len() - rest.len()];
         // The first byte has attributes, of which there are none.
         let rest = &mut whole.get(1..)?;
         let time_ms = self.base_time_ms.wrapping_add(varint(rest, 10)?);
@@ -65,6 +90,7 @@ impl Records {
             header_count: varint(rest, 5)?.try_into().ok()?,
             bytes: whole.len(),
             headers: rest,
+            encoded,
         };
         for _ in 0..record.header_count {
             header(rest)?;

@@ -123,3 +123,27 @@ fn a_changed_byte_fails_the_checksum_and_never_changes_the_count() {
         }
     }
 }
+
+#[test]
+fn a_thinned_batch_keeps_its_codec_and_the_offsets_and_times_of_its_records() {
+    for mut bytes in compressed(&written(&[b"one", b"two", b"three"])) {
+        seal(&mut bytes);
+        let whole = Batch::new(bytes.into()).unwrap();
+        let records = whole.unpack(1_000).unwrap();
+        assert_eq!(whole.thinned(&records, |_| true), Ok(Some(whole.clone())));
+        assert_eq!(whole.thinned(&records, |_| false), Ok(None));
+
+        let thin = whole.thinned(&records, |item| item == 1).unwrap().unwrap();
+        assert_eq!(thin.attributes(), whole.attributes());
+        assert_eq!((thin.count(), thin.offsets()), (1, 2));
+        assert_eq!(i64::from_be_bytes(thin.field(MAX_TIME)), 40);
+        let (left, mut seen) = (thin.unpack(1_000).unwrap(), Vec::new());
+        left.each(|it| seen.push((it.item, it.time_ms, it.value)))
+            .unwrap();
+        assert_eq!(seen, [(1, 40, Some(&b"two"[..]))]);
+        assert!(
+            matches!(thin.check(), Err(BatchError::Malformed(_))),
+            "it has a right checksum, but no producer may send it"
+        );
+    }
+}

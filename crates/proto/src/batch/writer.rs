@@ -9,6 +9,8 @@ use crate::v1;
 
 /// The control record that aborts a transaction: a key of 4 zeros, a value of 6, and no headers.
 const ABORT_RECORD: [u8; 17] = [32, 0, 0, 0, 8, 0, 0, 0, 0, 12, 0, 0, 0, 0, 0, 0, 0];
+/// Leaves room for the records that follow, within the 31 bits that Kafka's clients read.
+const OFFSET_DELTA_MAX: u32 = 1 << 30;
 
 /// A batch that is being appended to a buffer. Each call must get the same buffer.
 #[derive(Debug)]
@@ -17,10 +19,9 @@ pub struct BatchWriter {
     start: usize,
     first_offset: u64,
     leader_epoch: i32,
-    /// The offsets that the batch covers, including the skipped ones.
+    /// The offset that the next record gets, counted from the first.
     offsets: u32,
-    /// The skipped offsets after the last record.
-    gap: u32,
+    last_offset_delta: Option<u32>,
     count: u32,
     /// The first and the greatest time.
     times: Option<(i64, i64)>,
@@ -36,7 +37,7 @@ impl BatchWriter {
             first_offset,
             leader_epoch: -1,
             offsets: 0,
-            gap: 0,
+            last_offset_delta: None,
             count: 0,
             times: None,
         }
@@ -86,42 +87,28 @@ impl BatchWriter {
             out.put_slice(bytes);
         }
         self.times = Some((base_time, max_time.max(time_ms)));
-        (self.offsets, self.gap, self.count) = (self.offsets + 1, 0, self.count + 1);
+        (self.offsets, self.count) = (self.offsets + 1, self.count + 1);
+        self.last_offset_delta = Some(self.offsets - 1);
         true
     }
 
-    /// Leaves the next offsets without records. Consumers pass over them, as in a compacted topic.
-    pub fn skip(&mut self, count: u32) {
-        self.offsets += count;
-        self.gap += count;
+    /// Lets the next record have this offset, as in a compacted topic. Returns false if that is too far for one batch.
+    #[must_use]
+    pub fn skip_to(&mut self, offset: u64) -> bool {
+        let delta = u32::try_from(offset - self.first_offset).ok();
+        let delta = delta.filter(|delta| *delta <= OFFSET_DELTA_MAX);
+        self.offsets = delta.unwrap_or(self.offsets);
+        delta.is_some()
     }
 
-    /// Leaves out the gap after the last record, so that the batch needs no marker.
-    pub fn drop_gap(&mut self) {
-        self.offsets -= std::mem::take(&mut self.gap);
-    }
-
-    /// Ends the batch. A gap at its end becomes a transaction's marker, which consumers skip. Without one, librdkafka's position would stay
-    /// before the gap, and it would take an answer without records for a record that is too large.
+    /// Ends the batch.
     pub fn finish(self, producer: Option<BatchProducer>, out: &mut Vec<u8>) {
         self.write_header(0, producer, out);
-        if self.gap > 0 {
-            let mut marker = Self::new(self.first_offset + u64::from(self.offsets) - 1, out)
-                .in_epoch(self.leader_epoch);
-            out.put_slice(&ABORT_RECORD);
-            (marker.offsets, marker.count) = (1, 1);
-            let nobody = BatchProducer {
-                id: 0,
-                epoch: 0,
-                first_sequence: u32::MAX,
-            };
-            marker.write_header(TRANSACTIONAL | CONTROL, Some(nobody), out);
-        }
     }
 
     /// Removes a batch without records instead.
     fn write_header(&self, attributes: u16, producer: Option<BatchProducer>, out: &mut Vec<u8>) {
-        let Some(last_offset_delta) = (self.offsets - self.gap).checked_sub(1) else {
+        let Some(last_offset_delta) = self.last_offset_delta else {
             return out.truncate(self.start);
         };
         let (base_time, max_time) = self.times.unwrap_or((-1, -1));
@@ -142,6 +129,19 @@ impl BatchWriter {
         header.put_u32(self.count);
         seal(&mut out[self.start..]);
     }
+}
+
+/// Writes a transaction's marker at the last offset of a gap, which consumers skip. Without one, their position would stay before the gap.
+pub fn write_marker(offset: u64, leader_epoch: i32, out: &mut Vec<u8>) {
+    let mut marker = BatchWriter::new(offset, out).in_epoch(leader_epoch);
+    out.put_slice(&ABORT_RECORD);
+    (marker.last_offset_delta, marker.count) = (Some(0), 1);
+    let nobody = BatchProducer {
+        id: 0,
+        epoch: 0,
+        first_sequence: u32::MAX,
+    };
+    marker.write_header(TRANSACTIONAL | CONTROL, Some(nobody), out);
 }
 
 fn nullable(bytes: Option<&[u8]>) -> (i64, &[u8]) {

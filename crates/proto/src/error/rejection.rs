@@ -3,7 +3,7 @@ use std::time::Duration;
 use ticketrail_core::settings::Setting;
 use ticketrail_core::{Cap, Rejection, split_group};
 
-use super::{Problem, Reason, capacity, routing, streams, users};
+use super::{Problem, Reason, capacity, routing, streams, transactional, users};
 
 const AFTER_A_RESTORE: &str = "If the cluster was restored from a backup, open the producer again";
 
@@ -66,6 +66,8 @@ impl From<&Rejection> for Problem {
             Rejection::WrongGroupType { stream, group, has_positions } => streams::wrong_group_type(stream, group, *has_positions),
             // Kafka's port answers these with codes of their own.
             Rejection::Member(refusal) => Problem::new(Reason::Internal, format!("the member of a group was refused: {refusal:?}")),
+            Rejection::Transactional(refusal) => transactional::refused(*refusal),
+            Rejection::KeyRequired { stream } => streams::key_required(stream),
             Rejection::QueueInUse { queue, consumers } if split_group(queue).1.is_some() => streams::group_in_use(queue, *consumers),
             Rejection::QueueInUse { queue, consumers } => Problem::new(
                 Reason::QueueInUse,
@@ -152,6 +154,7 @@ impl From<&Rejection> for Problem {
             Rejection::TooMany { what: "bytes of progress notes", limit } => too_many_notes(*limit),
             Rejection::TooMany { what: "users", limit } => users::too_many_users(*limit),
             Rejection::TooMany { what: "secrets", limit } => users::too_many_secrets(*limit),
+            Rejection::TooMany { what: what @ ("partitions of one transaction" | "positions of one transaction"), limit } => transactional::too_large(what, *limit),
             Rejection::TooMany { what, limit } => too_many(what, *limit),
             Rejection::BatchRefused => Problem::new(
                 Reason::BatchRefused,
@@ -308,6 +311,9 @@ fn too_many(what: &str, limit: u64) -> Problem {
             "delete Kafka groups that are no longer used, or commit less metadata"
         }
         "bytes of members" => "stop some Kafka consumers, or subscribe them to fewer topics",
+        "bytes of open transactions" => {
+            "wait until some have ended, or abort some with `ticketrail transaction abort`"
+        }
         _ => "remove some first",
     };
     let reason = match what {

@@ -151,6 +151,14 @@ pub(super) fn wrong_group_type(stream: &str, group: &str, has_positions: bool) -
     .with("group", group)
 }
 
+pub(super) fn key_required(stream: &str) -> Problem {
+    let message = format!(
+        "stream `{stream}` is compacted, so each message needs a key; give the message an ordering key, or publish it to a stream \
+         that is not compacted"
+    );
+    Problem::new(Reason::KeyRequired, message).with("queue", stream)
+}
+
 pub(super) fn group_in_use(joined_name: &str, consumers: u64) -> Problem {
     let (stream, group) = ticketrail_core::split_group(joined_name);
     let group = group.unwrap_or_default();

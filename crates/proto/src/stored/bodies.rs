@@ -117,17 +117,19 @@ impl Bodies {
             messages: records.messages()?,
             ..Self::default()
         };
-        bodies.add_run(place, 0, bodies.messages.len() as u32, "", stream);
+        for items in records.items()? {
+            bodies.add_run(place, items.start, items.end - items.start, "", stream);
+        }
         Ok(bodies)
     }
 
-    /// Whether there is such a message, or such a record in a batch.
+    /// Whether there is such a message, or a batch that reaches this item. A thinned one may still lack the record.
     #[must_use]
     pub fn contains(&self, place: u32, item: u32) -> bool {
         self.get(place, item).is_some()
             || self
                 .batch(place)
-                .is_some_and(|(_, batch)| item < batch.count())
+                .is_some_and(|(_, batch)| item < batch.offsets())
     }
 
     /// Whether there are no messages.

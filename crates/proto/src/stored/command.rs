@@ -95,7 +95,8 @@ impl StoredCommand {
                 (Command::Push(c), None) => lists::push_bytes_max(c) + messages.sum::<usize>(),
                 (Command::Pop(c), None) => lists::pop_bytes_max(c),
                 (Command::Produce(c), None) => {
-                    c.namespace.len() + c.stream.len() + messages.sum::<usize>()
+                    let transaction = c.transaction.as_ref().map_or(0, |it| it.name.len() + 16);
+                    c.namespace.len() + c.stream.len() + transaction + messages.sum::<usize>()
                 }
                 (Command::AsConsumer(c), None) if !matches!(c.action, ConsumerAction::Claim(_)) => {
                     c.namespace.len() + c.stream.len() + c.group.len() + c.consumer.len()
@@ -296,6 +297,13 @@ fn kind_of(command: &Command, messages: &[Bytes]) -> Kind {
         Command::DeleteMembership(c) => Kind::DeleteMembership(c.to_stored()),
         Command::CommitPositions(c) => Kind::CommitPositions(c.to_stored()),
         Command::DeletePositions(c) => Kind::DeletePositions(c.to_stored()),
+        Command::RemoveRecords(c) => Kind::RemoveRecords(c.to_stored()),
+        Command::NoteCompaction(c) => Kind::NoteCompaction(c.to_stored()),
+        Command::InitTransactional(c) => Kind::InitTransactional(c.to_stored()),
+        Command::AddToTransaction(c) => Kind::AddToTransaction(c.to_stored()),
+        Command::AddPositions(c) => Kind::AddPositions(c.to_stored()),
+        Command::EndTransaction(c) => Kind::EndTransaction(c.to_stored()),
+        Command::AbortTransaction(c) => Kind::AbortTransaction(c.to_stored()),
         Command::NodeBooted(c) => Kind::NodeBooted(c.to_stored()),
         Command::SessionsLost(c) => Kind::SessionsLost(c.to_stored()),
         Command::AdmitNode(c) => Kind::AdmitNode(c.to_stored()),
@@ -395,6 +403,13 @@ fn command_from(stored: store::Command) -> Result<Command, DecodeError> {
         Kind::DeleteMembership(c) => Command::DeleteMembership(from_message(c)?),
         Kind::CommitPositions(c) => Command::CommitPositions(from_message(c)?),
         Kind::DeletePositions(c) => Command::DeletePositions(from_message(c)?),
+        Kind::RemoveRecords(c) => Command::RemoveRecords(from_message(c)?),
+        Kind::NoteCompaction(c) => Command::NoteCompaction(from_message(c)?),
+        Kind::InitTransactional(c) => Command::InitTransactional(from_message(c)?),
+        Kind::AddToTransaction(c) => Command::AddToTransaction(from_message(c)?),
+        Kind::AddPositions(c) => Command::AddPositions(from_message(c)?),
+        Kind::EndTransaction(c) => Command::EndTransaction(from_message(c)?),
+        Kind::AbortTransaction(c) => Command::AbortTransaction(from_message(c)?),
         Kind::NodeBooted(c) => Command::NodeBooted(from_message(c)?),
         Kind::SessionsLost(c) => Command::SessionsLost(from_message(c)?),
         Kind::AdmitNode(c) => Command::AdmitNode(from_message(c)?),

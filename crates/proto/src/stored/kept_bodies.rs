@@ -1,7 +1,10 @@
 //! The compacted form of an entry, which holds only the messages that are still needed.
 
+use std::ops::Range;
+
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::Message as _;
+use ticketrail_core::version::COMPACTION;
 
 use super::bodies::Bodies;
 use super::entry::decode_entry;
@@ -42,10 +45,16 @@ pub fn decode_bodies(payload: Bytes) -> Result<Bodies, DecodeError> {
 /// When `payload` is not an entry of a known version, or lacks one of them.
 pub fn check_items(payload: Bytes, wanted: &[Items]) -> Result<(), DecodeError> {
     let bodies = decode_bodies(payload)?;
-    for items in wanted {
-        let place = items.place;
-        let mut each = each_item(std::slice::from_ref(items));
-        if let Some(item) = each.find(|item| !bodies.contains(place, *item)) {
+    for wanted in wanted.chunk_by(|one, next| one.place == next.place) {
+        let place = wanted[0].place;
+        let thinned = bodies.batch(place).filter(|(_, it)| it.is_thinned());
+        let present = thinned.map(|(_, it)| it.unpack(UNPACKED_BYTES_MAX)?.items());
+        let present = present.map(Result::unwrap_or_default);
+        let is_there = |item: &u32| match &present {
+            Some(ranges) => is_among(ranges, *item),
+            None => bodies.contains(place, *item),
+        };
+        if let Some(item) = each_item(wanted).find(|item| !is_there(item)) {
             return Err(DecodeError::MissingBody { place, item });
         }
     }
@@ -60,12 +69,13 @@ pub fn may_have_batches(payload: &[u8]) -> bool {
 }
 
 /// Returns a payload with only the `wanted` messages, which must be in ascending order. They keep their `place` and `item` indexes,
-/// and [`decode_bodies`] finds no others, except that a record batch may be kept whole. `payload` may itself be the result of an earlier call.
+/// and [`decode_bodies`] finds no others. Before the state `version` in which all nodes can read a thinned batch, one may be kept whole.
+/// `payload` may itself be the result of an earlier call.
 ///
 /// # Errors
 /// When `payload` is not an entry of a known version, or lacks one of the wanted messages. The caller
 /// must then keep the old bytes.
-pub fn keep_bodies(payload: Bytes, wanted: &[Items]) -> Result<Bytes, DecodeError> {
+pub fn keep_bodies(payload: Bytes, wanted: &[Items], version: u32) -> Result<Bytes, DecodeError> {
     let bodies = decode_bodies(payload)?;
     let mut kept = KeptBodies {
         version: KEPT_VERSION,
@@ -73,6 +83,9 @@ pub fn keep_bodies(payload: Bytes, wanted: &[Items]) -> Result<Bytes, DecodeErro
     };
     for wanted in wanted.chunk_by(|one, next| one.place == next.place) {
         match bodies.batch(wanted[0].place) {
+            Some((stream, batch)) if version >= COMPACTION => {
+                keep_batch(stream, &thin(&batch, wanted)?, wanted[0].place, &mut kept);
+            }
             Some((stream, batch)) => keep_records(stream, &batch, wanted, &mut kept)?,
             None => keep_all(&bodies, wanted, &mut kept)?,
         }
@@ -83,7 +96,42 @@ pub fn keep_bodies(payload: Bytes, wanted: &[Items]) -> Result<Bytes, DecodeErro
     Ok(bytes.freeze())
 }
 
-/// Keeps a batch whole while its stream may still have it, which is so until its last record is cut. After that, a few dead letters are kept
+fn thin(batch: &Batch, wanted: &[Items]) -> Result<Batch, DecodeError> {
+    let ranges = wanted.iter();
+    let ranges =
+        Vec::from_iter(ranges.map(|it| it.first_item..it.first_item.saturating_add(it.count)));
+    if !batch.is_thinned() && ranges.first() == Some(&(0..batch.count())) && ranges.len() == 1 {
+        return Ok(batch.clone());
+    }
+    let records = batch.unpack(UNPACKED_BYTES_MAX).ok();
+    let present = records.as_ref().and_then(|it| it.items().ok());
+    let missing = |item| DecodeError::MissingBody {
+        place: wanted[0].place,
+        item,
+    };
+    let present = present.unwrap_or_default();
+    if let Some(item) = each_item(wanted).find(|item| !is_among(&present, *item)) {
+        return Err(missing(item));
+    }
+    let thinned = records.and_then(|it| batch.thinned(&it, |item| is_among(&ranges, item)).ok()?);
+    thinned.ok_or_else(|| missing(wanted[0].first_item))
+}
+
+fn is_among(ascending: &[Range<u32>], item: u32) -> bool {
+    let next = ascending.partition_point(|range| range.end <= item);
+    ascending.get(next).is_some_and(|range| range.start <= item)
+}
+
+fn keep_batch(stream: &str, batch: &Batch, place: u32, kept: &mut KeptBodies) {
+    kept.batches.push(KeptBatch {
+        place,
+        stream: stream.to_owned(),
+        batch: batch.bytes().clone(),
+    });
+    kept.has_batches = true;
+}
+
+/// For state version 4. Keeps a batch whole while its stream may still have it, which is so until its last record is cut. After that, a few dead letters are kept
 /// as single messages.
 fn keep_records(
     stream: &str,
@@ -114,12 +162,7 @@ fn keep_records(
             .flat_map(|run| &mut run.messages);
         messages.for_each(|message| *message = Bytes::copy_from_slice(message));
     } else {
-        kept.batches.push(KeptBatch {
-            place,
-            stream: stream.to_owned(),
-            batch: batch.bytes().clone(),
-        });
-        kept.has_batches = true;
+        keep_batch(stream, batch, place, kept);
     }
     Ok(())
 }

@@ -3,7 +3,9 @@
 use std::num::NonZeroU64;
 
 use bytes::Bytes;
-use ticketrail_core::command::{BatchSequence, LoadKeys, Produce, TrimPartitions, UnloadKeys};
+use ticketrail_core::command::{
+    BatchSequence, InTransaction, LoadKeys, Produce, TrimPartitions, UnloadKeys,
+};
 use ticketrail_core::{KeyHash, KeyWait, Offset, Piece, SequenceRow, SequencedBatch, UserId};
 
 use super::error::DecodeError;
@@ -35,6 +37,10 @@ pub(super) fn produce(c: &Produce, messages: &[Bytes]) -> store::Produce {
             first_sequence: it.first_sequence,
         }),
         messages: messages.to_vec(),
+        lacks_key: c.lacks_key,
+        only_tombstones: c.only_tombstones,
+        transaction: c.transaction.as_ref().map(|it| it.name.clone()),
+        sent_after: c.transaction.as_ref().map_or(0, |it| it.sent_after),
     }
 }
 
@@ -47,6 +53,12 @@ pub(super) fn produce_from(c: store::Produce) -> Produce {
         bytes: c.bytes,
         max_time_ms: c.max_time_ms,
         has_keys: c.has_keys,
+        lacks_key: c.lacks_key,
+        only_tombstones: c.only_tombstones,
+        transaction: c.transaction.map(|name| InTransaction {
+            name,
+            sent_after: c.sent_after,
+        }),
         sequence: c.sequence.map(|it| BatchSequence {
             user: UserId(it.user_id),
             producer: it.producer_id,
@@ -70,7 +82,13 @@ pub(super) fn pieces(pieces: &[Piece]) -> store::PiecesRow {
             true => PieceKind::Batch,
             false => PieceKind::Messages,
         });
+        let distance = piece.transaction.map(|it| piece.offset.wrapping_sub(it));
+        row.transaction_distances.extend(distance);
         before = *piece;
+    }
+    // Without a transaction the bytes are those of earlier releases.
+    if !row.transaction_distances.is_empty() {
+        row.in_transaction = pieces.iter().map(|it| it.transaction.is_some()).collect();
     }
     row
 }
@@ -83,13 +101,19 @@ pub(super) fn pieces_from(row: &store::PiecesRow) -> Result<Vec<Piece>, DecodeEr
         row.max_time_steps.len(),
         row.kinds.len(),
     ];
-    if lengths != [row.counts.len(); 4] {
+    let marked = row.in_transaction.iter().filter(|it| **it).count();
+    if lengths != [row.counts.len(); 4]
+        || ![0, row.counts.len()].contains(&row.in_transaction.len())
+        || marked != row.transaction_distances.len()
+    {
         return Err(BAD);
     }
+    let mut distances = row.transaction_distances.iter();
     let mut piece = Piece::default();
     let next = |k: usize| {
+        let offset = piece.offset.wrapping_add(row.offset_steps[k]);
         piece = Piece {
-            offset: piece.offset.wrapping_add(row.offset_steps[k]),
+            offset,
             stream_offset: Offset(
                 piece
                     .stream_offset
@@ -102,6 +126,10 @@ pub(super) fn pieces_from(row: &store::PiecesRow) -> Result<Vec<Piece>, DecodeEr
                 Ok(PieceKind::Batch) => true,
                 Ok(PieceKind::Messages) => false,
                 Ok(PieceKind::Unspecified) | Err(_) => return Err(BAD),
+            },
+            transaction: match row.in_transaction.get(k) {
+                Some(true) => distances.next().map(|it| offset.wrapping_sub(*it)),
+                Some(false) | None => None,
             },
         };
         Ok(piece)

@@ -82,6 +82,7 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Membership(row) => Kind::Membership(row.to_stored()),
         Row::Member(row) => Kind::Member(row.to_stored()),
         Row::Policies(row) => Kind::Policies(row.to_stored()),
+        Row::Transactional(row) => Kind::Transactional(row.to_stored()),
         Row::Node(row) => Kind::Node(row.to_stored()),
     };
     store::Row { kind: Some(kind) }.encode_to_vec()
@@ -180,6 +181,7 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Membership(row) => Row::Membership(from_message(row)?),
         Kind::Member(row) => Row::Member(from_message(row)?),
         Kind::Policies(row) => Row::Policies(from_message(row)?),
+        Kind::Transactional(row) => Row::Transactional(from_message(row)?),
         Kind::Node(row) => Row::Node(from_message(row)?),
     })
 }

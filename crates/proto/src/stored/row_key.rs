@@ -4,7 +4,7 @@
 use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{
     ExchangeId, GroupName, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, ScheduleName,
-    SequenceKey, SessionId, UserId,
+    SequenceKey, SessionId, TransactionalId, UserId,
 };
 
 use super::DecodeError;
@@ -64,6 +64,8 @@ const MEMBERSHIP: u8 = 57;
 const MEMBER: u8 = 58;
 const BODY_SIZE_SPANS: u8 = 59;
 const POLICIES: u8 = 60;
+const GAP_SPANS: u8 = 61;
+const TRANSACTIONAL: u8 = 62;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -148,6 +150,11 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::Membership(group) => named(MEMBERSHIP, &[&group.namespace, &group.name]),
         RowKey::Member(it) => named(MEMBER, &[&it.0.namespace, &it.0.name, &it.1]),
         RowKey::Policies(namespace) => named(POLICIES, &[namespace]),
+        RowKey::GapSpans(stream, offset) => numbers(GAP_SPANS, &[stream.0, offset.0]),
+        RowKey::Transactional(id) => {
+            let (namespace, user) = (id.namespace.as_bytes(), id.user.0.to_be_bytes());
+            joined(TRANSACTIONAL, &[namespace, &[0], &user, id.name.as_bytes()])
+        }
     }
 }
 
@@ -182,6 +189,7 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
             let [namespace, name, id] = names(rest).ok_or(BAD)?;
             RowKey::Member((GroupName::new(namespace, name), id.to_owned()).into())
         }
+        TRANSACTIONAL => RowKey::Transactional(transactional_id(rest).ok_or(BAD)?.into()),
         PIECES => RowKey::Pieces(QueueId(number(rest)?), partition(rest)?, number(rest)?),
         PARTITION_START => RowKey::PartitionStart(QueueId(number(rest)?), partition(rest)?),
         POSITION => RowKey::Position(QueueId(number(rest)?), partition(rest)?),
@@ -263,6 +271,7 @@ fn by_offset(kind: u8) -> Option<fn(QueueId, Offset) -> RowKey> {
         STATUSES => RowKey::Statuses,
         UNLOADED_KEY_SPANS => RowKey::UnloadedKeySpans,
         LOADED_KEY_SPANS => RowKey::LoadedKeySpans,
+        GAP_SPANS => RowKey::GapSpans,
         _ => return None,
     })
 }
@@ -297,6 +306,17 @@ fn named(kind: u8, names: &[&str]) -> Vec<u8> {
 fn names<'a, const N: usize>(rest: &mut &'a [u8]) -> Option<[&'a str; N]> {
     let all = std::str::from_utf8(std::mem::take(rest)).ok()?;
     all.splitn(N, '\0').collect::<Vec<_>>().try_into().ok()
+}
+
+fn transactional_id(rest: &mut &[u8]) -> Option<TransactionalId> {
+    let all = std::mem::take(rest);
+    let end = all.iter().position(|byte| *byte == 0)?;
+    let (user, name) = all[end + 1..].split_first_chunk::<8>()?;
+    Some(TransactionalId {
+        namespace: std::str::from_utf8(&all[..end]).ok()?.to_owned(),
+        user: UserId(u64::from_be_bytes(*user)),
+        name: std::str::from_utf8(name).ok()?.to_owned(),
+    })
 }
 
 fn partition(rest: &mut &[u8]) -> Result<u32, DecodeError> {

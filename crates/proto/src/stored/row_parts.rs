@@ -17,15 +17,16 @@ convert! {
     struct Counters => store::Counters {
         published, published_bytes, dead_lettered_in, granted, redelivered, leases_expired,
         acknowledged, dead_lettered_out, expired, dropped, purged, redriven_in, moved, cut,
-        replayed, skipped, deduplicated,
+        replayed, skipped, deduplicated, compacted,
     }
     struct Allowance => store::Allowance { at => at_ms, left, until => until_ms }
     struct StreamRow => store::StreamRow {
-        first_offset, end_offset, freed_below, last_cut_time => last_cut_time_ms,
+        first_offset, end_offset, freed_below, last_cut_time => last_cut_time_ms, aborted,
+        compacted,
     }
     struct CursorRow => store::CursorRow {
         stream => stream_id, position, seen_end, key_wait, has_positions, cut_below, first_fence,
-        seeking, kept_below,
+        seeking, kept_below, seen_aborted, gaps,
     }
 }
 

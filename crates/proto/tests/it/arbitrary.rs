@@ -1,5 +1,6 @@
 //! Any value that the core's types can hold, sensible or not: conversions must not care.
 
+mod compaction;
 mod kafka;
 mod labels;
 mod letters;
@@ -12,6 +13,7 @@ mod settings;
 mod statuses;
 mod streams;
 mod tls;
+mod transactional;
 mod users;
 
 use std::net::{SocketAddr, SocketAddrV6};
@@ -195,6 +197,8 @@ pub(crate) fn command() -> BoxedStrategy<Command> {
         streams::command().boxed(),
         redis::command().boxed(),
         kafka::command(),
+        compaction::command(),
+        transactional::command(),
         statuses::command().prop_union(schedules::command()).boxed(),
         consuming().boxed(),
         cluster().boxed(),

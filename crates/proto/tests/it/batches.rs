@@ -4,10 +4,11 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use ticketrail_core::Command;
-use ticketrail_core::version::MERGED_CALLS;
+use ticketrail_core::version::{COMPACTION, MERGED_CALLS};
+use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
 use ticketrail_proto::stored::{
-    DecodeError, Items, StoredCommand, decode_bodies, decode_entry, decode_message, encode_entry,
-    keep_bodies, may_have_batches,
+    Bodies, DecodeError, Items, StoredCommand, check_items, decode_bodies, decode_entry,
+    decode_message, encode_entry, keep_bodies, may_have_batches,
 };
 
 use crate::golden::fixture;
@@ -25,14 +26,23 @@ fn entry() -> Bytes {
     encode_entry(samples::stamps(), calls, MERGED_CALLS)
 }
 
-/// Keeps single records, by place and item.
-fn keep(payload: Bytes, records: &[(u32, u32)]) -> Result<Bytes, DecodeError> {
+/// Single records, by place and item.
+fn items(records: &[(u32, u32)]) -> Vec<Items> {
     let wanted = records.iter().map(|&(place, first_item)| Items {
         place,
         first_item,
         count: 1,
     });
-    keep_bodies(payload, &Vec::from_iter(wanted))
+    wanted.collect()
+}
+
+/// Keeps them as a node does until all others can read a thinned batch.
+fn keep(payload: Bytes, records: &[(u32, u32)]) -> Result<Bytes, DecodeError> {
+    keep_bodies(payload, &items(records), COMPACTION - 1)
+}
+
+fn thin(payload: Bytes, records: &[(u32, u32)]) -> Result<Bytes, DecodeError> {
+    keep_bodies(payload, &items(records), COMPACTION)
 }
 
 fn batches(payload: Bytes) -> Vec<(u32, String, Bytes)> {
@@ -112,6 +122,31 @@ fn a_record_that_is_not_there_cannot_be_kept() {
             "{error}"
         );
     }
+}
+
+#[test]
+fn a_thinned_batch_has_only_the_wanted_records_at_their_items() {
+    let wanted = [(2, 1), (2, 3)];
+    let kept = fixture("store/thinned_batch", &thin(entry(), &wanted).unwrap());
+    let bodies = decode_bodies(kept.clone()).unwrap();
+    let (stream, batch) = bodies.batch(2).unwrap();
+    let records = Bodies::of_records(2, stream, &batch.unpack(UNPACKED_BYTES_MAX).unwrap());
+    let records = records.unwrap();
+    let found = records
+        .iter()
+        .map(|(_, item, body)| (item, decode_message(body.message.clone()).unwrap().body));
+    assert_eq!(
+        Vec::from_iter(found),
+        [(1, "one".into()), (3, "three".into())]
+    );
+
+    check_items(kept.clone(), &items(&wanted)).unwrap();
+    for gone in [[(2, 0)], [(2, 2)], [(0, 1)]] {
+        assert!(check_items(kept.clone(), &items(&gone)).is_err());
+        assert!(thin(kept.clone(), &gone).is_err());
+    }
+    let in_two_steps = thin(kept, &wanted[..1]).unwrap();
+    assert_eq!(in_two_steps, thin(entry(), &wanted[..1]).unwrap());
 }
 
 proptest! {

@@ -44,7 +44,11 @@ fn written() -> Vec<Vec<u8>> {
         first_item: 1,
         count: 2,
     };
-    all.push(keep_bodies(samples::entry(), &[items]).unwrap().to_vec());
+    all.push(
+        keep_bodies(samples::entry(), &[items], ticketrail_core::STATE_VERSION)
+            .unwrap()
+            .to_vec(),
+    );
     for (_, key, row) in samples::rows() {
         all.push(encode_row_key(&key));
         all.push(encode_row(&row));
@@ -59,6 +63,30 @@ proptest! {
     fn random_bytes_never_panic(bytes in vec(any::<u8>(), 0..300)) {
         decode_as_everything(&bytes);
     }
+}
+
+#[test]
+fn the_marks_of_transactions_must_fit_the_pieces() {
+    let decode = |in_transaction: &[bool], distances: &[u64]| {
+        let kind = store::row::Kind::Pieces(store::PiecesRow {
+            offset_steps: vec![7],
+            stream_offset_steps: vec![9],
+            counts: vec![1],
+            max_time_steps: vec![0],
+            kinds: vec![store::PieceKind::Batch.into()],
+            in_transaction: in_transaction.to_vec(),
+            transaction_distances: distances.to_vec(),
+        });
+        decode_row(&store::Row { kind: Some(kind) }.encode_to_vec())
+    };
+    let Ok(Row::Pieces(pieces)) = decode(&[true], &[2]) else {
+        panic!("a valid row was refused");
+    };
+    assert_eq!(pieces[0].transaction, Some(5));
+    let refused = Err(DecodeError::OutOfRange { field: "PiecesRow" });
+    assert_eq!(decode(&[true], &[]), refused);
+    assert_eq!(decode(&[], &[2]), refused);
+    assert_eq!(decode(&[true, false], &[2]), refused);
 }
 
 #[test]
@@ -91,13 +119,13 @@ fn what_a_later_release_wrote_asks_for_an_upgrade() {
         })
     );
 
-    // Field 99 of Command: a kind that this program does not know.
+    // Field 2047 of Command: a kind that this program does not know.
     let unknown = store::Entry {
         version: 1,
         ..Default::default()
     };
     let mut bytes = unknown.encode_to_vec();
-    bytes.extend_from_slice(&[0x22, 3, 0x9a, 0x06, 0]);
+    bytes.extend_from_slice(&[0x22, 3, 0xfa, 0x7f, 0]);
     assert_eq!(decode_entry(bytes.into()), Err(DecodeError::UnknownCommand));
 }
 

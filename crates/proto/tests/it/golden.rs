@@ -165,7 +165,12 @@ fn what_is_kept_of_an_entry() {
         first_item,
         count: 1,
     };
-    let kept = keep_bodies(samples::entry(), &[items(1), items(2)]).unwrap();
+    let kept = keep_bodies(
+        samples::entry(),
+        &[items(1), items(2)],
+        ticketrail_core::STATE_VERSION,
+    )
+    .unwrap();
     let stored = fixture("store/kept_bodies", &kept);
     let read = decode_bodies(stored).unwrap();
     for (item, routing_key) in [(1, "orders"), (2, "tasks")] {

@@ -144,7 +144,7 @@ proptest! {
         let payload = encode_entry(Stamps::default(), calls(&commands), MERGED_CALLS);
         let whole = decode_bodies(payload.clone()).unwrap();
         let first = wanted(&commands, bits);
-        let kept = keep_bodies(payload.clone(), &first).unwrap();
+        let kept = keep_bodies(payload.clone(), &first, ticketrail_core::STATE_VERSION).unwrap();
         let read = decode_bodies(kept.clone()).unwrap();
         for (place, ((_, messages), _)) in commands.iter().enumerate() {
             let place = place as u32;
@@ -158,9 +158,9 @@ proptest! {
             }
         }
         let both = wanted(&commands, bits & fewer);
-        let again = keep_bodies(kept.clone(), &both).unwrap();
-        prop_assert_eq!(again, keep_bodies(payload, &both).unwrap());
+        let again = keep_bodies(kept.clone(), &both, ticketrail_core::STATE_VERSION).unwrap();
+        prop_assert_eq!(again, keep_bodies(payload, &both, ticketrail_core::STATE_VERSION).unwrap());
         let gone = wanted(&commands, !bits);
-        prop_assert!(gone.is_empty() || keep_bodies(kept, &gone).is_err());
+        prop_assert!(gone.is_empty() || keep_bodies(kept, &gone, ticketrail_core::STATE_VERSION).is_err());
     }
 }

@@ -1,5 +1,6 @@
 //! One example of each thing that is stored or sent, every field set.
 
+mod compaction;
 mod holders;
 mod kafka;
 mod keys;
@@ -18,6 +19,7 @@ mod statuses;
 mod streams;
 mod times;
 mod tls;
+mod transactional;
 mod transactions;
 mod users;
 
@@ -178,6 +180,8 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(statuses::commands());
     all.extend(schedules::commands());
     all.extend(kafka::commands());
+    all.extend(compaction::commands());
+    all.extend(transactional::commands());
     for (name, command) in commands_with_newer_scalars() {
         all.push((name.leak(), command, Vec::new()));
     }
@@ -226,7 +230,12 @@ pub(crate) fn frequent_calls() -> Vec<StoredCommand> {
 
 /// Those of release 0.4.0. Its fixtures have each call's place in this list, so no newer sample may join it.
 pub(crate) fn released_frequent_calls() -> Vec<StoredCommand> {
-    frequent_calls_without(&["publish_with_options", "settle_with_dropped_result"])
+    frequent_calls_without(&[
+        "publish_with_options",
+        "settle_with_dropped_result",
+        "publish_tombstone",
+        "produce_in_transaction",
+    ])
 }
 
 fn frequent_calls_without(names: &[&str]) -> Vec<StoredCommand> {

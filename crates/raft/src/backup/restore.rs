@@ -170,7 +170,7 @@ fn end(root: &Path) -> io::Result<()> {
 fn fill_log(log: &Log, opened: &Opened, node: NodeId, last: LogId) -> Result<(), RestoreError> {
     let mut writer = log.body_writer()?;
     opened.each_body(&mut |index, payload, items| {
-        let kept = keep_bodies(payload, items)?;
+        let kept = keep_bodies(payload, items, opened.state.version())?;
         let pushed = writer.push(index, &kept);
         pushed.map_err(|error| BodyError::Other(error.into()))
     })?;

@@ -51,6 +51,8 @@ pub(super) struct Job {
     wanted: BTreeMap<u64, Vec<Items>>,
     stage: Stage,
     moved: u64,
+    /// The state's version at the end of the survey.
+    version: u32,
 }
 
 enum Stage {
@@ -73,6 +75,7 @@ impl Job {
             wanted: BTreeMap::new(),
             stage: Stage::Collecting(cursor),
             moved: 0,
+            version: 0,
         }
     }
 
@@ -123,6 +126,7 @@ impl Job {
             }
             let moved = applied.state.end_survey();
             let index = applied.state.applied_index();
+            self.version = applied.state.version();
             drop(applied);
             let Some(moved) = moved else {
                 return Progress::Overtaken;
@@ -160,7 +164,8 @@ impl Job {
                 Err(error) => return Err(blame(error.to_string())),
             };
             bytes += payload.len() as u64;
-            let kept = keep_bodies(payload, &items).map_err(|error| blame(error.to_string()))?;
+            let kept = keep_bodies(payload, &items, self.version);
+            let kept = kept.map_err(|error| blame(error.to_string()))?;
             bytes += kept.len() as u64;
             writer.push(index, &kept)?;
         }

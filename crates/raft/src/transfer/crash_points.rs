@@ -130,7 +130,12 @@ async fn a_node_fetches_everything_if_it_cannot_rely_on_its_own_bodies() {
         assert!(disks.log.flip(first.unwrap(), 600, 1));
     };
     let leave_out_a_message: Harm = |_, log| {
-        let emptied = keep_bodies(log.read_body(10).unwrap(), &[]).unwrap();
+        let emptied = keep_bodies(
+            log.read_body(10).unwrap(),
+            &[],
+            ticketrail_core::STATE_VERSION,
+        )
+        .unwrap();
         let mut bodies = log.body_writer().unwrap();
         bodies.push(10, &emptied).unwrap();
         bodies.finish().unwrap();

@@ -14,6 +14,7 @@
 use bytes::Bytes;
 use ticketrail_core::version::RELEASE_0_5_0;
 use ticketrail_core::{BodyRef, LiveRun, State, SurveyCursor};
+use ticketrail_proto::batch::{Batch, UNPACKED_BYTES_MAX};
 use ticketrail_proto::peer::SnapshotBody;
 use ticketrail_proto::stored::{Items, check_items, decode_bodies};
 use ticketrail_storage::{Holder, Log};
@@ -57,7 +58,15 @@ impl Newest {
         let (place, item) = (self.body.position.place, self.body.item);
         let is_same = match (own.batch(place), other.batch(place)) {
             (None, None) => own.get(place, item) == other.get(place, item),
-            (Some(own), Some(other)) => own == other,
+            (Some(own), Some(other)) if own == other => true,
+            (Some((own_stream, own)), Some((stream, other))) => {
+                let alone = |it: &Batch| {
+                    let records = it.unpack(UNPACKED_BYTES_MAX).ok()?;
+                    let alone = it.thinned(&records, |wanted| wanted == item).ok()??;
+                    alone.unpack(UNPACKED_BYTES_MAX).ok()?.messages().ok()
+                };
+                own_stream == stream && alone(&own).is_some_and(|own| Some(own) == alone(&other))
+            }
             // One node's compaction has unpacked the batch.
             _ => own.contains(place, item) && other.contains(place, item),
         };

@@ -131,6 +131,10 @@ metrics! {
         "Unroutable messages dropped, for up to 1,000 exchanges.";
     PRODUCERS = Gauge "ticketrail_producers" []
         "Idempotent producers remembered.";
+    TRANSACTIONAL_IDS = Gauge "ticketrail_transactional_ids" []
+        "Transactional ids of Kafka's producers remembered.";
+    OPEN_TRANSACTIONS = Gauge "ticketrail_open_transactions" []
+        "Their transactions that are open or being aborted.";
     CAP_USED = Gauge "ticketrail_cap_used" ["cap"]
         "Use of a cap that all namespaces share; its reserve may take it above the limit.";
     CAP_MAX = Gauge "ticketrail_cap_max" ["cap"]
@@ -166,7 +170,7 @@ metrics! {
 
     // Streams and their groups; `queue` is the stream.
     STREAM_MESSAGES = Gauge "ticketrail_stream_messages" ["namespace", "queue"]
-        "Messages retained.";
+        "Messages retained, without those held back.";
     STREAM_DELAYED = Gauge "ticketrail_stream_delayed" ["namespace", "queue"]
         "Delayed messages, which have no offset yet.";
     STREAM_BYTES = Gauge "ticketrail_stream_bytes" ["namespace", "queue"]
@@ -174,7 +178,7 @@ metrics! {
     STREAM_OLDEST_AGE = Gauge "ticketrail_stream_oldest_age_seconds" ["namespace", "queue"]
         "Age of the oldest message, or 0.";
     STREAM_RETENTION_BYTES = Gauge "ticketrail_stream_retention_bytes" ["namespace", "queue"]
-        "The smaller of `max_bytes` and `max_messages` times the mean size, if set.";
+        "The smallest of `max_bytes`, `max_partition_bytes` times the partitions, and `max_messages` times the mean size, if set.";
     STREAM_RETENTION_SECONDS = Gauge "ticketrail_stream_retention_seconds" ["namespace", "queue"]
         "The stream's `max_age`, if set.";
     STREAM_GROUPS = Gauge "ticketrail_stream_groups" ["namespace", "queue"]
@@ -193,6 +197,16 @@ metrics! {
         "Deduplication ids remembered.";
     STREAM_DEDUPLICATED = Counter "ticketrail_stream_deduplicated_total" ["namespace", "queue"]
         "Duplicates discarded.";
+    STREAM_HELD_BACK = Gauge "ticketrail_stream_held_back_messages" ["namespace", "queue"]
+        "Messages that readers cannot get until a transaction ends. They are in no lag.";
+    STREAM_HELD_BACK_SECONDS = Gauge "ticketrail_stream_held_back_seconds" ["namespace", "queue"]
+        "Age of the oldest of them, or 0.";
+    STREAM_ABORTED = Counter "ticketrail_stream_aborted_total" ["namespace", "queue"]
+        "Records removed because their transaction was aborted.";
+    STREAM_COMPACTED = Counter "ticketrail_stream_compacted_total" ["namespace", "queue"]
+        "Messages removed by compaction.";
+    STREAM_COMPACTION_OVERDUE = Gauge "ticketrail_stream_compaction_overdue_seconds" ["namespace", "queue"]
+        "How long messages have waited for a compaction that is due, or 0.";
     GROUP_LAG = Gauge "ticketrail_group_lag_messages" ["namespace", "queue", "group"]
         "Unfinished messages: ready, leased or awaiting a retry.";
     GROUP_LAG_SECONDS = Gauge "ticketrail_group_lag_seconds" ["namespace", "queue", "group"]
@@ -233,6 +247,8 @@ metrics! {
         "Messages skipped because they had expired, or `XDEL` had deleted them.";
     GROUP_CUT = Counter "ticketrail_group_cut_total" ["namespace", "queue", "group"]
         "Unfinished messages deleted by retention or a purge.";
+    GROUP_COMPACTED = Counter "ticketrail_group_compacted_total" ["namespace", "queue", "group"]
+        "Messages removed by compaction before the group reached them; 0 for Kafka groups.";
     GROUP_REPLAYED = Counter "ticketrail_group_replayed_total" ["namespace", "queue", "group"]
         "Messages replayed by a seek.";
     GROUP_SKIPPED = Counter "ticketrail_group_skipped_total" ["namespace", "queue", "group"]
@@ -258,7 +274,7 @@ metrics! {
     REFUSALS = Counter "ticketrail_refusals_total" ["reason"]
         "Refused calls and messages.";
     TRANSACTIONS = Counter "ticketrail_transactions_total" ["result"]
-        "Transactions `committed`, `duplicate`, `refused` or `failed`, excluding malformed requests.";
+        "Transactions `committed`, `duplicate`, `refused` or `failed`, excluding malformed requests and Kafka's transactions.";
     CLIENT_MESSAGES = Counter "ticketrail_client_messages_total" ["protocol", "result"]
         "Messages of this node's clients that were `stored`, `refused` or `delivered`.";
     FULL_QUEUE_REFUSALS = Counter "ticketrail_full_queue_refusals_total" ["namespace", "queue"]

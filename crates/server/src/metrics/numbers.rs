@@ -108,7 +108,7 @@ impl Numbers {
     }
 }
 
-fn each(counters: &mut Counters) -> [&mut u64; 17] {
+fn each(counters: &mut Counters) -> [&mut u64; 18] {
     // Destructured, so that a counter that is added cannot be forgotten here.
     let Counters {
         published,
@@ -128,6 +128,7 @@ fn each(counters: &mut Counters) -> [&mut u64; 17] {
         replayed,
         skipped,
         deduplicated,
+        compacted,
     } = counters;
     [
         published,
@@ -147,6 +148,7 @@ fn each(counters: &mut Counters) -> [&mut u64; 17] {
         replayed,
         skipped,
         deduplicated,
+        compacted,
     ]
 }
 
@@ -156,6 +158,9 @@ fn each(counters: &mut Counters) -> [&mut u64; 17] {
 pub(super) struct MonotonicSum {
     last: Counters,
     total: Counters,
+    /// The same for the aborted records of streams, which are not among their `Counters`.
+    last_aborted: u64,
+    total_aborted: u64,
 }
 
 impl MonotonicSum {
@@ -170,6 +175,10 @@ impl MonotonicSum {
         }
         self.last = now;
         sum.counters = self.total;
+        let more = sum.kept.aborted.saturating_sub(self.last_aborted);
+        self.last_aborted = sum.kept.aborted;
+        self.total_aborted = self.total_aborted.saturating_add(more);
+        sum.kept.aborted = self.total_aborted;
     }
 }
 
@@ -199,6 +208,7 @@ mod tests {
     fn published(count: u64) -> Numbers {
         let mut numbers = Numbers::default();
         numbers.counters.published = count;
+        numbers.kept.aborted = count;
         numbers
     }
 
@@ -209,6 +219,7 @@ mod tests {
         for sum in [10, 15, 4, 6] {
             let mut numbers = published(sum);
             growing.grow(&mut numbers);
+            assert_eq!(numbers.kept.aborted, numbers.counters.published);
             shown.push(numbers.counters.published);
         }
         assert_eq!(shown, [10, 15, 15, 17]);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use ticketrail_broker::OTHERS;
 use ticketrail_broker::{Broker, QueueName, WorkerCounts};
 use ticketrail_core::view::QueueView;
-use ticketrail_core::{QueueId, State};
+use ticketrail_core::{QueueId, State, WallTime};
 
 use super::deduplication::DeduplicationIds;
 use super::jobs::Jobs;
@@ -70,6 +70,8 @@ pub(super) struct Queues {
     pub(super) now_ms: u64,
     pub(super) unroutable: u64,
     pub(super) producers: usize,
+    pub(super) transactional_ids: usize,
+    pub(super) open_transactions: usize,
     pub(super) sessions: usize,
     pub(super) jobs: Jobs,
     pub(super) deduplication_ids: DeduplicationIds,
@@ -111,6 +113,8 @@ impl Queues {
         if after.is_none() {
             self.unroutable = state.unroutable();
             self.producers = state.producers();
+            self.transactional_ids = state.transactional_count();
+            self.open_transactions = state.unfinished_transaction_count();
             self.sessions = state.sessions().count();
             self.jobs = Jobs::of(state);
             self.deduplication_ids = DeduplicationIds::of(state);
@@ -143,7 +147,10 @@ impl Queues {
             return self.groups.add(view, &numbers, shown_max);
         }
         if view.stream.is_some() {
-            return self.streams.add(view, &Numbers::of(view), shown_max);
+            let mut numbers = Numbers::of(view);
+            let due = state.due_compaction(view.id, WallTime(self.now_ms));
+            numbers.kept.compaction_due_since = due.map(|due| due.since.0);
+            return self.streams.add(view, &numbers, shown_max);
         }
         let oldest_lease = match view.in_flight {
             0 => None,

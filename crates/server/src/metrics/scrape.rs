@@ -145,6 +145,8 @@ fn sums(queues: &Queues, text: &mut Text) {
     text.one(&n::GROUPS_SHOWN, queues.groups.shown.len());
     text.one(&n::UNROUTABLE, queues.unroutable);
     text.one(&n::PRODUCERS, queues.producers);
+    text.one(&n::TRANSACTIONAL_IDS, queues.transactional_ids);
+    text.one(&n::OPEN_TRANSACTIONS, queues.open_transactions);
     text.one(&n::ATTACHED_SESSIONS, queues.sessions);
 }
 

@@ -1,5 +1,6 @@
 //! Metrics of streams and their consumer groups. Their names differ from those of work queues, so they trigger no work-queue alerts.
 
+use ticketrail_core::QueueSettings;
 use ticketrail_core::view::QueueView;
 
 use super::numbers::{Readings, readings, seconds_since};
@@ -14,6 +15,12 @@ pub(super) struct Kept {
     /// The size at which the stream's byte and message limits stop its growth.
     bytes_max: Option<u64>,
     age_max_ms: Option<u64>,
+    /// The messages that wait for the end of a transaction, and when the first of them arrived.
+    held_back: u64,
+    held_since: Option<u64>,
+    /// Since when a compaction has been due.
+    pub(super) compaction_due_since: Option<u64>,
+    pub(super) aborted: u64,
 }
 
 /// How far a group is behind.
@@ -28,14 +35,20 @@ pub(super) struct Lag {
 impl Kept {
     pub(super) fn of(view: &QueueView<'_>) -> Option<Self> {
         let (stream, limits) = (view.stream?, view.settings);
-        let mean_bytes = stream.bytes.div_ceil(stream.kept().max(1));
+        let mean_bytes = stream
+            .bytes
+            .div_ceil((stream.kept() + stream.held_back).max(1));
         let by_count = (limits.max_messages).map(|max| max.saturating_mul(mean_bytes));
         Some(Self {
             messages: stream.kept(),
             groups: stream.groups,
             oldest: stream.first_time.map(|time| time.0),
-            bytes_max: limits.max_bytes.into_iter().chain(by_count).min(),
+            bytes_max: bytes_max(limits).into_iter().chain(by_count).min(),
             age_max_ms: limits.max_age_ms,
+            held_back: stream.held_back,
+            held_since: stream.held_since.map(|time| time.0),
+            compaction_due_since: None,
+            aborted: stream.aborted,
         })
     }
 
@@ -43,6 +56,11 @@ impl Kept {
     pub(super) fn add(&mut self, other: &Self) {
         self.messages += other.messages;
         self.groups += other.groups;
+        self.held_back += other.held_back;
+        self.held_since = self.held_since.into_iter().chain(other.held_since).min();
+        let due = [self.compaction_due_since, other.compaction_due_since];
+        self.compaction_due_since = due.into_iter().flatten().min();
+        self.aborted = self.aborted.saturating_add(other.aborted);
         self.oldest = self.oldest.into_iter().chain(other.oldest).min();
         let (bytes, ages) = (
             self.bytes_max.zip(other.bytes_max),
@@ -59,12 +77,15 @@ impl Lag {
         let (group, kept, limits) = (view.group?, stream.stream?, stream.settings);
         let oldest = group.oldest_pending_time.map(|time| time.0);
         let pending = group.oldest_pending_offset.0;
-        let behind = kept.end_offset.0.saturating_sub(pending) as f64;
-        let mean_bytes = kept.bytes as f64 / kept.kept().max(1) as f64;
+        let offsets = kept.end_offset.0.saturating_sub(pending);
+        // Gaps take no room, and it is not known how many of them lie ahead of the group. Messages that are held back do take room.
+        let readable = (offsets.saturating_sub(kept.deleted)).max(group.lag.min(offsets));
+        let behind = (readable + kept.held_back) as f64;
+        let mean_bytes = kept.bytes as f64 / (kept.kept() + kept.held_back).max(1) as f64;
         let used = [
             (limits.max_age_ms, 1e3 * seconds_since(oldest, now_ms)),
             (limits.max_messages, behind),
-            (limits.max_bytes, behind * mean_bytes),
+            (bytes_max(limits), behind * mean_bytes),
         ];
         let shares = used
             .into_iter()
@@ -84,6 +105,13 @@ impl Lag {
     }
 }
 
+/// The size at which a stream's limits on bytes stop its growth, if its partitions fill evenly.
+fn bytes_max(limits: &QueueSettings) -> Option<u64> {
+    let partitions = u64::from(limits.partition_count());
+    let of_partitions = (limits.max_partition_bytes).map(|max| max.saturating_mul(partitions));
+    limits.max_bytes.into_iter().chain(of_partitions).min()
+}
+
 /// The metrics that each stream has.
 pub(super) const OF_STREAMS: Readings = readings! { |stream, now_ms|
     STREAM_MESSAGES: stream.kept.messages,
@@ -100,6 +128,11 @@ pub(super) const OF_STREAMS: Readings = readings! { |stream, now_ms|
     STREAM_PURGED: stream.counters.purged,
     STREAM_DEDUPLICATION_IDS: stream.deduplication_ids,
     STREAM_DEDUPLICATED: stream.counters.deduplicated,
+    STREAM_HELD_BACK: stream.kept.held_back,
+    STREAM_HELD_BACK_SECONDS: seconds_since(stream.kept.held_since, now_ms),
+    STREAM_ABORTED: stream.kept.aborted,
+    STREAM_COMPACTED: stream.counters.compacted,
+    STREAM_COMPACTION_OVERDUE: seconds_since(stream.kept.compaction_due_since, now_ms),
 };
 
 /// The metrics that each group has.
@@ -124,6 +157,7 @@ pub(super) const OF_GROUPS: Readings = readings! { |group, now_ms|
     GROUP_DROPPED: group.counters.dropped,
     GROUP_EXPIRED: group.counters.expired,
     GROUP_CUT: group.counters.cut,
+    GROUP_COMPACTED: group.counters.compacted,
     GROUP_REPLAYED: group.counters.replayed,
     GROUP_SKIPPED: group.counters.skipped,
 };

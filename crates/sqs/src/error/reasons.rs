@@ -32,9 +32,8 @@ fn not_logged_in(problem: Problem) -> Error {
 fn kind_of(reason: Reason) -> Kind {
     use Reason::*;
     match reason {
-        InvalidField | QueueTooSmall | TooManyCopies | RoutingCycle | BatchRefused => {
-            Kind::INVALID_PARAMETER_VALUE
-        }
+        InvalidField | KeyRequired | QueueTooSmall | TooManyCopies | RoutingCycle
+        | BatchRefused => Kind::INVALID_PARAMETER_VALUE,
         QueueNotFound | GroupNotFound | NamespaceNotFound | Unroutable => {
             Kind::QUEUE_DOES_NOT_EXIST
         }
@@ -63,16 +62,51 @@ fn kind_of(reason: Reason) -> Kind {
         | EtagMismatch => Kind::UNAVAILABLE,
         Corrupt | Internal => Kind::INTERNAL,
         // Only calls that this protocol never makes have these reasons.
-        UnknownDelivery | ProducerNotFound | SessionNotFound | DeadLetterNotFound
-        | MessageNotFound | ScheduleNotFound | ProducerExists | NamespaceNotEmpty
-        | QueueNotEmpty | NotAStream | PositionOutOfRange | TopologyTooLarge | ProducerFenced
-        | UnknownProducer | SequenceReused | RequestIdReused | OutOfSequence
-        | TransactionRefused | SessionMoved | TooManyNamespaces | TooManyProducers
-        | TooManySessions | TooManySchedules | WrongCluster | AlreadyBootstrapped
-        | VersionTooLow | NodeIdUsed | NodeNotFound | NodeUnreachable | NodeLags | NotAVoter
-        | NoMajority | ChangeInProgress | TransferFailed | TooManyNodes | TlsNotReady
-        | UserNotFound | UserExists | SecretNotFound | LastAdmin | WouldLockOut | TooManyUsers
-        | BackupTooSlow => Kind::UNSUPPORTED,
+        UnknownDelivery
+        | ProducerNotFound
+        | SessionNotFound
+        | DeadLetterNotFound
+        | MessageNotFound
+        | ScheduleNotFound
+        | ProducerExists
+        | NamespaceNotEmpty
+        | QueueNotEmpty
+        | NotAStream
+        | PositionOutOfRange
+        | TopologyTooLarge
+        | ProducerFenced
+        | UnknownProducer
+        | SequenceReused
+        | RequestIdReused
+        | OutOfSequence
+        | TransactionRefused
+        | SessionMoved
+        | TooManyNamespaces
+        | TooManyProducers
+        | TooManySessions
+        | TooManySchedules
+        | WrongCluster
+        | AlreadyBootstrapped
+        | VersionTooLow
+        | NodeIdUsed
+        | NodeNotFound
+        | NodeUnreachable
+        | NodeLags
+        | NotAVoter
+        | NoMajority
+        | ChangeInProgress
+        | TransferFailed
+        | TooManyNodes
+        | TlsNotReady
+        | UserNotFound
+        | UserExists
+        | SecretNotFound
+        | LastAdmin
+        | WouldLockOut
+        | TooManyUsers
+        | BackupTooSlow
+        | UnknownTransactionalId
+        | TransactionNotOpen => Kind::UNSUPPORTED,
     }
 }
 

@@ -37,6 +37,7 @@ mod stream;
 mod top;
 mod topology;
 mod transact;
+mod transaction;
 mod user;
 
 use std::ffi::OsString;
@@ -89,6 +90,7 @@ pub(crate) use stream::{Group, GroupName, InGroup, Read, Seek, Stream};
 pub(crate) use top::{SortBy, Top};
 pub(crate) use topology::{ApplyFile, ImportFile, Topology};
 pub(crate) use transact::Transact;
+pub(crate) use transaction::Transaction;
 pub(crate) use user::{CreateUser, Permissions, Rights, Rotate, User, parse_right};
 
 /// Ticketrail: a replicated message broker. Every confirmed message is on the disks of a majority.
@@ -156,6 +158,9 @@ pub(crate) enum Verb {
     /// List and delete the producer names of `publish --idempotent`
     #[command(subcommand)]
     Producer(Producer),
+    /// List and abort the open transactions of Kafka producers, which hold back readers. Those of `transact` are never open
+    #[command(subcommand)]
+    Transaction(Transaction),
     /// Explain how a message would be routed
     #[command(subcommand)]
     Route(Route),
@@ -326,6 +331,8 @@ mod tests {
             "ticketrail producer list",
             "ticketrail producer list --prefix import-",
             "ticketrail producer delete import-2025 import-2026",
+            "ticketrail transaction list --stream events",
+            "ticketrail transaction abort billing-1 --user shop --yes",
             "ticketrail queue create orders --single-active-consumer",
             "ticketrail queue update orders --no-single-active-consumer",
             "ticketrail exchange create logs --type topic --alternate unrouted",

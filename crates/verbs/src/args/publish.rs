@@ -82,6 +82,13 @@ pub(crate) struct Publish {
     pub(crate) headers: Vec<(String, String)>,
     #[command(flatten)]
     pub(crate) keys: MessageKeys,
+    /// Publish a message without a body that deletes the --group-key in a compacted stream
+    #[arg(
+        long,
+        requires = "group_key",
+        conflicts_with_all = ["body", "file", "lines", "stanzas", "separator", "whole_lines", "idempotent", "group_key_field", "deduplication_id_field"]
+    )]
+    pub(crate) tombstone: bool,
     /// The priority of the messages: 0 to 31. Higher priorities are delivered first [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(0..=31))]
     pub(crate) priority: Option<u32>,

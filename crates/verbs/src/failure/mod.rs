@@ -32,7 +32,7 @@ Exit codes:
 With --output json, an error is one JSON object on the last line of standard error.";
 
 /// Names of API calls and fields that the command line lacks. Advice that mentions one is removed from error messages.
-const FOR_PROGRAMS: [&str; 37] = [
+const FOR_PROGRAMS: [&str; 38] = [
     "CreateNamespace",
     "CreateQueue",
     "UpdateQueue",
@@ -57,6 +57,7 @@ const FOR_PROGRAMS: [&str; 37] = [
     "OpenProducer",
     "ListProducers",
     "DeleteProducer",
+    "ListTransactions",
     "ListUsers",
     "GetUser",
     "CreateUser",

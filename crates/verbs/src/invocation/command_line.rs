@@ -7,9 +7,22 @@ use crate::contexts;
 use crate::show::quoted;
 
 /// Verbs that act in a namespace, and so may need `--namespace` when they appear in a suggested command.
-const IN_A_NAMESPACE: [&str; 14] = [
-    "binding", "cancel", "dead", "exchange", "group", "lease", "message", "policy", "producer",
-    "publish", "queue", "route", "schedule", "stream",
+const IN_A_NAMESPACE: [&str; 15] = [
+    "binding",
+    "cancel",
+    "dead",
+    "exchange",
+    "group",
+    "lease",
+    "message",
+    "policy",
+    "producer",
+    "publish",
+    "queue",
+    "route",
+    "schedule",
+    "stream",
+    "transaction",
 ];
 
 /// The current command line, minus the options in `without` and their values, plus the words in `with`.

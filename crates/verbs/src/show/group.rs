@@ -101,6 +101,7 @@ pub(crate) fn pairs(
         ("redelivered", stats.redelivered),
     ];
     pairs.extend(ever.map(count));
+    pairs.extend((stats.compacted > 0).then(|| count(("compacted", stats.compacted))));
     pairs
 }
 

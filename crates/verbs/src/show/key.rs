@@ -40,10 +40,17 @@ pub(crate) fn table(keys: &[WaitingKey], clock: Clock) -> String {
     super::table_of(&TITLES, &rows.collect::<Vec<_>>(), &["FAILURES"])
 }
 
-/// Formats a message's group key, as in `key customer-12`; `None` if it has no key.
+/// Formats a message's group key, as in `key customer-12` or `key customer-12, tombstone`; `None` if it has neither.
 pub(super) fn of_message(properties: Option<&Properties>) -> Option<String> {
-    let key = properties?.ordering_key_text();
-    (!key.is_empty()).then(|| format!("key {}", name(&key)))
+    let properties = properties?;
+    let key = properties.ordering_key_text();
+    let key = (!key.is_empty()).then(|| format!("key {}", name(&key)));
+    let tombstone = (properties.extra.as_ref()).is_some_and(|extra| extra.tombstone);
+    match (key, tombstone) {
+        (Some(key), true) => Some(format!("{key}, tombstone")),
+        (None, true) => Some("tombstone".to_owned()),
+        (key, false) => key,
+    }
 }
 
 /// A line for each setting that is not the default.

@@ -206,8 +206,6 @@ pub(crate) fn peeked_row(peeked: &PeekedMessage, with_body: bool, clock: Clock) 
     remarks.extend(priority(&message));
     remarks.extend(key::of_message(message.properties()));
     remarks.extend(in_partition(peeked));
-    let extra = message.properties().and_then(|all| all.extra.as_ref());
-    remarks.extend(extra.and_then(|extra| extra.tombstone.then(|| "tombstone".to_owned())));
     let expires_at = peeked.expires_at.as_ref();
     remarks.extend(
         expires_at.map(|time| format!("expires in {}", units::show_about(clock.until(time)))),
@@ -363,6 +361,13 @@ mod tests {
             peeked_json(&peeked(Message::new("x")), false).get("body"),
             None
         );
+    }
+
+    #[test]
+    fn a_tombstone_is_marked_in_rows_and_lines() {
+        let tombstone = peeked(Message::tombstone("tea"));
+        assert_eq!(peeked_row(&tombstone, true)[5], "key tea, tombstone");
+        assert!(kept_line(&tombstone).contains("(key tea, tombstone)"));
     }
 
     #[test]

@@ -30,6 +30,7 @@ pub(crate) mod schedule;
 pub(crate) mod status;
 mod stream;
 pub(crate) mod tls;
+pub(crate) mod transaction;
 pub(crate) mod user;
 
 use std::io::{self, IsTerminal, Write};

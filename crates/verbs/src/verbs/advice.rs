@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// Pairs of (source path prefix, verbs whose options the files under that prefix may mention).
-const SPEAK_FOR: [(&str, &[&str]); 38] = [
+const SPEAK_FOR: [(&str, &[&str]); 39] = [
     ("verbs/dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
     (
@@ -50,6 +50,7 @@ const SPEAK_FOR: [(&str, &[&str]); 38] = [
     // `verbs/route` suggests a `binding` command, so it also mentions that command's options.
     ("verbs/route", &["route", "binding"]),
     ("verbs/schedule", &["schedule"]),
+    ("verbs/transaction", &["transaction"]),
     ("verbs/transact", &["transact"]),
     ("verbs/topology", &["topology"]),
     ("topology/", &["topology"]),

@@ -36,13 +36,14 @@ mod suggest;
 mod top;
 mod topology;
 mod transact;
+mod transaction;
 mod user;
 
 use futures::future::LocalBoxFuture;
 
 use crate::args::{
     Arguments, Binding, Dead, Exchange, Group, Lease, Message, Namespace, Policy, Producer, Queue,
-    Schedule, User, Verb,
+    Schedule, Transaction, User, Verb,
 };
 use crate::contexts;
 use crate::failure::{Effect, Failure, Result};
@@ -150,6 +151,7 @@ fn removes(verb: &Verb) -> bool {
             | Verb::Binding(Binding::Delete(_))
             | Verb::Policy(Policy::Delete { .. })
             | Verb::Producer(Producer::Delete { .. })
+            | Verb::Transaction(_)
             | Verb::Namespace(Namespace::Delete { .. })
             | Verb::User(
                 User::Delete { .. }
@@ -175,6 +177,8 @@ fn is_repeatable(verb: &Verb) -> bool {
         Verb::Binding(verb) => !matches!(verb, Binding::Delete(_)),
         Verb::Policy(verb) => !matches!(verb, Policy::Delete { .. }),
         Verb::Producer(verb) => !matches!(verb, Producer::Delete { .. }),
+        // A retry could abort the producer's next transaction.
+        Verb::Transaction(verb) => !matches!(verb, Transaction::Abort { .. }),
         Verb::Namespace(verb) => !matches!(verb, Namespace::Delete { .. }),
         Verb::User(verb) => !matches!(
             verb,
@@ -214,6 +218,7 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Verb::Binding(verb) => binding::run(&in_namespace().await?, verb).await,
         Verb::Policy(verb) => policy::run(&in_namespace().await?, verb).await,
         Verb::Producer(verb) => producer::run(&in_namespace().await?, verb).await,
+        Verb::Transaction(verb) => transaction::run(&in_namespace().await?, verb).await,
         Verb::Route(verb) => route::run(&in_namespace().await?, verb).await,
         Verb::Topology(verb) => topology::run(&in_namespace().await?, verb).await,
         Verb::Namespace(verb) => namespace::run(&context()?, verb).await,

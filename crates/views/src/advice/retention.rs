@@ -22,6 +22,9 @@ pub struct Limits {
     messages: Option<u64>,
     bytes: Option<u64>,
     age: Option<Duration>,
+    partition_bytes: Option<u64>,
+    /// Whether compaction is turned on.
+    compacts: bool,
 }
 
 /// A number of messages.
@@ -55,8 +58,27 @@ impl Limits {
             messages: lower(old.max_messages, new.max_messages),
             bytes: lower(old.max_bytes, new.max_bytes),
             age: lower(age(old), age(new)),
+            partition_bytes: lower(old.max_partition_bytes, new.max_partition_bytes),
+            compacts: new.compact && !old.compact,
         };
         (limits != Self::default()).then_some(limits)
+    }
+
+    /// What compaction or a limit of each partition may delete after the change, and how much of that each group has not finished. `None`
+    /// if they delete nothing. Which messages they choose is not known, so the counts are upper bounds.
+    pub fn later(&self, stats: &QueueStats, groups: &[Group]) -> Option<(Count, Vec<Count>)> {
+        let applies = self.compacts || self.partition_bytes.is_some_and(|max| max < stats.bytes);
+        let most = stats.kept + stats.held_back;
+        let of_group = |group: &Group| {
+            let unfinished = unfinished(&group.stats.unwrap_or_default()) + stats.held_back;
+            Count(unfinished.min(most), Precision::AtMost)
+        };
+        (applies && most > 0).then(|| {
+            (
+                Count(most, Precision::AtMost),
+                groups.iter().map(of_group).collect(),
+            )
+        })
     }
 }
 
@@ -77,16 +99,21 @@ pub fn unfinished(stats: &QueueStats) -> u64 {
 pub async fn forecast(
     client: &Client,
     queue: &Queue,
+    stats: &QueueStats,
     groups: &[Group],
     limits: &Limits,
     may_peek: bool,
 ) -> Result<(Count, Vec<Count>)> {
+    if let Some(later) = limits.later(stats, groups) {
+        return Ok(later);
+    }
     let (name, stream) = (&queue.name, &queue.stream.unwrap_or_default());
     let deadline = may_peek.then(|| Instant::now() + READING_MAX);
     let scan = StreamScan {
         client,
         name,
         stream,
+        kept: stats.kept,
         deadline,
     };
     let mut cuts = Vec::new();
@@ -97,15 +124,19 @@ pub async fn forecast(
         cuts.push(scan.over_bytes(max).await);
     }
     if let Some(max) = limits.messages {
-        cuts.push(Count::exact(scan.kept().saturating_sub(max)));
+        cuts.push(Count::exact(scan.kept.saturating_sub(max)));
     }
     let cut = cuts.into_iter().max_by_key(|count| count.0);
     let cut = cut.unwrap_or(Count::exact(0));
     let mut counts = Vec::new();
     for group in groups {
-        let count = scan
-            .unfinished_below(group, stream.first_offset + cut.0)
-            .await;
+        let count = match scan.has_gaps() {
+            true => scan.unfinished_among_oldest(group, cut.0),
+            false => {
+                scan.unfinished_below(group, stream.first_offset + cut.0)
+                    .await
+            }
+        };
         counts.push(Count(count.0, count.1.max(cut.1)));
     }
     Ok((cut, counts))
@@ -121,13 +152,15 @@ struct StreamScan<'a> {
     client: &'a Client,
     name: &'a str,
     stream: &'a StreamState,
+    /// The number of its messages.
+    kept: u64,
     /// When to stop reading messages; `None` if the user has no right to read them.
     deadline: Option<Instant>,
 }
 
 impl StreamScan<'_> {
-    fn kept(&self) -> u64 {
-        self.stream.end_offset - self.stream.first_offset
+    fn has_gaps(&self) -> bool {
+        self.kept < self.stream.end_offset - self.stream.first_offset
     }
 
     async fn read<T, E>(&self, call: impl Future<Output = Result<T, E>>) -> Option<T> {
@@ -143,7 +176,7 @@ impl StreamScan<'_> {
             return Count::exact(0);
         }
         if is_old(self.stream.last_time) {
-            return Count::exact(self.kept());
+            return Count::exact(self.kept);
         }
         let time = SystemTime::try_from(clock.ago(age)).unwrap_or(UNIX_EPOCH);
         let reader = self
@@ -151,10 +184,11 @@ impl StreamScan<'_> {
             .read_stream(self.name, StreamPosition::Time(time));
         let mut reader = reader.without_bodies().page_size(1);
         match self.read(reader.next_page()).await.flatten().as_deref() {
-            Some([first, ..]) => {
-                Count::exact(first.offset.saturating_sub(self.stream.first_offset))
-            }
-            _ => Count(self.kept(), Precision::AtMost),
+            Some([first, ..]) => match first.offset.saturating_sub(self.stream.first_offset) {
+                offsets if self.has_gaps() => Count(offsets.min(self.kept), Precision::AtMost),
+                offsets => Count::exact(offsets),
+            },
+            _ => Count(self.kept, Precision::AtMost),
         }
     }
 
@@ -175,10 +209,17 @@ impl StreamScan<'_> {
                 bytes = bytes.saturating_sub(size);
             }
         }
-        let unread = self.kept().saturating_sub(cut);
+        let unread = self.kept.saturating_sub(cut);
         cut += needed(bytes.saturating_sub(max), unread, bytes);
         // Retention always keeps the newest message, however large it is.
-        Count(cut.min(self.kept().saturating_sub(1)), Precision::About)
+        Count(cut.min(self.kept.saturating_sub(1)), Precision::About)
+    }
+
+    /// An estimate from counts alone, since gaps hide at which offset the `cut` oldest messages end.
+    fn unfinished_among_oldest(&self, group: &Group, cut: u64) -> Count {
+        let stats = group.stats.unwrap_or_default();
+        let spared = stats.ready.min(self.kept.saturating_sub(cut));
+        Count((unfinished(&stats) - spared).min(cut), Precision::About)
     }
 
     async fn unfinished_below(&self, group: &Group, end: u64) -> Count {

@@ -19,6 +19,7 @@ pub mod route;
 pub mod schedule;
 pub mod settings;
 pub mod status;
+pub mod transaction;
 pub mod user;
 
 use serde_json::Value;

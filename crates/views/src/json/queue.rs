@@ -97,5 +97,11 @@ pub fn stats_json(stats: &QueueStats) -> Value {
         "deduplicated": stats.deduplicated,
         "kept_results": stats.kept_results,
         "result_bytes": stats.result_bytes,
+        "compacted": stats.compacted,
+        "aborted": stats.aborted,
+        "held_back": stats.held_back,
+        "held_since": time(stats.held_since.as_ref()),
+        "compacted_at": time(stats.compacted_at.as_ref()),
+        "compaction_overdue_seconds": seconds(stats.compaction_overdue.as_ref()),
     })
 }

@@ -224,6 +224,45 @@ pub static SETTINGS: &[Setting] = &[
         form: form(16, "Priority threshold", "", "from 5 to 31; leaves only two priorities"),
         ..BLANK
     },
+    Setting {
+        name: "compact", flag: "--compact", owners: &[Stream], field: Switch(access!(compact)),
+        help: "A stream keeps only the last message of each ordering key, and refuses messages without a key. It needs no retention \
+               limit. See `publish --tombstone`",
+        off: Some(("--no-compact", "Stop compacting the stream. It then needs a retention limit, or `--keep forever`")),
+        shown: Some(("compaction", "on: a later message of its key replaces a message")),
+        listed: Some("compacted"),
+        form: form(9, "Keeps only the last message of each key", "", "compaction; every message needs an ordering key"),
+        ..BLANK
+    },
+    Setting {
+        name: "min_compaction_lag", flag: "--min-compaction-lag", owners: &[Stream], field: DurationOrNone(access!(min_compaction_lag)),
+        help: "With --compact, the time for which a new message is safe from compaction, such as 1h, or none [default for a new stream: none]",
+        shown: Some(("min compaction lag", "{}")),
+        form: form(16, "Compacts no message younger than", "", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "max_compaction_lag", flag: "--max-compaction-lag", owners: &[Stream], field: DurationOrNone(access!(max_compaction_lag)),
+        help: "With --compact, the longest time from a message's arrival until a compaction is due, such as 1d, or none [default for a \
+               new stream: none]",
+        shown: Some(("max compaction lag", "{}")),
+        form: form(16, "Compacts at the latest after", "no limit", ""),
+        ..BLANK
+    },
+    Setting {
+        name: "tombstone_retention", flag: "--tombstone-retention", owners: &[Stream], field: Duration(access!(tombstone_retention)),
+        help: "With --compact, the time for which a tombstone outlasts the messages that it replaces [default for a new stream: 1d]",
+        shown: Some(("tombstones", "kept for {}")),
+        form: form(16, "Keeps tombstones for", "86400", "with compaction"),
+        ..BLANK
+    },
+    Setting {
+        name: "max_partition_bytes", flag: "--max-partition-bytes", owners: &[Stream], field: Size(access!(max_partition_bytes)),
+        help: "Each partition of a stream keeps this size, such as 1GiB, or none. Its oldest messages beyond that are deleted [default \
+               for a new stream: none]",
+        form: form(8, "Bytes of each partition", "no limit", ""),
+        ..BLANK
+    },
 ];
 
 #[rustfmt::skip]

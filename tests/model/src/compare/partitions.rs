@@ -1,13 +1,13 @@
 //! Partitions, positions and members, held against the model.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use ticketrail_core::{
     BodyRef, GroupName, Offset, PartitionRun, PartitionView, Row, RowKey, split_group,
 };
 
-use super::super::state::{Message, Queue};
-use super::super::streams::Stream;
+use super::super::state::Queue;
 use super::{Difference, Pair, equal, equal_in};
 
 impl Pair {
@@ -103,36 +103,73 @@ impl Pair {
             &None,
             &self.core.partition(queue.id, count),
         )?;
-        let first = stream
-            .kept
-            .iter()
-            .find(|m| !self.model.is_past_age(queue, m));
+        let young = stream.find(|m| !self.model.is_past_age(queue, m));
         for number in BTreeSet::from_iter(stream.partitions.keys().copied().chain([count - 1])) {
-            let start = stream.in_partition(number, first.map_or(stream.end, |m| m.offset));
-            let end = stream.partition(number).end;
+            let kept = stream.partition(number);
+            let records = stream.untrimmed(number, 0..kept.end);
+            let last_old = records.take_while(|(_, m)| m.offset < young).last();
+            let (start, end) = (last_old.map_or(kept.start, |(at, _)| at + 1), kept.end);
             let what = || format!("partition {number} of {}", queue.id);
             equal_in(
                 what,
-                &Some(PartitionView { start, end }),
+                &Some(PartitionView { start, ..kept }),
                 &self.core.partition(queue.id, number),
             )?;
-            for from in [start, start.midpoint(end), end] {
+            let middle = start.midpoint(end);
+            for offsets in [start..end, start..middle, middle..end, end..end] {
                 let compared = self
-                    .compare_runs(queue, number, from)
-                    .and(self.compare_times(queue, number, from));
-                compared.map_err(|difference| format!("{} from {from}: {difference}", what()))?;
+                    .compare_runs(queue, number, offsets.clone())
+                    .and(self.compare_counts(queue, number, offsets.clone()))
+                    .and(self.compare_times(queue, number, offsets.start));
+                compared
+                    .map_err(|difference| format!("{} at {offsets:?}: {difference}", what()))?;
             }
+            self.compare_runs(queue, number, 0..u64::MAX)
+                .map_err(|difference| format!("all of {}: {difference}", what()))?;
         }
         self.compare_keys_to_load(queue)
     }
 
-    fn compare_runs(&self, queue: &Queue, number: u32, from: u64) -> Result<(), Difference> {
+    fn compare_counts(
+        &self,
+        queue: &Queue,
+        number: u32,
+        offsets: Range<u64>,
+    ) -> Result<(), Difference> {
+        let (stream, Range { start, end }) = (self.model.stream(queue.id), offsets.clone());
+        let records = Vec::from_iter(stream.records(number, offsets).map(|(_, m)| m.offset));
+        for core in [&self.core, &self.restored] {
+            let count = core.count_in_partition(queue.id, number, start, end);
+            equal("count", &(records.len() as u64), &count)?;
+        }
+        let some = records.first().into_iter().chain(records.last());
+        for at in some.flat_map(|at| [*at, at.plus(1)]).chain([Offset(0)]) {
+            let core = self.core.partition_offset(queue.id, number, at);
+            equal_in(
+                || format!("offset of {at:?}"),
+                &Some(stream.in_partition(number, at)),
+                &core,
+            )?;
+        }
+        Ok(())
+    }
+
+    fn compare_runs(
+        &self,
+        queue: &Queue,
+        number: u32,
+        offsets: Range<u64>,
+    ) -> Result<(), Difference> {
         let stream = self.model.stream(queue.id);
         let runs = |bytes_max, runs_max| {
             self.core
-                .partition_runs(queue.id, number, from, bytes_max, runs_max)
+                .partition_runs(queue.id, number, offsets.clone(), bytes_max, runs_max)
         };
-        let (all, mut messages) = (runs(u64::MAX, usize::MAX), messages(stream, number, from));
+        let (all, mut messages) = (
+            runs(u64::MAX, usize::MAX),
+            stream.records(number, offsets.clone()),
+        );
+        let start = stream.partition(number).start;
         let mut bytes = 0_u64;
         for run in &all {
             let own = Vec::from_iter(messages.by_ref().take(run.count as usize));
@@ -143,16 +180,23 @@ impl Pair {
                 equal("time of a run", &m.published_at, &run.published_at)?;
             }
             let batch = stream.batch_of(run.stream_offset);
-            let first = stream.rest_of(number, 0)[0];
-            let whole = batch.filter(|it| {
-                let mut deleted = stream.deleted.range(it.offsets.clone());
-                deleted.all(|at| *at < first)
+            equal("batch", &batch.is_some(), &run.is_batch)?;
+            let intact = batch.filter(|it| {
+                let end = run.stream_offset.plus(run.count.into());
+                let untrimmed = run
+                    .stream_offset
+                    .0
+                    .saturating_sub(run.offset.saturating_sub(start));
+                let mut rest = (untrimmed.max(it.offsets.start.0)..end.0).map(Offset);
+                end == it.offsets.end
+                    && rest.all(|at| stream.message(at).is_some() && !stream.deleted.contains(&at))
             });
-            let end = run
-                .is_batch
-                .then(|| run.stream_offset.plus(run.count.into()));
-            equal("end of a batch", &whole.map(|it| it.offsets.end), &end)?;
-            if let Some(batch) = whole {
+            equal_in(
+                || format!("intact {run:?}"),
+                &intact.is_some(),
+                &run.is_intact,
+            )?;
+            if let Some(batch) = intact {
                 equal("bytes of a batch", &batch.command.bytes, &run.bytes)?;
             }
             bytes = bytes.saturating_add(run.bytes);
@@ -171,12 +215,15 @@ impl Pair {
 
     fn compare_times(&self, queue: &Queue, number: u32, from: u64) -> Result<(), Difference> {
         let stream = self.model.stream(queue.id);
-        let times = Vec::from_iter(messages(stream, number, from).map(|(_, m)| {
-            match stream.batch_of(m.offset) {
-                Some(batch) => batch.command.max_time_ms,
-                None => i64::try_from(m.published_at.0).unwrap_or(i64::MAX),
-            }
-        }));
+        let records = Vec::from_iter(stream.records(number, from..u64::MAX));
+        let times = Vec::from_iter(
+            records
+                .iter()
+                .map(|(_, m)| match stream.batch_of(m.offset) {
+                    Some(batch) => batch.command.max_time_ms,
+                    None => i64::try_from(m.published_at.0).unwrap_or(i64::MAX),
+                }),
+        );
         let greatest = times.iter().copied().max();
         equal(
             "greatest time",
@@ -193,7 +240,7 @@ impl Pair {
             let model = times
                 .iter()
                 .position(|it| *it >= time)
-                .map(|k| from + k as u64);
+                .map(|k| records[k].0);
             let core = self
                 .core
                 .partition_offset_at_time(queue.id, number, from, time);
@@ -227,12 +274,6 @@ impl Pair {
         }
         Ok(())
     }
-}
-
-/// A partition's messages with their offsets there.
-fn messages(stream: &Stream, number: u32, from: u64) -> impl Iterator<Item = (u64, &Message)> {
-    let rest = stream.rest_of(number, from).iter();
-    (from..).zip(rest.map(|at| &stream.kept[(at.0 - stream.first().0) as usize]))
 }
 
 fn nth(run: &PartitionRun, k: u32) -> (u64, Offset, Option<BodyRef>) {

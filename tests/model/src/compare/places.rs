@@ -1,6 +1,6 @@
 //! What is read by place: elements of lists, ranges of streams, and the messages of named consumers.
 
-use ticketrail_core::{End, Located, SessionId, TimedOffset};
+use ticketrail_core::{End, Located, Offset, SessionId, TimedOffset};
 
 use super::super::state::{Message, Queue};
 use super::{Difference, Pair, equal};
@@ -82,9 +82,19 @@ impl Pair {
                 &core(false, usize::MAX),
             )?;
         }
+        if let Some(stream) = &queue.stream {
+            let mut time = stream.last_cut.unwrap_or_default();
+            for offset in (stream.first.0..stream.readable_end().0).map(Offset) {
+                time = stream.message(offset).map_or(time, |m| m.published_at);
+                let core = self.core.timed_offset_before(queue.id, offset.plus(1));
+                equal(
+                    "place before an offset",
+                    &Some(TimedOffset { time, offset }),
+                    &core,
+                )?;
+            }
+        }
         for m in kept {
-            let core = self.core.timed_offset_before(queue.id, m.offset.plus(1));
-            equal("place before an offset", &Some(m.timed_offset()), &core)?;
             let core = self.core.is_deleted(queue.id, m.offset);
             equal("deleted", &self.model.is_deleted(queue.id, m.offset), &core)?;
         }

@@ -6,9 +6,32 @@ use ticketrail_core::{
 };
 
 use super::super::normal;
-use super::super::state::Queue;
+use super::super::state::{Model, Queue};
 use super::views::peeked;
 use super::{Difference, Pair, equal, equal_in};
+
+impl Model {
+    pub(super) fn stream_view(&self, queue: &Queue) -> Option<StreamView> {
+        let stream = queue.stream.as_ref()?;
+        let (end, held) = (
+            stream.readable_end(),
+            &stream.kept[stream.readable().len()..],
+        );
+        Some(StreamView {
+            first_offset: stream.first,
+            end_offset: end,
+            first_time: stream.kept.first().map(|m| m.published_at),
+            last_time: stream.kept.last().map(|m| m.published_at),
+            bytes: u64::try_from(stream.bytes()).unwrap_or(u64::MAX),
+            deleted: end.0 - stream.first.0 - queue.undeleted().count() as u64,
+            held_back: held.len() as u64,
+            held_since: held.first().map(|m| m.published_at),
+            aborted: stream.aborted,
+            compacted: stream.compacted,
+            groups: self.groups_of(queue.id).len() as u64,
+        })
+    }
+}
 
 impl Pair {
     /// What a stream keeps, and where a group reads.
@@ -17,15 +40,7 @@ impl Pair {
         queue: &Queue,
         view: &QueueView<'_>,
     ) -> Result<(), Difference> {
-        let stream = queue.stream.as_ref().map(|stream| StreamView {
-            first_offset: stream.first(),
-            end_offset: stream.end,
-            first_time: stream.kept.first().map(|m| m.published_at),
-            last_time: stream.kept.last().map(|m| m.published_at),
-            bytes: u64::try_from(stream.bytes()).unwrap_or(u64::MAX),
-            deleted: stream.deleted.len() as u64,
-            groups: self.model.groups_of(queue.id).len() as u64,
-        });
+        let stream = self.model.stream_view(queue);
         equal_in(|| format!("stream {}", queue.id), &stream, &view.stream)?;
         let unread = self.model.first_unread(queue);
         let by_positions = queue
@@ -42,9 +57,12 @@ impl Pair {
         equal_in(|| format!("group {}", queue.id), &group, &view.group)
     }
 
-    /// Before an entry: whoever asks what one of its seeks would do now is told what it does.
+    /// Before an entry: whoever asks what one of its seeks or removals would do now is told what it does.
     pub(super) fn compare_previews(&self, entry: &Entry) -> Result<(), Difference> {
         for command in &entry.commands {
+            if let Command::RemoveRecords(c) = command {
+                self.compare_removal(c)?;
+            }
             if let Command::SeekGroup(c) = command {
                 let model = self.model.clone().seek_group(c);
                 let core = self.core.preview_seek(c);
@@ -63,7 +81,10 @@ impl Pair {
         delayed: &[Peeked],
     ) -> Result<(), Difference> {
         let (model, stream) = (&self.model, self.model.stream(queue.id));
-        let kept = stream.kept.iter().filter(|m| !model.is_past_age(queue, m));
+        let kept = stream
+            .readable()
+            .iter()
+            .filter(|m| !model.is_past_age(queue, m));
         let kept = kept.map(|message| Peeked {
             state: MessageState::Kept,
             ..peeked(model, queue, message)

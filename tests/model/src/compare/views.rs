@@ -35,6 +35,7 @@ impl Pair {
         }
         self.compare_jobs()?;
         self.compare_memberships()?;
+        self.compare_transactionals()?;
         self.compare_users()?;
         self.compare_schedules()?;
         self.compare_sessions()
@@ -67,18 +68,23 @@ impl Pair {
         let c = view.counters;
         let arrived = c.published + c.dead_lettered_in + c.redriven_in + c.replayed;
         let there = view.ready + view.delayed + view.in_flight + view.parked;
-        let there = there + view.stream.map_or(0, |stream| stream.kept());
+        let there = there
+            + view
+                .stream
+                .map_or(0, |it| it.kept() + it.held_back + it.aborted);
         let left = c.acknowledged + c.dead_lettered_out + c.expired + c.dropped;
-        let left = left + c.purged + c.moved + c.cut + c.skipped;
-        equal("conservation in the core", &arrived, &(left + there))?;
+        let left = left + c.purged + c.moved + c.cut + c.skipped + c.compacted;
+        let published = if queue.has_positions() {
+            // It is what makes the counts of offsets add up.
+            let ahead = self.model.ahead_of(queue).map(|(_, it)| it.end - it.start);
+            (left + ahead.sum::<u64>()).saturating_sub(c.replayed)
+        } else {
+            equal("conservation in the core", &arrived, &(left + there))?;
+            queue.tally.published
+        };
         let counters = Counters {
             published_bytes: c.published_bytes,
-            // With positions, it is what makes the counts add up.
-            published: if queue.has_positions() {
-                c.published
-            } else {
-                queue.tally.published
-            },
+            published,
             ..queue.tally
         };
         let of = |what: &str| format!("{what} of queue `{}` ({})", queue.name, queue.id);
@@ -107,7 +113,11 @@ impl Pair {
         equal_in(|| of("first failing"), &model, &core)?;
         let consumers = self.model.consumer_count(queue);
         equal_in(|| of("consumers"), &consumers, &view.consumers)?;
-        equal_in(|| of("next offset"), &queue.end(), &view.next_offset)?;
+        let end = queue
+            .stream
+            .as_ref()
+            .map_or(queue.end(), |it| it.readable_end());
+        equal_in(|| of("next offset"), &end, &view.next_offset)?;
         let bytes = u64::try_from(queue.bytes()).unwrap_or(u64::MAX);
         equal_in(|| of("bytes"), &bytes, &view.bytes)?;
         let departed = queue.records.values().filter(|it| it.departure.is_some());
@@ -176,6 +186,7 @@ impl Pair {
         self.compare_names()?;
         self.compare_producers()?;
         self.compare_sequences()?;
+        self.compare_transactionals_rarely()?;
         self.compare_exchanges()?;
         self.compare_routes()?;
         self.compare_labels()?;
@@ -193,6 +204,7 @@ impl Pair {
             };
             if queue.stream.is_some() {
                 self.compare_stream(queue, &all)?;
+                self.compare_gaps(queue)?;
                 self.compare_partitions(queue)?;
             } else {
                 let core = self.core.peek(queue.id, None, Offset(0), usize::MAX);

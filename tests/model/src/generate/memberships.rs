@@ -10,7 +10,7 @@ use super::super::state::{Model, Queue};
 use super::Generator;
 
 /// Groups that lease have the last name, too.
-const GROUPS: [&str; 6] = ["shop", "shop", "shop", "shop", "shop 2", "audit"];
+pub(super) const GROUPS: [&str; 6] = ["shop", "shop", "shop", "shop", "shop 2", "audit"];
 const TIMES_MS: [u32; 5] = [0, 700, 3_000, 20_000, 60_000];
 
 impl Generator {
@@ -68,7 +68,7 @@ impl Generator {
     }
 
     /// Mostly a member that the group waits for.
-    fn member(&mut self, group: &Membership) -> MemberRef {
+    pub(super) fn member(&mut self, group: &Membership) -> MemberRef {
         let awaited = group
             .members
             .iter()
@@ -135,7 +135,7 @@ impl Generator {
         })
     }
 
-    fn new_position(&mut self, model: &Model, stream: &Queue) -> NewPosition {
+    pub(super) fn new_position(&mut self, model: &Model, stream: &Queue) -> NewPosition {
         let (partition, offset) = self.place_in(model, stream);
         let lengths = if self.wrong() { [4_096, 4_097] } else { [0, 1] };
         let metadata = "x".repeat(*self.dice.pick(&lengths));

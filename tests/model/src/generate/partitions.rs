@@ -3,8 +3,8 @@
 use ticketrail_core::command::{
     BatchSequence, Command, LoadKeys, Produce, TrimPartitions, UnloadKeys,
 };
-use ticketrail_core::version::PARTITIONS;
-use ticketrail_core::{KeyHash, Offset, QueueKind, UserId};
+use ticketrail_core::version::{COMPACTION, PARTITIONS};
+use ticketrail_core::{KeyHash, Offset, ProducerEpoch, QueueKind, UserId};
 
 use super::super::partitions::sequence_key;
 use super::super::state::{Model, Queue};
@@ -16,8 +16,12 @@ impl Generator {
         if !(self.habits.kafka && self.habits.streams) || model.version < PARTITIONS {
             return;
         }
+        let has_gaps = self.habits.gaps && model.version >= COMPACTION;
         for command in commands.iter_mut() {
             self.add_partitions(model, command);
+            if has_gaps {
+                self.add_cleaning(model, command);
+            }
         }
         // A seek would give a group a position in each of thousands of partitions.
         let streams = Vec::from_iter(
@@ -29,9 +33,22 @@ impl Generator {
         if streams.is_empty() {
             return;
         }
-        for _ in 0..self.dice.between(0, self.habits.commands) {
-            let stream = *self.dice.pick(&streams);
-            let command = match self.dice.below(20) {
+        let is_dense = has_gaps && self.habits.mostly_gaps;
+        let more = if is_dense {
+            3 * self.habits.commands.min(3)
+        } else {
+            0
+        };
+        for _ in 0..self.dice.between(0, self.habits.commands + more) {
+            let stream = match is_dense && !self.dice.one_in(5) {
+                true => streams[0],
+                false => *self.dice.pick(&streams),
+            };
+            let command = match self.dice.below(if has_gaps { 60 } else { 20 }) {
+                9..=16 if is_dense => self.reader(model, stream),
+                20..=26 => self.remove_records(model, stream),
+                27..=47 => self.transactional(model, stream),
+                48.. => self.reader(model, stream),
                 0..=4 if stream.size() < self.habits.backlog => self.produce(model, stream),
                 0..=5 => self.trim_partitions(model, stream),
                 6..=8 => self.batch_keys(model, stream),
@@ -73,8 +90,19 @@ impl Generator {
         )
     }
 
-    fn produce(&mut self, model: &Model, stream: &Queue) -> Command {
+    pub(super) fn produce(&mut self, model: &Model, stream: &Queue) -> Command {
         let (partition, _) = self.place_in(model, stream);
+        Command::Produce(self.batch(model, stream, partition, None))
+    }
+
+    /// Mostly the next batch of this producer, or of any.
+    pub(super) fn batch(
+        &mut self,
+        model: &Model,
+        stream: &Queue,
+        partition: u32,
+        producer: Option<(UserId, ProducerEpoch)>,
+    ) -> Produce {
         let mut count = self.dice.between(1, self.habits.batch) as u32;
         let mut sequence = BatchSequence {
             user: UserId(self.wrong().into()),
@@ -86,9 +114,13 @@ impl Generator {
             // It got its id within the last minutes, so before some losses and after others.
             sequence.producer = (model.wall_now.0 >> 18 << 18) << BatchSequence::SERIAL_BITS;
         }
+        if let Some((user, it)) = producer {
+            (sequence.user, sequence.producer, sequence.epoch) = (user, it.id, it.epoch);
+        }
         if let Some(row) = model
             .sequences
             .get(&sequence_key(stream.id, partition, sequence))
+            .filter(|row| producer.is_none() || row.epoch == sequence.epoch)
         {
             let (any, last) = (
                 self.dice.pick(&row.batches),
@@ -107,7 +139,8 @@ impl Generator {
             };
         }
         sequence.first_sequence = sequence.first_sequence.wrapping_add(self.wrong().into());
-        Command::Produce(Produce {
+        let is_newest = model.version >= COMPACTION;
+        Produce {
             namespace: stream.namespace.clone(),
             stream: stream.name.clone(),
             partition,
@@ -115,8 +148,11 @@ impl Generator {
             bytes: u64::from(count) * self.dice.between(1, 900),
             max_time_ms: (model.wall_now.0 + self.dice.below(20_000)).cast_signed() - 10_000,
             has_keys: !self.dice.one_in(3),
-            sequence: (!self.dice.one_in(4)).then_some(sequence),
-        })
+            lacks_key: is_newest && self.dice.one_in(10),
+            only_tombstones: is_newest && self.dice.one_in(4),
+            sequence: (producer.is_some() || !self.dice.one_in(4)).then_some(sequence),
+            transaction: None,
+        }
     }
 
     fn trim_partitions(&mut self, model: &Model, stream: &Queue) -> Command {
@@ -134,7 +170,7 @@ impl Generator {
         let (stream, kept) = (queue.id, model.stream(queue.id));
         let any = Offset(
             self.dice
-                .between(kept.first().0.saturating_sub(2), kept.end.0),
+                .between(kept.first.0.saturating_sub(2), kept.end.0),
         );
         let count = self.dice.between(1, 3 * self.habits.batch);
         if self.dice.one_in(3) {

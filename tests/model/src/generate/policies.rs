@@ -43,6 +43,21 @@ pub(super) fn name(dice: &mut Dice) -> String {
     dice.pick(&NAMES).to_string()
 }
 
+/// A policy that limits all streams.
+pub(super) fn for_streams(dice: &mut Dice) -> Policy {
+    let settings = QueueChanges {
+        max_age_ms: dice.maybe(3, |_| Some(60_000)),
+        max_messages: dice.maybe(3, |_| Some(20)),
+        max_bytes: dice.maybe(2, |_| Some(40_000)),
+        ..QueueChanges::default()
+    };
+    Policy {
+        applies_to: PolicyScope::Streams,
+        settings,
+        ..policy(dice, &QueueSettings::default())
+    }
+}
+
 /// A policy with some of these values.
 pub(super) fn policy(dice: &mut Dice, values: &QueueSettings) -> Policy {
     let applies_to = dice.maybe(2, |dice| *dice.pick(&PolicyScope::ALL));

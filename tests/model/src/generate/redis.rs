@@ -131,7 +131,7 @@ impl Generator {
         at
     }
 
-    fn places_among(&mut self, messages: &[Message]) -> Vec<TimedOffset> {
+    pub(super) fn places_among(&mut self, messages: &[Message]) -> Vec<TimedOffset> {
         (0..self.count().min(5))
             .map(|_| self.place_among(messages))
             .collect()

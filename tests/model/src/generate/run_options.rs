@@ -60,6 +60,7 @@ pub(super) fn add_named(
             let parts = [
                 Allowance::None,
                 Allowance::HalfIfTemporary,
+                Allowance::HalfIfCompacted,
                 Allowance::Half,
                 Allowance::Whole,
             ];

@@ -224,10 +224,15 @@ impl Generator {
     }
 
     /// Mostly a place that the stream keeps, or one right beside these.
-    fn position(&mut self, model: &Model, namespace: &str, stream: &str) -> StreamPosition {
+    pub(super) fn position(
+        &mut self,
+        model: &Model,
+        namespace: &str,
+        stream: &str,
+    ) -> StreamPosition {
         let stream = model.queue(namespace, stream);
         let stream = stream.and_then(|queue| queue.stream.as_ref());
-        let ends = |stream: &Stream| (stream.first().0.saturating_sub(1), stream.end.0 + 1);
+        let ends = |stream: &Stream| (stream.first.0.saturating_sub(1), stream.end.0 + 1);
         let (first, last) = stream.map_or((0, 1), ends);
         if self.habits.redis && model.version >= LISTS_AND_NAMES && self.dice.one_in(3) {
             return StreamPosition::From(self.place_among(stream.map_or(&[], |it| &it.kept)));

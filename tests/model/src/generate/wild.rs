@@ -16,7 +16,7 @@ use ticketrail_core::{
 use super::super::dice::Dice;
 use super::{
     policies, tls, wild_kafka, wild_keys, wild_labels, wild_letters, wild_rabbitmq, wild_redis,
-    wild_routing, wild_statuses, wild_streams, wild_users,
+    wild_routing, wild_statuses, wild_streams, wild_transactional, wild_users,
 };
 
 /// An entry in which every field is drawn for itself.
@@ -59,6 +59,9 @@ pub fn entry(dice: &mut Dice, version: u32) -> Entry {
                 raised_from_ms: dice.maybe(2, number),
             })
         }));
+    }
+    if version >= ticketrail_core::version::TRANSACTIONAL_PRODUCERS {
+        wild_transactional::add_to(dice, &mut commands);
     }
     if version >= ticketrail_core::version::POLICIES {
         commands.extend(dice.maybe(16, change_policies));

@@ -64,12 +64,7 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             group,
             member: dice.maybe(3, member),
             stream,
-            positions: few(dice, |dice| NewPosition {
-                partition: partition(dice),
-                offset: number(dice),
-                metadata: name(dice),
-                epoch: dice.maybe(4, |dice| dice.below(3) as u32),
-            }),
+            positions: few(dice, new_position),
             idle_expiry_ms: dice.maybe(4, number),
             connected_at: dice.below(3),
         }),
@@ -81,11 +76,20 @@ pub(super) fn partitions(dice: &mut Dice) -> u64 {
     *dice.pick(&[0, 1, 2, 3, 4, 10_001, 1 << 32, u64::MAX])
 }
 
-fn partition(dice: &mut Dice) -> u32 {
+pub(super) fn new_position(dice: &mut Dice) -> NewPosition {
+    NewPosition {
+        partition: partition(dice),
+        offset: number(dice),
+        metadata: name(dice),
+        epoch: dice.maybe(4, |dice| dice.below(3) as u32),
+    }
+}
+
+pub(super) fn partition(dice: &mut Dice) -> u32 {
     dice.maybe(2, small).unwrap_or(0)
 }
 
-fn few<T>(dice: &mut Dice, one: impl Fn(&mut Dice) -> T) -> Vec<T> {
+pub(super) fn few<T>(dice: &mut Dice, one: impl Fn(&mut Dice) -> T) -> Vec<T> {
     (0..dice.below(4)).map(|_| one(dice)).collect()
 }
 
@@ -100,6 +104,9 @@ fn produce(dice: &mut Dice, namespace: String, stream: String) -> Produce {
         bytes: number(dice).max(1).saturating_mul(count.into()),
         max_time_ms: number(dice).cast_signed(),
         has_keys: coin(dice),
+        lacks_key: false,
+        only_tombstones: false,
+        transaction: None,
         sequence: dice.maybe(2, |dice| BatchSequence {
             user: UserId(dice.below(2)),
             producer: number(dice),
@@ -109,7 +116,7 @@ fn produce(dice: &mut Dice, namespace: String, stream: String) -> Produce {
     }
 }
 
-fn member(dice: &mut Dice) -> MemberRef {
+pub(super) fn member(dice: &mut Dice) -> MemberRef {
     MemberRef {
         id: name(dice),
         instance: dice.maybe(3, name),

@@ -29,6 +29,12 @@ impl Model {
         }
         let queues = self.queues_for(&c.namespace, run, k, &mut trial.copies);
         let queues = queues.and_then(|queues| {
+            let mut targets = queues.iter().map(|id| &self.queues[id]);
+            let compacted = targets.find(|queue| queue.settings.compact);
+            if let (Some(queue), None) = (compacted, stored.key) {
+                let stream = queue.name.clone();
+                return Err(Rejection::KeyRequired { stream });
+            }
             let (mut queues, known) = self.leave_out(queues, stored, trial)?;
             if queues.is_empty() && !known.is_empty() {
                 return Ok((queues, known));
@@ -183,10 +189,12 @@ impl Model {
         }
         let coming = &mut trial.coming;
         let mut targets = queues.iter().map(|id| &self.queues[id]);
+        let are_compacted = targets.clone().all(|q| q.settings.compact);
         let are_temporary = targets.all(|q| q.settings.auto_delete || q.exclusive.is_some());
         let halves = match stored.options.allowance {
             Allowance::None => 0,
             Allowance::HalfIfTemporary => are_temporary.into(),
+            Allowance::HalfIfCompacted => are_compacted.into(),
             Allowance::Half => 1,
             Allowance::Whole => 2,
         };

@@ -2,17 +2,17 @@
 
 use ticketrail_core::command::{
     ChangeJob, Command, CreateBinding, CreateNamespace, CreateQueue, EndLeases, ForwardDeadLetters,
-    JobChange, SettleKind, StartJob, UpdateQueue,
+    JobChange, Receive, SettleKind, StartJob, UpdateQueue,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
-    Binding, BindingRule, DeadLetter, Destination, ExchangeType, JobId, JobTask, OnReject,
+    Binding, BindingRule, DeadLetter, Destination, ExchangeType, JobId, JobTask, KeyHash, OnReject,
     QueueChanges, QueueSettings, RetryBackoff, limits,
 };
 
 use super::Played;
 use super::fanout::exchange;
-use super::stage::{Stage, dead_letters_to, start_job};
+use super::stage::{Stage, dead_letters_to, publish, receive, start_job};
 use crate::jobs::unread;
 
 /// All that was rejected is retried, moved, taken back and deleted, while more is parked.
@@ -47,6 +47,38 @@ pub(super) fn many_letters() -> Played {
     stage.job("other", JobTask::Delete)?;
     let left = |id| stage.pair.model.queues[&id].messages.len();
     assert_eq!((left(orders), left(other)), (0, 0), "all is decided");
+    stage.end()
+}
+
+/// An undo leaves a follower whose lease was recalled: a consumer has seen it.
+pub(super) fn undo_after_a_recall() -> Played {
+    let mut stage = Stage::new()?;
+    let settings = QueueSettings {
+        on_reject: OnReject::Park,
+        ..QueueSettings::default()
+    };
+    let orders = stage.queue("orders", settings)?;
+    let Command::Publish(mut keyed) = publish("orders", 2, None) else {
+        unreachable!("it is a publish");
+    };
+    keyed.keys = vec![Some(KeyHash::new(1)); 2];
+    stage.one(Command::Publish(keyed))?;
+    for attempt in 0..2 {
+        stage.receive("orders", 1, attempt)?;
+        stage.settle_all(orders, SettleKind::Reject)?;
+    }
+    let job = stage.job("orders", JobTask::Redrive { to: None })?;
+    let Command::Receive(both) = receive("orders", 2, 2) else {
+        unreachable!("it is a receive");
+    };
+    stage.one(Command::Receive(Receive {
+        key_prefetch: 2,
+        ..both
+    }))?;
+    stage.settle_all(orders, SettleKind::Release { delay_ms: 0 })?;
+    let undo = stage.job("orders", JobTask::Undo { job })?;
+    let undo = &stage.pair.model.jobs[&undo];
+    assert_eq!((undo.moved, undo.left), (0, 2), "both were delivered");
     stage.end()
 }
 

@@ -13,7 +13,7 @@ use super::stage::{Stage, attach, dead_letters_to, publish};
 use super::streams::{STREAM, group, offsets, seek, with_stream};
 
 /// The stream is the first queue of each scene.
-const STREAM_ID: QueueId = QueueId(1);
+pub(super) const STREAM_ID: QueueId = QueueId(1);
 
 /// A stream that had one partition and no batch grows. Then a cut and trims end within batches.
 pub(super) fn within_batches() -> Played {
@@ -179,7 +179,7 @@ fn kept(stage: &mut Stage) -> Result<[(u64, u64); 2], Difference> {
         .map(|it| (it.start, it.end)))
 }
 
-fn batch(partition: u32, count: u32) -> Produce {
+pub(super) fn batch(partition: u32, count: u32) -> Produce {
     Produce {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         stream: STREAM.to_owned(),
@@ -188,7 +188,10 @@ fn batch(partition: u32, count: u32) -> Produce {
         bytes: 61 + u64::from(count) * 10,
         max_time_ms: 5,
         has_keys: false,
+        lacks_key: false,
+        only_tombstones: false,
         sequence: None,
+        transaction: None,
     }
 }
 
@@ -199,19 +202,23 @@ fn produce(partition: u32, count: u32, has_keys: bool) -> Command {
     })
 }
 
-fn grow(partitions: u64) -> Command {
+pub(super) fn grow(partitions: u64) -> Command {
+    update(QueueChanges {
+        partitions: Some(Some(partitions)),
+        ..QueueChanges::default()
+    })
+}
+
+pub(super) fn update(changes: QueueChanges) -> Command {
     Command::UpdateQueue(UpdateQueue {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         queue: STREAM.to_owned(),
-        changes: QueueChanges {
-            partitions: Some(Some(partitions)),
-            ..QueueChanges::default()
-        },
+        changes,
         revision: None,
     })
 }
 
-fn trim(start: (u32, u64)) -> Command {
+pub(super) fn trim(start: (u32, u64)) -> Command {
     Command::TrimPartitions(TrimPartitions {
         namespace: DEFAULT_NAMESPACE.to_owned(),
         stream: STREAM.to_owned(),

@@ -49,6 +49,7 @@ const OVERLOOKED: &[&str] = &[
     "RetryBackoffChange.open",
     // A change to the default changes nothing. Any other value needs what it needs in `QueueSettings`.
     "QueueChanges.auto_delete",
+    "QueueChanges.compact",
     "QueueChanges.deduplicate_until_done",
     "QueueChanges.deduplication_window_ms",
     "QueueChanges.delivery_delay_ms",
@@ -57,9 +58,12 @@ const OVERLOOKED: &[&str] = &[
     "QueueChanges.keep_results_ms",
     "QueueChanges.max_age_ms",
     "QueueChanges.max_bytes",
+    "QueueChanges.max_compaction_lag_ms",
     "QueueChanges.max_messages",
+    "QueueChanges.max_partition_bytes",
     "QueueChanges.max_priority",
     "QueueChanges.message_ttl_ms",
+    "QueueChanges.min_compaction_lag_ms",
     "QueueChanges.no_isolation",
     "QueueChanges.overflow",
     "QueueChanges.park_rejected",
@@ -68,6 +72,7 @@ const OVERLOOKED: &[&str] = &[
     "QueueChanges.rabbitmq_rules",
     "QueueChanges.rate",
     "QueueChanges.single_active_consumer",
+    "QueueChanges.tombstone_retention_ms",
 ];
 
 /// A field of a message, or a value of an enum.

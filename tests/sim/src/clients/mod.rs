@@ -17,6 +17,7 @@ mod routing;
 mod settling;
 pub(crate) mod streams;
 pub(crate) mod topic;
+pub(crate) mod transfers;
 
 use std::future::Future;
 use std::sync::Arc;

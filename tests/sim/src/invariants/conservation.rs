@@ -21,8 +21,10 @@ pub fn conserved(index: u64, queue: &QueueView<'_>) -> Result<(), Violation> {
         counters.moved,
         counters.cut,
         counters.skipped,
+        counters.compacted,
+        queue.stream.map_or(0, |stream| stream.aborted),
     ];
-    let kept = queue.stream.map_or(0, |stream| stream.kept());
+    let kept = queue.stream.map_or(0, |it| it.kept() + it.held_back);
     let there = [
         queue.ready,
         queue.delayed,
@@ -31,7 +33,9 @@ pub fn conserved(index: u64, queue: &QueueView<'_>) -> Result<(), Violation> {
         kept,
     ];
     let accounted: u64 = gone.iter().chain(&there).sum();
-    if arrived == accounted {
+    // A group with positions counts offsets, but its lag leaves out the gaps among them.
+    let may_have_gaps = queue.group.is_some_and(|group| group.has_positions);
+    if arrived == accounted || (may_have_gaps && arrived > accounted) {
         return Ok(());
     }
     Err(format!(

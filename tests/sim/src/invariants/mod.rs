@@ -1,6 +1,7 @@
 //! What must be true, one file each. Each is told what happened, in order, and says what is wrong
 //! with it; none knows of the simulation.
 
+mod committed;
 mod conservation;
 mod deliveries;
 mod generations;
@@ -24,6 +25,7 @@ mod statuses;
 mod time;
 mod writes;
 
+pub use committed::{Committed, Place, Written};
 pub use conservation::conserved;
 pub use deliveries::{DeadLetters, Delivered, Deliveries};
 pub use generations::{Generations, Positions, positions_kept};

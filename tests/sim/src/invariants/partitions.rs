@@ -199,7 +199,14 @@ mod tests {
         assert!(partition.produced(1, sent.bytes()).is_err());
         partition.produced(0, sent.bytes()).unwrap();
         for (start, end, is_well) in [(0, 1, true), (0, 0, false), (1, 1, false), (0, 2, false)] {
-            let checked = partition.check_view(partition.confirmed, PartitionView { start, end });
+            let checked = partition.check_view(
+                partition.confirmed,
+                PartitionView {
+                    start,
+                    stable_end: end,
+                    end,
+                },
+            );
             assert_eq!(checked.is_ok(), is_well);
         }
         assert_eq!(partition.fetched(0, sent.bytes().clone()), Ok(1));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
+use ticketrail_proto::batch::{Batch, UNPACKED_BYTES_MAX};
 use ticketrail_proto::stored::{Bodies, decode_bodies};
 
 use super::Violation;
@@ -54,10 +54,22 @@ fn is_part(payload: &Bytes, read: &Bytes) -> bool {
             Some(published) => published == kept,
             None => message_at(&whole, place, item).as_ref() == Some(kept.message),
         });
-    let has_batches = part
-        .batches()
-        .all(|(place, stream, batch)| whole.batch(place) == Some((stream, batch)));
+    let has_batches = part.batches().all(|(place, stream, kept)| {
+        let sent = whole.batch(place).filter(|(name, _)| *name == stream);
+        sent.and_then(|(_, sent)| thinned_like(&sent, &kept)) == Some(kept)
+    });
     has_messages && has_batches && !part.is_empty()
+}
+
+/// The batch `sent`, with only the items that `kept` has.
+fn thinned_like(sent: &Batch, kept: &Batch) -> Option<Batch> {
+    let (records, items) = (sent.unpack(UNPACKED_BYTES_MAX).ok()?, items_of(kept)?);
+    sent.thinned(&records, |item| items.contains(&item)).ok()?
+}
+
+fn items_of(batch: &Batch) -> Option<Vec<u32>> {
+    let items = batch.unpack(UNPACKED_BYTES_MAX).ok()?.items().ok()?;
+    Some(items.into_iter().flatten().collect())
 }
 
 /// A message of a publish, or a record of a batch in the form of a message.
@@ -67,7 +79,8 @@ pub fn message_at(bodies: &Bodies, place: u32, item: u32) -> Option<Bytes> {
         return Some(bodies.get(place, item)?.message.clone());
     };
     let messages = batch.unpack(UNPACKED_BYTES_MAX).ok()?.messages().ok()?;
-    messages.into_iter().nth(item as usize)
+    let place = items_of(&batch)?.iter().position(|it| *it == item)?;
+    messages.into_iter().nth(place)
 }
 
 #[cfg(test)]

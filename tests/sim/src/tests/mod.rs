@@ -464,6 +464,11 @@ fn not_void(done: &Counts, seeds: u64) {
         ("commits from old connections", done.late_commits),
         ("expired members of a group", done.group_members_expired),
         ("rebalances that timed out", done.group_members_late),
+        ("commits of Kafka's transactions", done.kafka_commits),
+        ("aborted records", done.records_aborted),
+        ("late requests of transactions", done.late_requests),
+        ("compacted records", done.records_compacted),
+        ("records fetched at read_committed", done.committed_fetched),
         ("Redis's answers during the faults", done.found_in_trouble),
     ];
     for (what, times) in reached_by_some {

@@ -1,5 +1,6 @@
 //! Streams and their consumer groups, as clients see them. The stream is always `orders`. This file has the helpers.
 
+mod compaction;
 mod declared;
 mod input;
 mod letters;

@@ -87,6 +87,10 @@ fn publishing() -> Vec<Line> {
         call!(Transactions.transact, TransactRequest { items: [item("archive", "a tea")] }).needs(&[Publish]),
         call!(Transactions.transact, |s| TransactRequest { settlements: [ack(&s)] }).needs(&[Consume]).with_receipt(),
         call!(Transactions.transact, |s| TransactRequest { settlements: [ack(&s)], items: [item("archive", "a tea")] }).needs(&[Publish, Consume]).with_receipt(),
+        // No transaction is open here. The broker's test `open_transactions` has the rights on a transaction's streams.
+        call!(Transactions.list_transactions, ListTransactionsRequest {}).needs(&[Watch]).somewhere(),
+        call!(Transactions.list_transactions, ListTransactionsRequest { stream: "events" }).needs(&[Watch]),
+        call!(Transactions.abort_transaction, AbortTransactionRequest { transactional_id: "till", began_index: 1_u64 }).needs(&[Operate]).somewhere(),
     ]
 }
 

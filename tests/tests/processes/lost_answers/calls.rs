@@ -362,6 +362,9 @@ async fn what_only_looks_is_repeated(scene: &Scene<'_>) {
         .repeated("ListProducers", client.list_producers(""))
         .await;
     scene
+        .repeated("ListTransactions", client.list_transactions(""))
+        .await;
+    scene
         .repeated("ExportTopology", client.export_topology())
         .await;
 }

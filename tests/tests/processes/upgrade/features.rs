@@ -32,6 +32,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.streams().await;
     asking.keys().await;
     asking.transactions().await;
+    asking.open_transactions().await;
     asking.tls_policy().await;
     asking.users().await;
     asking.quotas().await;
@@ -424,6 +425,25 @@ impl Asking {
             "replacing a message",
             messages.replace_message(replace).await,
         );
+    }
+
+    async fn open_transactions(&mut self) {
+        let mut transactions = self.clients.transactions.clone();
+        // What only reads needs no new version.
+        let listed = transactions
+            .list_transactions(ListTransactionsRequest::default())
+            .await;
+        self.expect(1, "listing transactions", listed);
+        let abort = with!(AbortTransactionRequest {
+            transactional_id: &self.name,
+            began_index: 1_u64
+        });
+        let answer = match transactions.abort_transaction(abort).await {
+            // An upgraded cluster has looked for it.
+            Err(status) if Refused::from(&status).reason == "TRANSACTION_NOT_OPEN" => Ok(()),
+            answer => answer.map(drop),
+        };
+        self.expect(5, "aborting a transaction", answer);
     }
 
     /// The one policy that nodes without certificates can take.

@@ -361,7 +361,9 @@ class ExtraProperties(google.protobuf.message.Message):
     does, and cannot be combined with one.
     """
     tombstone: builtins.bool
-    """The value of the Kafka record is null, which differs from empty. The body must be empty."""
+    """The value of the Kafka record is null, which differs from empty. The body must be empty. In a stream with `compact`, such a
+    message deletes its key.
+    """
     record_time_ms: builtins.int
     """The time that a Kafka producer gave the record, in milliseconds since 1970."""
     def __init__(

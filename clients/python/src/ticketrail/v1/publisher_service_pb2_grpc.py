@@ -72,6 +72,7 @@ class PublisherServiceServicer(object):
         resource. Retry after the wait in RetryInfo.
         * NOT_FOUND EXCHANGE_NOT_FOUND.
         * FAILED_PRECONDITION UNROUTABLE: an item reaches no queue.
+        * INVALID_ARGUMENT KEY_REQUIRED: an item without a `group_key` reaches a compacted stream.
         * RESOURCE_EXHAUSTED TOO_MANY_KEYS or TOO_MANY_DEDUPLICATION_IDS: see Properties. Retry after the wait in RetryInfo.
         * FAILED_PRECONDITION TOO_MANY_COPIES: the items together reach more than 200,000 queues. Publish fewer at once.
         * FAILED_PRECONDITION PRODUCER_FENCED, UNKNOWN_PRODUCER, SEQUENCE_REUSED, REQUEST_ID_REUSED, or OUT_OF_SEQUENCE (with the

@@ -12,44 +12,45 @@ _sym_db = _symbol_database.Default()
 
 
 from google.protobuf import duration_pb2 as google_dot_protobuf_dot_duration__pb2
+from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from ticketrail.v1 import message_pb2 as ticketrail_dot_v1_dot_message__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'ticketrail/v1/queue_admin_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1bticketrail/v1/message.proto\"N\n\x11PurgeQueueRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x17\n\x0finclude_delayed\x18\x03 \x01(\x08\"e\n\x12PurgeQueueResponse\x12\x0e\n\x06purged\x18\x01 \x01(\x04\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12\x0e\n\x06groups\x18\x03 \x01(\r\"G\n\x14GetQueueStatsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"A\n\x15GetQueueStatsResponse\x12(\n\x05stats\x18\x01 \x01(\x0b\x32\x19.ticketrail.v1.QueueStats\"\xa7\x05\n\nQueueStats\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12\r\n\x05ready\x18\x02 \x01(\x04\x12\x0f\n\x07\x64\x65layed\x18\x03 \x01(\x04\x12\x11\n\tin_flight\x18\x04 \x01(\x04\x12\x0e\n\x06parked\x18\x05 \x01(\x04\x12\x11\n\tpublished\x18\x06 \x01(\x04\x12\x18\n\x10\x64\x65\x61\x64_lettered_in\x18\x07 \x01(\x04\x12\x13\n\x0bredriven_in\x18\x08 \x01(\x04\x12\x14\n\x0c\x61\x63knowledged\x18\t \x01(\x04\x12\x19\n\x11\x64\x65\x61\x64_lettered_out\x18\n \x01(\x04\x12\x0f\n\x07\x65xpired\x18\x0b \x01(\x04\x12\x0f\n\x07\x64ropped\x18\x0c \x01(\x04\x12\x0e\n\x06purged\x18\r \x01(\x04\x12\r\n\x05moved\x18\x0e \x01(\x04\x12\x0f\n\x07granted\x18\x0f \x01(\x04\x12\x13\n\x0bredelivered\x18\x10 \x01(\x04\x12\r\n\x05\x62ytes\x18\x11 \x01(\x04\x12\x11\n\tconsumers\x18\x12 \x01(\r\x12\x33\n\x10oldest_ready_age\x18\x13 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x0e\n\x06paused\x18\x14 \x01(\x08\x12\x0f\n\x07\x66\x61iling\x18\x15 \x01(\x04\x12\x0c\n\x04kept\x18\x16 \x01(\x04\x12\x0b\n\x03\x63ut\x18\x17 \x01(\x04\x12\x10\n\x08replayed\x18\x18 \x01(\x04\x12\x0f\n\x07skipped\x18\x19 \x01(\x04\x12\x17\n\x0fwaiting_for_key\x18\x1a \x01(\x04\x12\x0c\n\x04keys\x18\x1b \x01(\x04\x12\x11\n\theld_keys\x18\x1c \x01(\x04\x12\x19\n\x11\x64\x65\x64uplication_ids\x18\x1d \x01(\x04\x12\x14\n\x0c\x64\x65\x64uplicated\x18\x1e \x01(\x04\x12\x14\n\x0ckept_results\x18\x1f \x01(\x04\x12\x14\n\x0cresult_bytes\x18  \x01(\x04\"D\n\x11PauseQueueRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"E\n\x12PauseQueueResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"E\n\x12ResumeQueueRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"F\n\x13ResumeQueueResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"D\n\x11ListLeasesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"W\n\x12ListLeasesResponse\x12+\n\x07holders\x18\x01 \x03(\x0b\x32\x1a.ticketrail.v1.LeaseHolder\x12\x14\n\x0cholder_count\x18\x02 \x01(\r\"\xce\x01\n\x0bLeaseHolder\x12\x12\n\nsession_id\x18\x01 \x01(\x0c\x12\x1a\n\x12receive_attempt_id\x18\x02 \x01(\x0c\x12\x0e\n\x06\x63lient\x18\x03 \x01(\t\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12+\n\x08held_for\x18\x05 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x32\n\x0flease_remaining\x18\x06 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x0c\n\x04name\x18\x07 \x01(\t\"\x96\x01\n\x10\x45ndLeasesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x14\n\nsession_id\x18\x03 \x01(\x0cH\x00\x12\x1c\n\x12receive_attempt_id\x18\x04 \x01(\x0cH\x00\x12\x13\n\teverybody\x18\x05 \x01(\x08H\x00\x12\r\n\x05group\x18\x06 \x01(\tB\x08\n\x06holder\"S\n\x11\x45ndLeasesResponse\x12\r\n\x05\x65nded\x18\x01 \x01(\x04\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition2\x8e\x04\n\x11QueueAdminService\x12Q\n\nPurgeQueue\x12 .ticketrail.v1.PurgeQueueRequest\x1a!.ticketrail.v1.PurgeQueueResponse\x12Z\n\rGetQueueStats\x12#.ticketrail.v1.GetQueueStatsRequest\x1a$.ticketrail.v1.GetQueueStatsResponse\x12Q\n\nPauseQueue\x12 .ticketrail.v1.PauseQueueRequest\x1a!.ticketrail.v1.PauseQueueResponse\x12T\n\x0bResumeQueue\x12!.ticketrail.v1.ResumeQueueRequest\x1a\".ticketrail.v1.ResumeQueueResponse\x12Q\n\nListLeases\x12 .ticketrail.v1.ListLeasesRequest\x1a!.ticketrail.v1.ListLeasesResponse\x12N\n\tEndLeases\x12\x1f.ticketrail.v1.EndLeasesRequest\x1a .ticketrail.v1.EndLeasesResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'ticketrail/v1/queue_admin_service.proto\x12\rticketrail.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x1bticketrail/v1/message.proto\"N\n\x11PurgeQueueRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x17\n\x0finclude_delayed\x18\x03 \x01(\x08\"e\n\x12PurgeQueueResponse\x12\x0e\n\x06purged\x18\x01 \x01(\x04\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12\x0e\n\x06groups\x18\x03 \x01(\r\"G\n\x14GetQueueStatsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"A\n\x15GetQueueStatsResponse\x12(\n\x05stats\x18\x01 \x01(\x0b\x32\x19.ticketrail.v1.QueueStats\"\xf7\x06\n\nQueueStats\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12\r\n\x05ready\x18\x02 \x01(\x04\x12\x0f\n\x07\x64\x65layed\x18\x03 \x01(\x04\x12\x11\n\tin_flight\x18\x04 \x01(\x04\x12\x0e\n\x06parked\x18\x05 \x01(\x04\x12\x11\n\tpublished\x18\x06 \x01(\x04\x12\x18\n\x10\x64\x65\x61\x64_lettered_in\x18\x07 \x01(\x04\x12\x13\n\x0bredriven_in\x18\x08 \x01(\x04\x12\x14\n\x0c\x61\x63knowledged\x18\t \x01(\x04\x12\x19\n\x11\x64\x65\x61\x64_lettered_out\x18\n \x01(\x04\x12\x0f\n\x07\x65xpired\x18\x0b \x01(\x04\x12\x0f\n\x07\x64ropped\x18\x0c \x01(\x04\x12\x0e\n\x06purged\x18\r \x01(\x04\x12\r\n\x05moved\x18\x0e \x01(\x04\x12\x0f\n\x07granted\x18\x0f \x01(\x04\x12\x13\n\x0bredelivered\x18\x10 \x01(\x04\x12\r\n\x05\x62ytes\x18\x11 \x01(\x04\x12\x11\n\tconsumers\x18\x12 \x01(\r\x12\x33\n\x10oldest_ready_age\x18\x13 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x0e\n\x06paused\x18\x14 \x01(\x08\x12\x0f\n\x07\x66\x61iling\x18\x15 \x01(\x04\x12\x0c\n\x04kept\x18\x16 \x01(\x04\x12\x0b\n\x03\x63ut\x18\x17 \x01(\x04\x12\x10\n\x08replayed\x18\x18 \x01(\x04\x12\x0f\n\x07skipped\x18\x19 \x01(\x04\x12\x17\n\x0fwaiting_for_key\x18\x1a \x01(\x04\x12\x0c\n\x04keys\x18\x1b \x01(\x04\x12\x11\n\theld_keys\x18\x1c \x01(\x04\x12\x19\n\x11\x64\x65\x64uplication_ids\x18\x1d \x01(\x04\x12\x14\n\x0c\x64\x65\x64uplicated\x18\x1e \x01(\x04\x12\x14\n\x0ckept_results\x18\x1f \x01(\x04\x12\x14\n\x0cresult_bytes\x18  \x01(\x04\x12\x11\n\tcompacted\x18! \x01(\x04\x12\x0f\n\x07\x61\x62orted\x18\" \x01(\x04\x12\x11\n\theld_back\x18# \x01(\x04\x12.\n\nheld_since\x18$ \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x30\n\x0c\x63ompacted_at\x18% \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x35\n\x12\x63ompaction_overdue\x18& \x01(\x0b\x32\x19.google.protobuf.Duration\"D\n\x11PauseQueueRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"E\n\x12PauseQueueResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"E\n\x12ResumeQueueRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"F\n\x13ResumeQueueResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\"D\n\x11ListLeasesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\"W\n\x12ListLeasesResponse\x12+\n\x07holders\x18\x01 \x03(\x0b\x32\x1a.ticketrail.v1.LeaseHolder\x12\x14\n\x0cholder_count\x18\x02 \x01(\r\"\xce\x01\n\x0bLeaseHolder\x12\x12\n\nsession_id\x18\x01 \x01(\x0c\x12\x1a\n\x12receive_attempt_id\x18\x02 \x01(\x0c\x12\x0e\n\x06\x63lient\x18\x03 \x01(\t\x12\x10\n\x08messages\x18\x04 \x01(\x04\x12+\n\x08held_for\x18\x05 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x32\n\x0flease_remaining\x18\x06 \x01(\x0b\x32\x19.google.protobuf.Duration\x12\x0c\n\x04name\x18\x07 \x01(\t\"\x96\x01\n\x10\x45ndLeasesRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\r\n\x05queue\x18\x02 \x01(\t\x12\x14\n\nsession_id\x18\x03 \x01(\x0cH\x00\x12\x1c\n\x12receive_attempt_id\x18\x04 \x01(\x0cH\x00\x12\x13\n\teverybody\x18\x05 \x01(\x08H\x00\x12\r\n\x05group\x18\x06 \x01(\tB\x08\n\x06holder\"S\n\x11\x45ndLeasesResponse\x12\r\n\x05\x65nded\x18\x01 \x01(\x04\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition2\x8e\x04\n\x11QueueAdminService\x12Q\n\nPurgeQueue\x12 .ticketrail.v1.PurgeQueueRequest\x1a!.ticketrail.v1.PurgeQueueResponse\x12Z\n\rGetQueueStats\x12#.ticketrail.v1.GetQueueStatsRequest\x1a$.ticketrail.v1.GetQueueStatsResponse\x12Q\n\nPauseQueue\x12 .ticketrail.v1.PauseQueueRequest\x1a!.ticketrail.v1.PauseQueueResponse\x12T\n\x0bResumeQueue\x12!.ticketrail.v1.ResumeQueueRequest\x1a\".ticketrail.v1.ResumeQueueResponse\x12Q\n\nListLeases\x12 .ticketrail.v1.ListLeasesRequest\x1a!.ticketrail.v1.ListLeasesResponse\x12N\n\tEndLeases\x12\x1f.ticketrail.v1.EndLeasesRequest\x1a .ticketrail.v1.EndLeasesResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'ticketrail.v1.queue_admin_service_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
-  _PURGEQUEUEREQUEST._serialized_start=119
-  _PURGEQUEUEREQUEST._serialized_end=197
-  _PURGEQUEUERESPONSE._serialized_start=199
-  _PURGEQUEUERESPONSE._serialized_end=300
-  _GETQUEUESTATSREQUEST._serialized_start=302
-  _GETQUEUESTATSREQUEST._serialized_end=373
-  _GETQUEUESTATSRESPONSE._serialized_start=375
-  _GETQUEUESTATSRESPONSE._serialized_end=440
-  _QUEUESTATS._serialized_start=443
-  _QUEUESTATS._serialized_end=1122
-  _PAUSEQUEUEREQUEST._serialized_start=1124
-  _PAUSEQUEUEREQUEST._serialized_end=1192
-  _PAUSEQUEUERESPONSE._serialized_start=1194
-  _PAUSEQUEUERESPONSE._serialized_end=1263
-  _RESUMEQUEUEREQUEST._serialized_start=1265
-  _RESUMEQUEUEREQUEST._serialized_end=1334
-  _RESUMEQUEUERESPONSE._serialized_start=1336
-  _RESUMEQUEUERESPONSE._serialized_end=1406
-  _LISTLEASESREQUEST._serialized_start=1408
-  _LISTLEASESREQUEST._serialized_end=1476
-  _LISTLEASESRESPONSE._serialized_start=1478
-  _LISTLEASESRESPONSE._serialized_end=1565
-  _LEASEHOLDER._serialized_start=1568
-  _LEASEHOLDER._serialized_end=1774
-  _ENDLEASESREQUEST._serialized_start=1777
-  _ENDLEASESREQUEST._serialized_end=1927
-  _ENDLEASESRESPONSE._serialized_start=1929
-  _ENDLEASESRESPONSE._serialized_end=2012
-  _QUEUEADMINSERVICE._serialized_start=2015
-  _QUEUEADMINSERVICE._serialized_end=2541
+  _PURGEQUEUEREQUEST._serialized_start=152
+  _PURGEQUEUEREQUEST._serialized_end=230
+  _PURGEQUEUERESPONSE._serialized_start=232
+  _PURGEQUEUERESPONSE._serialized_end=333
+  _GETQUEUESTATSREQUEST._serialized_start=335
+  _GETQUEUESTATSREQUEST._serialized_end=406
+  _GETQUEUESTATSRESPONSE._serialized_start=408
+  _GETQUEUESTATSRESPONSE._serialized_end=473
+  _QUEUESTATS._serialized_start=476
+  _QUEUESTATS._serialized_end=1363
+  _PAUSEQUEUEREQUEST._serialized_start=1365
+  _PAUSEQUEUEREQUEST._serialized_end=1433
+  _PAUSEQUEUERESPONSE._serialized_start=1435
+  _PAUSEQUEUERESPONSE._serialized_end=1504
+  _RESUMEQUEUEREQUEST._serialized_start=1506
+  _RESUMEQUEUEREQUEST._serialized_end=1575
+  _RESUMEQUEUERESPONSE._serialized_start=1577
+  _RESUMEQUEUERESPONSE._serialized_end=1647
+  _LISTLEASESREQUEST._serialized_start=1649
+  _LISTLEASESREQUEST._serialized_end=1717
+  _LISTLEASESRESPONSE._serialized_start=1719
+  _LISTLEASESRESPONSE._serialized_end=1806
+  _LEASEHOLDER._serialized_start=1809
+  _LEASEHOLDER._serialized_end=2015
+  _ENDLEASESREQUEST._serialized_start=2018
+  _ENDLEASESREQUEST._serialized_end=2168
+  _ENDLEASESRESPONSE._serialized_start=2170
+  _ENDLEASESRESPONSE._serialized_end=2253
+  _QUEUEADMINSERVICE._serialized_start=2256
+  _QUEUEADMINSERVICE._serialized_end=2782
 # @@protoc_insertion_point(module_scope)

@@ -9,6 +9,7 @@ import google.protobuf.descriptor
 import google.protobuf.duration_pb2
 import google.protobuf.internal.containers
 import google.protobuf.message
+import google.protobuf.timestamp_pb2
 import ticketrail.v1.message_pb2
 import typing
 
@@ -120,10 +121,11 @@ global___GetQueueStatsResponse = GetQueueStatsResponse
 class QueueStats(google.protobuf.message.Message):
     """The counts of a queue at `position`, in messages unless noted otherwise. This is always true:
     published + dead_lettered_in + redriven_in + replayed = acknowledged + ready + delayed + in_flight + parked +
-    dead_lettered_out + expired + dropped + purged + moved + kept + cut + skipped.
+    dead_lettered_out + expired + dropped + purged + moved + kept + cut + skipped + compacted + aborted + held_back.
 
-    A stream delivers nothing itself: its messages are `delayed` or `kept`. For one of its groups, `published` counts the messages
-    of the stream from the offset at which the group was created. `kept`, `cut`, `replayed` and `skipped` are 0 for a work queue.
+    A stream delivers nothing itself: its messages are `delayed`, `held_back` or `kept`. For one of its groups, `published` counts the
+    messages of the stream from the offset at which the group was created. The terms from `kept` on, and `replayed`, are 0 for a
+    work queue.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -160,6 +162,12 @@ class QueueStats(google.protobuf.message.Message):
     DEDUPLICATED_FIELD_NUMBER: builtins.int
     KEPT_RESULTS_FIELD_NUMBER: builtins.int
     RESULT_BYTES_FIELD_NUMBER: builtins.int
+    COMPACTED_FIELD_NUMBER: builtins.int
+    ABORTED_FIELD_NUMBER: builtins.int
+    HELD_BACK_FIELD_NUMBER: builtins.int
+    HELD_SINCE_FIELD_NUMBER: builtins.int
+    COMPACTED_AT_FIELD_NUMBER: builtins.int
+    COMPACTION_OVERDUE_FIELD_NUMBER: builtins.int
     ready: builtins.int
     """Waiting to be delivered."""
     delayed: builtins.int
@@ -232,6 +240,14 @@ class QueueStats(google.protobuf.message.Message):
     """The messages that have left, and whose end the queue remembers: see `keep_results`. Since release 0.4.0."""
     result_bytes: builtins.int
     """The bytes of the results and tracebacks that it keeps. Since release 0.4.0."""
+    compacted: builtins.int
+    """For a stream: removed by compaction. For a group that leases: removed so before the group had reached them. Since release
+    0.5.0, as are the following fields.
+    """
+    aborted: builtins.int
+    """The records that a stream has removed because a Kafka producer's transaction was aborted."""
+    held_back: builtins.int
+    """The messages of a stream that readers cannot get until a Kafka producer's transaction ends. They are no part of `kept`."""
     @property
     def position(self) -> ticketrail.v1.message_pb2.CommitPosition:
         """The log position at which the counts are exact."""
@@ -239,6 +255,18 @@ class QueueStats(google.protobuf.message.Message):
     @property
     def oldest_ready_age(self) -> google.protobuf.duration_pb2.Duration:
         """The age of the oldest ready message. Absent if no message is ready."""
+
+    @property
+    def held_since(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """The time at which the first of them arrived. Absent if there is none."""
+
+    @property
+    def compacted_at(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """The time at which a stream's last compaction finished. Absent before the first."""
+
+    @property
+    def compaction_overdue(self) -> google.protobuf.duration_pb2.Duration:
+        """For how long a compaction of the stream has been due. Absent if none is due."""
 
     def __init__(
         self,
@@ -275,9 +303,15 @@ class QueueStats(google.protobuf.message.Message):
         deduplicated: builtins.int = ...,
         kept_results: builtins.int = ...,
         result_bytes: builtins.int = ...,
+        compacted: builtins.int = ...,
+        aborted: builtins.int = ...,
+        held_back: builtins.int = ...,
+        held_since: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        compacted_at: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        compaction_overdue: google.protobuf.duration_pb2.Duration | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["oldest_ready_age", b"oldest_ready_age", "position", b"position"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["acknowledged", b"acknowledged", "bytes", b"bytes", "consumers", b"consumers", "cut", b"cut", "dead_lettered_in", b"dead_lettered_in", "dead_lettered_out", b"dead_lettered_out", "deduplicated", b"deduplicated", "deduplication_ids", b"deduplication_ids", "delayed", b"delayed", "dropped", b"dropped", "expired", b"expired", "failing", b"failing", "granted", b"granted", "held_keys", b"held_keys", "in_flight", b"in_flight", "kept", b"kept", "kept_results", b"kept_results", "keys", b"keys", "moved", b"moved", "oldest_ready_age", b"oldest_ready_age", "parked", b"parked", "paused", b"paused", "position", b"position", "published", b"published", "purged", b"purged", "ready", b"ready", "redelivered", b"redelivered", "redriven_in", b"redriven_in", "replayed", b"replayed", "result_bytes", b"result_bytes", "skipped", b"skipped", "waiting_for_key", b"waiting_for_key"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["compacted_at", b"compacted_at", "compaction_overdue", b"compaction_overdue", "held_since", b"held_since", "oldest_ready_age", b"oldest_ready_age", "position", b"position"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["aborted", b"aborted", "acknowledged", b"acknowledged", "bytes", b"bytes", "compacted", b"compacted", "compacted_at", b"compacted_at", "compaction_overdue", b"compaction_overdue", "consumers", b"consumers", "cut", b"cut", "dead_lettered_in", b"dead_lettered_in", "dead_lettered_out", b"dead_lettered_out", "deduplicated", b"deduplicated", "deduplication_ids", b"deduplication_ids", "delayed", b"delayed", "dropped", b"dropped", "expired", b"expired", "failing", b"failing", "granted", b"granted", "held_back", b"held_back", "held_keys", b"held_keys", "held_since", b"held_since", "in_flight", b"in_flight", "kept", b"kept", "kept_results", b"kept_results", "keys", b"keys", "moved", b"moved", "oldest_ready_age", b"oldest_ready_age", "parked", b"parked", "paused", b"paused", "position", b"position", "published", b"published", "purged", b"purged", "ready", b"ready", "redelivered", b"redelivered", "redriven_in", b"redriven_in", "replayed", b"replayed", "result_bytes", b"result_bytes", "skipped", b"skipped", "waiting_for_key", b"waiting_for_key"]) -> None: ...
 
 global___QueueStats = QueueStats
 

@@ -4,8 +4,9 @@ isort:skip_file
 Streams: queues that keep their messages, and the consumer groups that read them.
 
 A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges
-publish to it as to any queue. Its messages get offsets from 0, without gaps. They stay until the
-stream's retention deletes them, oldest first.
+publish to it as to any queue. Its messages get rising offsets from 0. They stay until the
+stream's retention deletes them, oldest first. Compaction, a limit of each partition and aborted
+transactions of Kafka's producers leave gaps among the offsets, which readers and groups pass over.
 
 A consumer group reads a stream at its own pace. Each group gets every message, and gives each
 message to one of its consumers. Consumers name the stream in `queue`, and their group in
@@ -174,11 +175,11 @@ class PartitionPosition(google.protobuf.message.Message):
     offset: builtins.int
     """The committed offset: that of the next record to read, or -1 before the first commit. A consumer may commit one that is out of range."""
     first_offset: builtins.int
-    """The offset of the partition's oldest record."""
+    """The partition's first offset that retention has not deleted. That may be in a gap."""
     end_offset: builtins.int
     """The offset that the partition's next record gets."""
     lag: builtins.int
-    """The number of retained records from `offset` on; 0 before the first commit."""
+    """The number of retained offsets from `offset` on, including gaps; 0 before the first commit."""
     def __init__(
         self,
         *,
@@ -705,11 +706,9 @@ class ReadStreamResponse(google.protobuf.message.Message):
     next_offset: builtins.int
     """The offset at which to continue."""
     first_offset: builtins.int
-    """The offset of the oldest message that the stream retains. Equal to `end_offset` if it keeps
-    none.
-    """
+    """As in StreamState."""
     end_offset: builtins.int
-    """The offset that the next published message gets."""
+    """As in StreamState."""
     incarnation: builtins.int
     """The stream's incarnation."""
     stream_id: builtins.str
@@ -719,7 +718,7 @@ class ReadStreamResponse(google.protobuf.message.Message):
     """
     @property
     def messages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.consumer_service_pb2.PeekedMessage]:
-        """In the order of their offsets. Only those that a Redis client has deleted are missing. Their `state` is KEPT."""
+        """In the order of their offsets. Gaps among those are no error, so continue at `next_offset`. Their `state` is KEPT."""
 
     def __init__(
         self,

@@ -4,8 +4,9 @@ isort:skip_file
 Streams: queues that keep their messages, and the consumer groups that read them.
 
 A stream is a queue of the kind STREAM: see TopologyService.CreateQueue. Producers and exchanges
-publish to it as to any queue. Its messages get offsets from 0, without gaps. They stay until the
-stream's retention deletes them, oldest first.
+publish to it as to any queue. Its messages get rising offsets from 0. They stay until the
+stream's retention deletes them, oldest first. Compaction, a limit of each partition and aborted
+transactions of Kafka's producers leave gaps among the offsets, which readers and groups pass over.
 
 A consumer group reads a stream at its own pace. Each group gets every message, and gives each
 message to one of its consumers. Consumers name the stream in `queue`, and their group in

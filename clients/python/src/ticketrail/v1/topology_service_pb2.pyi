@@ -546,10 +546,10 @@ global___SetQuotaResponse = SetQuotaResponse
 class QueueSettings(google.protobuf.message.Message):
     """The settings of a queue. In responses, every field that has a default is filled in.
 
-    A stream has `max_age`, `max_bytes`, `max_messages` and `keep_forever`, and needs at least
-    one of them. They are its retention: it deletes its oldest messages as soon as one of the limits
-    is exceeded, whether its groups have read them or not. It may also have `deduplication_window`
-    and `partitions`. Other settings are refused: those about deliveries belong to each group.
+    A stream needs at least one of `max_age`, `max_bytes`, `max_messages`, `max_partition_bytes`, `compact` and `keep_forever`.
+    They are its retention: it deletes its oldest messages as soon as one of the limits is exceeded, whether its groups have read
+    them or not. It may also have `deduplication_window`, `partitions` and the times of compaction. Other settings are refused:
+    those about deliveries belong to each group.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -580,6 +580,11 @@ class QueueSettings(google.protobuf.message.Message):
     NO_ISOLATION_FIELD_NUMBER: builtins.int
     PARTITIONS_FIELD_NUMBER: builtins.int
     PRIORITY_THRESHOLD_FIELD_NUMBER: builtins.int
+    COMPACT_FIELD_NUMBER: builtins.int
+    MIN_COMPACTION_LAG_FIELD_NUMBER: builtins.int
+    MAX_COMPACTION_LAG_FIELD_NUMBER: builtins.int
+    TOMBSTONE_RETENTION_FIELD_NUMBER: builtins.int
+    MAX_PARTITION_BYTES_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -618,7 +623,10 @@ class QueueSettings(google.protobuf.message.Message):
     messages.
     """
     keep_forever: builtins.bool
-    """A stream keeps all its messages. Cannot be combined with a limit. Since release 0.3.0."""
+    """A stream has no `max_age`, `max_bytes` or `max_messages`, and cannot be given one with this. In an update it also removes
+    `max_partition_bytes`, unless the mask names that. In a response it is true only if the stream keeps all its messages: it
+    has neither that limit nor `compact`. Since release 0.3.0.
+    """
     deduplication: global___DeduplicationMode.ValueType
     """How long a message's `deduplication_id` is remembered. Default WINDOW. Since release 0.3.0."""
     on_key_failure: global___KeyFailurePolicy.ValueType
@@ -654,6 +662,15 @@ class QueueSettings(google.protobuf.message.Message):
     """The queue has only two priorities: messages with at least this one, 5..31, come before all others. By default there is no
     threshold, and `max_priority` overrides it. Only for work queues. A declaration without it fits a queue that has it. Since
     release 0.5.0.
+    """
+    compact: builtins.bool
+    """A stream removes each message that a later one with the same ordering key in the same partition replaces. The others keep
+    their offsets. A message without a key is refused with KEY_REQUIRED. A message with ExtraProperties.tombstone deletes its
+    key. Without a limit of its own, such a stream takes none from a policy. Since release 0.5.0, as are the following fields.
+    """
+    max_partition_bytes: builtins.int
+    """Each partition of a stream deletes its oldest publishes while the others have this many bytes: at least 1; by default no
+    limit. It is enforced about once a second. A policy's `max_bytes` replaces it.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -721,6 +738,24 @@ class QueueSettings(google.protobuf.message.Message):
           ordering key that the queue still delays, so that a shorter delay does not break the order of a key.
         """
 
+    @property
+    def min_compaction_lag(self) -> google.protobuf.duration_pb2.Duration:
+        """With `compact`, no message is removed by compaction until this long after its arrival: 1 ms..100 years; by default the
+        cluster chooses.
+        """
+
+    @property
+    def max_compaction_lag(self) -> google.protobuf.duration_pb2.Duration:
+        """With `compact`, a compaction is due at the latest this long after a message has arrived: 1 ms..100 years, and at least
+        `min_compaction_lag`; by default no limit.
+        """
+
+    @property
+    def tombstone_retention(self) -> google.protobuf.duration_pb2.Duration:
+        """With `compact`, a tombstone stays at least this long after the messages that it replaces are gone: 1 ms..100 years; if absent,
+        1 day.
+        """
+
     def __init__(
         self,
         *,
@@ -750,15 +785,22 @@ class QueueSettings(google.protobuf.message.Message):
         no_isolation: builtins.bool = ...,
         partitions: builtins.int | None = ...,
         priority_threshold: builtins.int | None = ...,
+        compact: builtins.bool = ...,
+        min_compaction_lag: google.protobuf.duration_pb2.Duration | None = ...,
+        max_compaction_lag: google.protobuf.duration_pb2.Duration | None = ...,
+        tombstone_retention: google.protobuf.duration_pb2.Duration | None = ...,
+        max_partition_bytes: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "retry_backoff", b"retry_backoff"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "auto_delete", b"auto_delete", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_partition_bytes", b"_max_partition_bytes", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_compaction_lag", b"max_compaction_lag", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_partition_bytes", b"max_partition_bytes", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "min_compaction_lag", b"min_compaction_lag", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "retry_backoff", b"retry_backoff", "tombstone_retention", b"tombstone_retention"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_partition_bytes", b"_max_partition_bytes", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "auto_delete", b"auto_delete", "compact", b"compact", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_compaction_lag", b"max_compaction_lag", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_partition_bytes", b"max_partition_bytes", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "min_compaction_lag", b"min_compaction_lag", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer", "tombstone_retention", b"tombstone_retention"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_deliveries", b"_max_deliveries"]) -> typing.Literal["max_deliveries"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_messages", b"_max_messages"]) -> typing.Literal["max_messages"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_max_partition_bytes", b"_max_partition_bytes"]) -> typing.Literal["max_partition_bytes"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_priority", b"_max_priority"]) -> typing.Literal["max_priority"] | None: ...
     @typing.overload
@@ -978,9 +1020,9 @@ class StreamState(google.protobuf.message.Message):
     BYTES_FIELD_NUMBER: builtins.int
     GROUPS_FIELD_NUMBER: builtins.int
     first_offset: builtins.int
-    """The offset of its oldest message. Equal to `end_offset` if it keeps none."""
+    """Its first offset that retention has not deleted. That may be in a gap: QueueStats.kept counts the messages."""
     end_offset: builtins.int
-    """The offset that the next message gets."""
+    """The end of what readers can get: the offset that the next message gets, unless QueueStats.held_back is above 0."""
     bytes: builtins.int
     """The bytes of the messages that it retains, each message counted once."""
     groups: builtins.int

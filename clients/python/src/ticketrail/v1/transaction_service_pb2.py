@@ -11,26 +11,43 @@ from google.protobuf import symbol_database as _symbol_database
 _sym_db = _symbol_database.Default()
 
 
+from google.protobuf import timestamp_pb2 as google_dot_protobuf_dot_timestamp__pb2
 from ticketrail.v1 import consumer_service_pb2 as ticketrail_dot_v1_dot_consumer__service__pb2
 from ticketrail.v1 import message_pb2 as ticketrail_dot_v1_dot_message__pb2
 from ticketrail.v1 import publisher_service_pb2 as ticketrail_dot_v1_dot_publisher__service__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'ticketrail/v1/transaction_service.proto\x12\rticketrail.v1\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\x1a%ticketrail/v1/publisher_service.proto\"\x93\x01\n\x0fTransactRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12.\n\x0bsettlements\x18\x02 \x03(\x0b\x32\x19.ticketrail.v1.SettleItem\x12)\n\x05items\x18\x03 \x03(\x0b\x32\x1a.ticketrail.v1.PublishItem\x12\x12\n\nrequest_id\x18\x04 \x01(\t\"\x85\x01\n\x10TransactResponse\x12-\n\x07results\x18\x01 \x03(\x0b\x32\x1c.ticketrail.v1.PublishResult\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12\x11\n\tduplicate\x18\x03 \x01(\x08\"p\n\x12TransactionRefusal\x12/\n\x0bsettlements\x18\x01 \x03(\x0b\x32\x1a.ticketrail.v1.RefusedItem\x12)\n\x05items\x18\x02 \x03(\x0b\x32\x1a.ticketrail.v1.RefusedItem\"E\n\x0bRefusedItem\x12\r\n\x05index\x18\x01 \x01(\r\x12\'\n\x07refusal\x18\x02 \x01(\x0b\x32\x16.ticketrail.v1.Refusal2a\n\x12TransactionService\x12K\n\x08Transact\x12\x1e.ticketrail.v1.TransactRequest\x1a\x1f.ticketrail.v1.TransactResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\'ticketrail/v1/transaction_service.proto\x12\rticketrail.v1\x1a\x1fgoogle/protobuf/timestamp.proto\x1a$ticketrail/v1/consumer_service.proto\x1a\x1bticketrail/v1/message.proto\x1a%ticketrail/v1/publisher_service.proto\"\x93\x01\n\x0fTransactRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12.\n\x0bsettlements\x18\x02 \x03(\x0b\x32\x19.ticketrail.v1.SettleItem\x12)\n\x05items\x18\x03 \x03(\x0b\x32\x1a.ticketrail.v1.PublishItem\x12\x12\n\nrequest_id\x18\x04 \x01(\t\"\x85\x01\n\x10TransactResponse\x12-\n\x07results\x18\x01 \x03(\x0b\x32\x1c.ticketrail.v1.PublishResult\x12/\n\x08position\x18\x02 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition\x12\x11\n\tduplicate\x18\x03 \x01(\x08\"p\n\x12TransactionRefusal\x12/\n\x0bsettlements\x18\x01 \x03(\x0b\x32\x1a.ticketrail.v1.RefusedItem\x12)\n\x05items\x18\x02 \x03(\x0b\x32\x1a.ticketrail.v1.RefusedItem\"E\n\x0bRefusedItem\x12\r\n\x05index\x18\x01 \x01(\r\x12\'\n\x07refusal\x18\x02 \x01(\x0b\x32\x16.ticketrail.v1.Refusal\"v\n\x17ListTransactionsRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x0e\n\x06stream\x18\x02 \x01(\t\x12\x16\n\tpage_size\x18\x03 \x01(\rH\x00\x88\x01\x01\x12\x12\n\npage_token\x18\x04 \x01(\tB\x0c\n\n_page_size\"m\n\x18ListTransactionsResponse\x12\x38\n\x0ctransactions\x18\x01 \x03(\x0b\x32\".ticketrail.v1.ProducerTransaction\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x8c\x03\n\x13ProducerTransaction\x12\x18\n\x10transactional_id\x18\x01 \x01(\t\x12\x0c\n\x04user\x18\x02 \x01(\t\x12\x13\n\x0bproducer_id\x18\x03 \x01(\x04\x12\r\n\x05\x65poch\x18\x04 \x01(\r\x12\x36\n\x05state\x18\x05 \x01(\x0e\x32\'.ticketrail.v1.ProducerTransactionState\x12\x13\n\x0b\x62\x65gan_index\x18\x06 \x01(\x04\x12,\n\x08\x62\x65gan_at\x18\x07 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x30\n\x0ctimes_out_at\x18\x08 \x01(\x0b\x32\x1a.google.protobuf.Timestamp\x12\x31\n\x07streams\x18\t \x03(\x0b\x32 .ticketrail.v1.TransactionStream\x12\x18\n\x10unlisted_streams\x18\n \x01(\x04\x12/\n\x06groups\x18\x0b \x03(\x0b\x32\x1f.ticketrail.v1.TransactionGroup\"Q\n\x11TransactionStream\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x12\n\npartitions\x18\x02 \x03(\r\x12\x1a\n\x12written_partitions\x18\x03 \x03(\r\"0\n\x10TransactionGroup\x12\x0e\n\x06stream\x18\x01 \x01(\t\x12\x0c\n\x04name\x18\x02 \x01(\t\"i\n\x17\x41\x62ortTransactionRequest\x12\x11\n\tnamespace\x18\x01 \x01(\t\x12\x18\n\x10transactional_id\x18\x02 \x01(\t\x12\x0c\n\x04user\x18\x03 \x01(\t\x12\x13\n\x0b\x62\x65gan_index\x18\x04 \x01(\x04\"K\n\x18\x41\x62ortTransactionResponse\x12/\n\x08position\x18\x01 \x01(\x0b\x32\x1d.ticketrail.v1.CommitPosition*\x94\x01\n\x18ProducerTransactionState\x12*\n&PRODUCER_TRANSACTION_STATE_UNSPECIFIED\x10\x00\x12#\n\x1fPRODUCER_TRANSACTION_STATE_OPEN\x10\x01\x12\'\n#PRODUCER_TRANSACTION_STATE_ABORTING\x10\x02\x32\xab\x02\n\x12TransactionService\x12K\n\x08Transact\x12\x1e.ticketrail.v1.TransactRequest\x1a\x1f.ticketrail.v1.TransactResponse\x12\x63\n\x10ListTransactions\x12&.ticketrail.v1.ListTransactionsRequest\x1a\'.ticketrail.v1.ListTransactionsResponse\x12\x63\n\x10\x41\x62ortTransaction\x12&.ticketrail.v1.AbortTransactionRequest\x1a\'.ticketrail.v1.AbortTransactionResponseb\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'ticketrail.v1.transaction_service_pb2', globals())
 if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
-  _TRANSACTREQUEST._serialized_start=165
-  _TRANSACTREQUEST._serialized_end=312
-  _TRANSACTRESPONSE._serialized_start=315
-  _TRANSACTRESPONSE._serialized_end=448
-  _TRANSACTIONREFUSAL._serialized_start=450
-  _TRANSACTIONREFUSAL._serialized_end=562
-  _REFUSEDITEM._serialized_start=564
-  _REFUSEDITEM._serialized_end=633
-  _TRANSACTIONSERVICE._serialized_start=635
-  _TRANSACTIONSERVICE._serialized_end=732
+  _PRODUCERTRANSACTIONSTATE._serialized_start=1616
+  _PRODUCERTRANSACTIONSTATE._serialized_end=1764
+  _TRANSACTREQUEST._serialized_start=198
+  _TRANSACTREQUEST._serialized_end=345
+  _TRANSACTRESPONSE._serialized_start=348
+  _TRANSACTRESPONSE._serialized_end=481
+  _TRANSACTIONREFUSAL._serialized_start=483
+  _TRANSACTIONREFUSAL._serialized_end=595
+  _REFUSEDITEM._serialized_start=597
+  _REFUSEDITEM._serialized_end=666
+  _LISTTRANSACTIONSREQUEST._serialized_start=668
+  _LISTTRANSACTIONSREQUEST._serialized_end=786
+  _LISTTRANSACTIONSRESPONSE._serialized_start=788
+  _LISTTRANSACTIONSRESPONSE._serialized_end=897
+  _PRODUCERTRANSACTION._serialized_start=900
+  _PRODUCERTRANSACTION._serialized_end=1296
+  _TRANSACTIONSTREAM._serialized_start=1298
+  _TRANSACTIONSTREAM._serialized_end=1379
+  _TRANSACTIONGROUP._serialized_start=1381
+  _TRANSACTIONGROUP._serialized_end=1429
+  _ABORTTRANSACTIONREQUEST._serialized_start=1431
+  _ABORTTRANSACTIONREQUEST._serialized_end=1536
+  _ABORTTRANSACTIONRESPONSE._serialized_start=1538
+  _ABORTTRANSACTIONRESPONSE._serialized_end=1613
+  _TRANSACTIONSERVICE._serialized_start=1767
+  _TRANSACTIONSERVICE._serialized_end=2066
 # @@protoc_insertion_point(module_scope)

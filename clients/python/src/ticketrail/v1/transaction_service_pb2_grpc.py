@@ -20,6 +20,16 @@ class TransactionServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_transaction__service__pb2.TransactRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_transaction__service__pb2.TransactResponse.FromString,
                 )
+        self.ListTransactions = channel.unary_unary(
+                '/ticketrail.v1.TransactionService/ListTransactions',
+                request_serializer=ticketrail_dot_v1_dot_transaction__service__pb2.ListTransactionsRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_transaction__service__pb2.ListTransactionsResponse.FromString,
+                )
+        self.AbortTransaction = channel.unary_unary(
+                '/ticketrail.v1.TransactionService/AbortTransaction',
+                request_serializer=ticketrail_dot_v1_dot_transaction__service__pb2.AbortTransactionRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_transaction__service__pb2.AbortTransactionResponse.FromString,
+                )
 
 
 class TransactionServiceServicer(object):
@@ -48,6 +58,30 @@ class TransactionServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListTransactions(self, request, context):
+        """Lists the transactions of Kafka's producers that are open or being aborted, the oldest first. Readers of a stream wait at the first
+        record of such a transaction. Those of Transact are never open. Linearizable. Since release 0.5.0.
+
+        The caller sees those that have a stream which it may watch, and all if it may watch the whole namespace.
+
+        Errors: NOT_FOUND QUEUE_NOT_FOUND and FAILED_PRECONDITION NOT_A_STREAM, for `stream`.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def AbortTransaction(self, request, context):
+        """Aborts a transaction of a Kafka producer, as its timeout would: its records are removed, its offsets are not committed, and its producer
+        is fenced. A late or repeated call cannot abort the producer's next transaction. Since release 0.5.0.
+
+        The caller needs `operate` on all streams of the transaction, or on the whole namespace if it has none.
+
+        Errors: FAILED_PRECONDITION TRANSACTION_NOT_OPEN: it has ended, or the caller may not see it.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_TransactionServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -55,6 +89,16 @@ def add_TransactionServiceServicer_to_server(servicer, server):
                     servicer.Transact,
                     request_deserializer=ticketrail_dot_v1_dot_transaction__service__pb2.TransactRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_transaction__service__pb2.TransactResponse.SerializeToString,
+            ),
+            'ListTransactions': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListTransactions,
+                    request_deserializer=ticketrail_dot_v1_dot_transaction__service__pb2.ListTransactionsRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_transaction__service__pb2.ListTransactionsResponse.SerializeToString,
+            ),
+            'AbortTransaction': grpc.unary_unary_rpc_method_handler(
+                    servicer.AbortTransaction,
+                    request_deserializer=ticketrail_dot_v1_dot_transaction__service__pb2.AbortTransactionRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_transaction__service__pb2.AbortTransactionResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -81,5 +125,39 @@ class TransactionService(object):
         return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TransactionService/Transact',
             ticketrail_dot_v1_dot_transaction__service__pb2.TransactRequest.SerializeToString,
             ticketrail_dot_v1_dot_transaction__service__pb2.TransactResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListTransactions(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TransactionService/ListTransactions',
+            ticketrail_dot_v1_dot_transaction__service__pb2.ListTransactionsRequest.SerializeToString,
+            ticketrail_dot_v1_dot_transaction__service__pb2.ListTransactionsResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def AbortTransaction(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.TransactionService/AbortTransaction',
+            ticketrail_dot_v1_dot_transaction__service__pb2.AbortTransactionRequest.SerializeToString,
+            ticketrail_dot_v1_dot_transaction__service__pb2.AbortTransactionResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

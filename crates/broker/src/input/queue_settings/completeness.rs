@@ -3,14 +3,14 @@
 use ticketrail_core::{QueueChanges, QueueSettings};
 use ticketrail_proto::checklist::{Setting, each_setting};
 use ticketrail_proto::error::public_field;
-use ticketrail_proto::public;
+use ticketrail_proto::{public, v1};
 
 use super::{of_queue, update};
 
 fn declared(setting: &Setting) -> QueueSettings {
     let mut wire = setting.alone.clone();
     // A stream needs a retention.
-    wire.keep_forever |= wire.partitions.is_some();
+    wire.keep_forever |= wire.kind() == v1::QueueKind::Stream && wire.max_age.is_none();
     of_queue(Some(&wire)).unwrap()
 }
 

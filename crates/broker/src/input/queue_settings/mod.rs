@@ -34,7 +34,12 @@ pub(crate) fn of_queue(wire: Option<&v1::QueueSettings>) -> Checked<QueueSetting
     check_role(kind.into(), given(wire))?;
     let settings = read_all(wire, kind)?;
     if kind == QueueKind::Stream {
-        check_retention(settings.has_retention_limit(), wire.keep_forever)?;
+        let is_cleaned = settings.compact || settings.max_partition_bytes.is_some();
+        check_retention(
+            settings.has_retention_limit(),
+            is_cleaned,
+            wire.keep_forever,
+        )?;
     }
     Ok(settings)
 }

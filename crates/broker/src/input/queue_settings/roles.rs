@@ -7,7 +7,14 @@ use ticketrail_proto::v1;
 use super::Checked;
 
 /// The public names of a stream's retention settings.
-pub(super) const RETENTION: [&str; 4] = ["max_age", "max_bytes", "max_messages", "keep_forever"];
+pub(super) const RETENTION: [&str; 6] = [
+    "max_age",
+    "max_bytes",
+    "max_messages",
+    "max_partition_bytes",
+    "compact",
+    "keep_forever",
+];
 
 /// Fails at the first of these settings that does not apply to the role (work queue, stream or group).
 pub(super) fn check_role<'a>(role: Role, names: impl IntoIterator<Item = &'a str>) -> Checked<()> {
@@ -35,9 +42,13 @@ fn advice(role: Role, name: &str) -> &'static str {
         (Role::WorkQueue, "keep_forever") => {
             "absent for a work queue, which deletes acknowledged messages: create a queue of the kind STREAM"
         }
-        (Role::WorkQueue | Role::Group, "partitions") => {
+        (Role::WorkQueue | Role::Group, "partitions" | "max_partition_bytes") => {
             "absent here: only a stream has partitions"
         }
+        (
+            Role::WorkQueue | Role::Group,
+            "compact" | "min_compaction_lag" | "max_compaction_lag" | "tombstone_retention",
+        ) => "absent here: only a stream can be compacted, so choose that kind",
         (Role::WorkQueue, _) => "absent for a work queue",
         (Role::Stream, "message_ttl") => {
             "absent for a stream: `max_age` says how long it keeps messages"
@@ -89,13 +100,18 @@ pub(super) fn check_no_kind(kind: Option<QueueKind>) -> Checked<()> {
 }
 
 /// Requires either a retention limit or `keep_forever`, not both. An unlimited stream eventually fills the disk, so it must be explicit.
-pub(super) fn check_retention(has_limit: bool, keep_forever: bool) -> Checked<()> {
+/// A stream `is_cleaned` if it has `compact` or `max_partition_bytes`, and then needs neither.
+pub(super) fn check_retention(
+    has_limit: bool,
+    is_cleaned: bool,
+    keep_forever: bool,
+) -> Checked<()> {
     match (has_limit, keep_forever) {
         (true, true) => {
             let must = "false together with `max_age`, `max_bytes` or `max_messages`";
             Err(Problem::invalid_field("settings.keep_forever", must))
         }
-        (false, false) => {
+        (false, false) if !is_cleaned => {
             let must = "true for a stream without a limit: set its retention with `max_age`, `max_bytes` or `max_messages`, or confirm that it keeps everything";
             Err(Problem::invalid_field("settings.keep_forever", must))
         }

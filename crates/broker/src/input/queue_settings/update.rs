@@ -79,7 +79,7 @@ impl Update {
         self.whole.rabbitmq_rules.unwrap_or(now.rabbitmq_rules)
     }
 
-    /// Computes the changes to a stream. `keep_forever` removes all retention limits; without it, at least one limit must remain.
+    /// Computes the changes to a stream. `keep_forever` removes all retention limits; without it, a limit or `compact` must remain.
     fn of_retention(&self, now: &QueueSettings) -> Checked<QueueChanges> {
         let mut changes = self.whole.clone();
         let mut has_limit = false;
@@ -93,9 +93,17 @@ impl Update {
             }
             has_limit |= change.unwrap_or(now).is_some();
         }
+        // Only where it is set, since a cluster that is being upgraded refuses any change of this setting.
+        if self.keep_forever && now.max_partition_bytes.is_some() {
+            changes.max_partition_bytes.get_or_insert(None);
+        }
+        let partition_bytes = changes
+            .max_partition_bytes
+            .unwrap_or(now.max_partition_bytes);
+        let is_cleaned = changes.compact.unwrap_or(now.compact) || partition_bytes.is_some();
         let is_named = |name: &str| self.named.contains(name);
         if RETENTION.into_iter().any(is_named) || is_named("deduplication") {
-            check_retention(has_limit, self.keep_forever)?;
+            check_retention(has_limit, is_cleaned, self.keep_forever)?;
         }
         Ok(changes)
     }
@@ -396,6 +404,32 @@ mod tests {
             let problem = change(target, path, Some(to("", Some("dead")))).unwrap_err();
             let named = format!("`{field}` must be");
             assert!(problem.message().starts_with(&named), "{field}: {problem}");
+        }
+    }
+
+    #[test]
+    fn compaction_or_a_limit_of_each_partition_is_retention_enough() {
+        let change = |wire: v1::QueueSettings, path: &str, compact, max_partition_bytes| {
+            let now = QueueSettings {
+                kind: QueueKind::Stream,
+                compact,
+                max_partition_bytes,
+                ..QueueSettings::default()
+            };
+            update(Some(&wire), &[path.to_owned()])?.of(&now)
+        };
+        let none = v1::QueueSettings::default;
+        assert!(change(none(), "max_age", true, None).is_ok());
+        assert!(change(none(), "compact", true, Some(9)).is_ok());
+        assert!(change(none(), "compact", true, None).is_err());
+        assert!(change(none(), "max_partition_bytes", false, Some(9)).is_err());
+        let forever = || v1::QueueSettings {
+            keep_forever: true,
+            ..none()
+        };
+        for (now, expected) in [(Some(9), Some(None)), (None, None)] {
+            let changes = change(forever(), "keep_forever", false, now).unwrap();
+            assert_eq!(changes.max_partition_bytes, expected);
         }
     }
 

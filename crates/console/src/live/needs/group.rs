@@ -79,13 +79,18 @@ fn retention_used(group: &GroupRow, stream: &QueueRow) -> f64 {
         return 0.0;
     };
     let limits = &stream.settings;
-    let behind = kept.end_offset.saturating_sub(group.oldest_pending_offset) as f64;
-    let mean_bytes = kept.bytes as f64 / stream.stats.kept.max(1) as f64;
+    let offsets = kept.end_offset.saturating_sub(group.oldest_pending_offset);
+    // Gaps take no room, and it is not known how many of them lie ahead of the group. Messages that are held back do take room.
+    let gaps =
+        (kept.end_offset.saturating_sub(kept.first_offset)).saturating_sub(stream.stats.kept);
+    let readable = offsets.saturating_sub(gaps).max(group.lag.min(offsets));
+    let behind = (readable + stream.stats.held_back) as f64;
+    let mean_bytes = kept.bytes as f64 / (stream.stats.kept + stream.stats.held_back).max(1) as f64;
     let max_age = ticketrail_views::json::duration(limits.max_age.as_ref());
     let shares = [
         max_age.map(|max| group.lag_time.div_duration_f64(max)),
         limits.max_messages.map(|max| behind / max as f64),
-        (limits.max_bytes).map(|max| behind * mean_bytes / max as f64),
+        super::stream::bytes_max(limits).map(|max| behind * mean_bytes / max as f64),
     ];
     shares.into_iter().flatten().fold(0.0, f64::max)
 }

@@ -1,6 +1,6 @@
 //! The alerts of the "Needs attention" list: problems of nodes, queues, groups, exchanges and schedules, the worst first.
 //!
-//! `queue`, `stream`, `group`, `exchange`, `schedule`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
+//! `queue`, `stream`, `stream_delays`, `group`, `exchange`, `schedule`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
 //! `snooze` reads and writes the label with which an operator snoozes an alert.
 
 mod drops;
@@ -15,6 +15,7 @@ mod schedule;
 mod sentence;
 mod snooze;
 mod stream;
+mod stream_delays;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -35,6 +36,7 @@ pub(crate) use schedule::schedule_problem;
 pub(super) use schedule::{SCHEDULES_NAMED_MAX, of_schedules};
 pub(crate) use snooze::Snooze;
 pub(super) use stream::StreamMemory;
+pub(super) use stream_delays::DelayMemory;
 pub(super) use tls::of_tls;
 
 /// The maximum number of active alerts in a snapshot, and separately of snoozed ones. A queue's own row still lists all its alerts.
@@ -83,6 +85,10 @@ pub(crate) enum Kind {
     NearCut,
     /// A stream will fill a disk.
     FillsDisk,
+    /// An open transaction has held back a stream's readers for long.
+    HeldBack,
+    /// The compaction of a stream falls behind.
+    CompactionOverdue,
     /// Messages wait, and nobody asks for them.
     NoWorker,
     /// Messages wait, and the workers finish none.

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use ticketrail_client::QueueSettings;
 use ticketrail_views::overview::QueueRow;
 use ticketrail_views::text::units::count_of;
 
@@ -36,7 +37,7 @@ impl StreamMemory {
         let still_to_come = [
             Some(per_second * HORIZON_S),
             max_age.map(|max| per_second * max.as_secs_f64()),
-            limits.max_bytes.map(|max| max.saturating_sub(bytes) as f64),
+            bytes_max(limits).map(|max| max.saturating_sub(bytes) as f64),
             (limits.max_messages).map(|max| max.saturating_sub(row.stats.kept) as f64 * mean_bytes),
         ];
         if still_to_come.into_iter().flatten().any(|more| more <= free) {
@@ -74,11 +75,17 @@ impl StreamMemory {
     }
 }
 
+/// The size at which a stream's limits on bytes stop its growth, if its partitions fill evenly.
+pub(super) fn bytes_max(limits: &QueueSettings) -> Option<u64> {
+    let partitions = limits.partitions.unwrap_or(1);
+    let of_partitions = (limits.max_partition_bytes).map(|max| max.saturating_mul(partitions));
+    limits.max_bytes.into_iter().chain(of_partitions).min()
+}
+
 #[cfg(test)]
 mod tests {
     use std::time::Duration;
 
-    use ticketrail_client::QueueSettings;
     use ticketrail_client::proto::StreamState;
 
     use super::*;

@@ -38,7 +38,7 @@ fn is_the_brokers(name: &str) -> bool {
 }
 
 impl State {
-    /// The policy for a stream of this name, which need not exist. Its retention always wins.
+    /// The policy for a stream of this name, which need not exist. Its retention wins, unless the stream is only compacted.
     #[must_use]
     pub fn policy_for_stream(&self, namespace: &str, name: &str) -> Option<&Policy> {
         let policies = self.policies(namespace).filter(|_| !is_the_brokers(name))?;
@@ -95,6 +95,9 @@ impl Subject<'_> {
                 PolicyValueStatus::Unsuitable
             } else {
                 settings = changed;
+                if setting == Setting::MaxBytes {
+                    settings.max_partition_bytes = None;
+                }
                 PolicyValueStatus::Applied
             };
             statuses.push((setting, status));
@@ -117,7 +120,11 @@ impl Subject<'_> {
             Setting::MaxAge | Setting::MaxMessages | Setting::MaxBytes
                 if self.queue.is_stream() =>
             {
-                false
+                // The last value of a key is all that its users have of it.
+                own.compact
+                    && (own.max_age_ms.or(own.max_messages))
+                        .or(own.max_bytes.or(own.max_partition_bytes))
+                        .is_none()
             }
             Setting::MessageTtl
             | Setting::IdleExpiry

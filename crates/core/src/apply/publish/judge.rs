@@ -114,7 +114,7 @@ pub(super) struct Judge<'a> {
 impl<'a> Judge<'a> {
     pub(super) fn new(
         state: &'a State,
-        namespace: &Namespace,
+        namespace: &'a Namespace,
         command: &'a Publish,
         pending: PendingEffects,
     ) -> Self {
@@ -169,7 +169,11 @@ impl<'a> Judge<'a> {
         routed: Result<Queues, Rejection>,
     ) {
         let routed = routed.and_then(|queues| self.accept(run, queues));
-        if self.is_marked {
+        if self.is_marked
+            || routed
+                .as_ref()
+                .is_ok_and(|to| self.compacted_among(to).is_some())
+        {
             let items = first_item..first_item.saturating_add(count);
             return self.marked(place, items, run, &routed);
         }
@@ -256,8 +260,12 @@ impl<'a> Judge<'a> {
                     .get(id)
                     .is_some_and(|queue| queue.is_temporary())
             };
+            let is_compacted = |id| state.queues.get(id).is_some_and(|it| it.settings.compact);
             let allowance = match run.options.allowance {
                 Allowance::HalfIfTemporary if queues.ids().iter().all(is_temporary) => {
+                    Allowance::Half
+                }
+                Allowance::HalfIfCompacted if queues.ids().iter().all(is_compacted) => {
                     Allowance::Half
                 }
                 allowance => allowance,

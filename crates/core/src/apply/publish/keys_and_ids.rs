@@ -1,4 +1,4 @@
-//! Decides on the messages of a *marked* run: one in which at least one message has a key or a deduplication id.
+//! Decides on the messages of a *marked* run: one in which at least one message has a key or a deduplication id, or goes to a compacted stream.
 
 use super::judge::{Judge, Verdict};
 use super::router::Queues;
@@ -15,6 +15,15 @@ impl Judge<'_> {
         let (keys, ids) = (self.keys.get(items.clone()), self.ids.get(items));
         keys.is_some_and(|keys| keys.iter().any(Option::is_some))
             || ids.is_some_and(|ids| ids.iter().any(Option::is_some))
+    }
+
+    /// The name of the first compacted stream among these queues.
+    #[inline]
+    pub(super) fn compacted_among(&self, queues: &Queues) -> Option<&str> {
+        let cleaned = &self.state.context.messages.cleaned;
+        let listed = queues.ids().iter().filter(|id| cleaned.contains(id));
+        let mut found = listed.filter_map(|id| self.state.queues.get(id));
+        Some(&found.find(|queue| queue.settings.compact)?.name)
     }
 
     /// Decides one by one on consecutive messages that share a route. Adjacent messages stored in the same queues share one verdict.
@@ -49,6 +58,13 @@ impl Judge<'_> {
         mut queues: Queues,
         earlier: usize,
     ) -> Result<(), Rejection> {
+        let key = self.keys.get(item as usize).copied().flatten();
+        if key.is_none()
+            && let Some(stream) = self.compacted_among(&queues)
+        {
+            let stream = stream.into();
+            return Err(Rejection::KeyRequired { stream });
+        }
         let limit = ROUTE_HOPS_MAX as u64;
         let copies_left = self.copies_left.checked_sub(queues.len());
         self.copies_left = copies_left.ok_or(Rejection::TooManyCopies { limit })?;
@@ -68,7 +84,6 @@ impl Judge<'_> {
             self.pending_keys
                 .check_id(state, self.ids_max, queues.ids())?;
         }
-        let key = self.keys.get(item as usize).copied().flatten();
         let key = key.filter(|_| !self.replaces);
         if let Some(key) = key {
             self.pending_keys.check_key(state, queues.ids(), key)?;

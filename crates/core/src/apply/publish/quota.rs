@@ -2,7 +2,6 @@
 
 use super::capacity::{MustFit, most_that_fit};
 use crate::command::{Allowance, Publish, Taken};
-use crate::data::limits::QUOTA_ALLOWANCE_BYTES_MAX;
 use crate::data::outcome::Rejection;
 use crate::data::row::share;
 use crate::state::State;
@@ -10,13 +9,12 @@ use crate::state::namespace::Namespace;
 
 /// The bytes that one command may add to a namespace with `max_bytes`.
 pub(super) struct QuotaBudget<'a> {
-    namespace: &'a str,
+    name: &'a str,
+    namespace: &'a Namespace,
     limit: u64,
     /// What the namespace holds, and what the command frees.
     used: u128,
     freed: u128,
-    /// How far the usage exceeded the limit when that was set.
-    excess: u64,
     /// The bytes taken by the messages accepted so far.
     taken: u128,
 }
@@ -26,7 +24,7 @@ impl<'a> QuotaBudget<'a> {
     #[inline]
     pub(super) fn of(
         state: &State,
-        namespace: &Namespace,
+        namespace: &'a Namespace,
         command: &'a Publish,
         acked: u128,
     ) -> Option<Self> {
@@ -40,11 +38,11 @@ impl<'a> QuotaBudget<'a> {
             queue.is_work_queue().then_some(bytes)
         });
         Some(Self {
-            namespace: &command.namespace,
+            name: &command.namespace,
+            namespace,
             limit,
             used: state.bytes_in(namespace),
             freed: acked + replaced.unwrap_or(0),
-            excess: namespace.row.excess_bytes,
             taken: 0,
         })
     }
@@ -69,7 +67,7 @@ impl<'a> QuotaBudget<'a> {
             MustFit::Unknown => 0,
         };
         let rejection = Rejection::QuotaFull {
-            namespace: self.namespace.into(),
+            namespace: self.name.into(),
             limit: self.limit,
             never_fits: at_once > u128::from(self.limit),
         };
@@ -77,13 +75,10 @@ impl<'a> QuotaBudget<'a> {
     }
 
     fn room(&self, allowance: Allowance) -> u128 {
-        let whole = u128::from(self.limit.min(QUOTA_ALLOWANCE_BYTES_MAX));
-        let beyond = match allowance {
-            Allowance::None | Allowance::HalfIfTemporary => 0,
-            Allowance::Half => u128::from(self.excess) + whole / 2,
-            Allowance::Whole => u128::from(self.excess) + whole,
-        };
-        (u128::from(self.limit) + beyond).saturating_sub(self.used) + self.freed
+        self.namespace
+            .bytes_max(allowance)
+            .saturating_sub(self.used)
+            + self.freed
     }
 
     /// Charges the first `accepted` messages of `neighbours` to the quota.
@@ -100,7 +95,7 @@ pub(super) struct Neighbours {
     pub(super) bytes: u64,
     /// How many queues store each message.
     pub(super) copies: usize,
-    /// `HalfIfTemporary` stands for queues that are not temporary.
+    /// One that has a condition stands for queues that do not meet it.
     pub(super) allowance: Allowance,
 }
 

@@ -45,7 +45,7 @@ impl<'a> Draft<'a> {
             is_stream: queue.map_or(is_stream, Queue::is_stream),
             is_predictable: queue.map_or(has_quota, is_predictable),
             length: queue.map_or(0, |queue| match queue.kept {
-                Some(kept) => store[kept].kept(),
+                Some(kept) => store[kept].readable(),
                 None => queue.group.ready.len(),
             }),
             pushed: Default::default(),
@@ -154,8 +154,8 @@ impl<'a> Draft<'a> {
             let (side, offset) = match queue.kept.map(|kept| &self.store[kept]) {
                 Some(kept) => {
                     let from = passed.map_or(kept.first_offset, |(_, last)| last.plus(1));
-                    let next = Some(kept.past_deleted(from));
-                    (end, next.filter(|next| *next < kept.next_offset)?)
+                    let next = kept.undeleted(from..kept.readable_end(), false, 1).pop()?;
+                    (end, next.at.offset)
                 }
                 None => {
                     let (side, next) = queue.elements_from(end, *passed, 1, self.store).pop()?;

@@ -163,6 +163,12 @@ impl<V: Value> SpanChunks<V> {
         chunks.flat_map(|(start, chunk)| chunk.0.iter().map(|packed| unpack(*start, packed)))
     }
 
+    /// The spans that begin in the chunk of `at`, or later.
+    pub(super) fn iter_near(&self, at: Offset) -> impl Iterator<Item = (Offset, Span<V>)> {
+        let chunks = self.0.range(chunk_of(at)..);
+        chunks.flat_map(|(start, chunk)| chunk.0.iter().map(|packed| unpack(*start, packed)))
+    }
+
     /// The spans that begin in the chunk whose first offset is `start`.
     pub(crate) fn in_chunk(&self, start: Offset) -> impl Iterator<Item = (Offset, Span<V>)> {
         let chunk = self.0.get(&start).into_iter();

@@ -46,6 +46,19 @@ impl<V: Value> Spans<V> {
         counts.sum()
     }
 
+    /// The number of offsets within `first..end`.
+    pub(crate) fn len_in(&self, first: Offset, end: Offset) -> u64 {
+        let within = self.ranges_from(first).take_while(|it| it.start < end);
+        within.map(|it| it.end.min(end).0 - it.start.0).sum()
+    }
+
+    /// The ranges from `at` on, in order.
+    pub(crate) fn ranges_from(&self, at: Offset) -> impl Iterator<Item = core::ops::Range<Offset>> {
+        let near = self.chunks.iter_near(self.start_of(at).unwrap_or(at));
+        near.map(move |(first, span)| first.max(at)..first.plus(span.count))
+            .filter(|range| !range.is_empty())
+    }
+
     /// All spans, in order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (Offset, Span<V>)> {
         self.chunks.iter()

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::data::id::{Fence, LeaseTime, Offset, QueueId, SessionId, WallTime};
-use crate::data::partitions::KeyWait;
+use crate::data::partitions::{Compacted, KeyWait};
 use crate::data::places::End;
 use crate::data::settings::{QueueKind, QueueSettings};
 
@@ -122,6 +122,10 @@ pub struct StreamRow {
     pub freed_below: Offset,
     /// The time of the newest message that was cut; none before the first cut.
     pub last_cut_time: Option<WallTime>,
+    /// How many records were ever removed because their transactions were aborted.
+    pub aborted: u64,
+    /// How far it is compacted.
+    pub compacted: Compacted,
 }
 
 /// A consumer group's read position in its stream.
@@ -131,8 +135,12 @@ pub struct CursorRow {
     pub stream: QueueId,
     /// The first offset that the group has not delivered yet. All retained messages from here to the stream's end are ready.
     pub position: Offset,
-    /// The stream's end offset when the group's counters were last updated.
+    /// The stream's readable end when the group's counters were last updated.
     pub seen_end: Offset,
+    /// How many aborted records the stream had ever had below `seen_end`.
+    pub seen_aborted: u64,
+    /// How many of the group's ready offsets are gaps of the stream.
+    pub gaps: u64,
     /// The group has accounted for the stream's cuts up to this offset.
     pub cut_below: Offset,
     /// The first fence issued after the group's last seek. Leases with lower fences are invalid.
@@ -159,7 +167,7 @@ pub struct Allowance {
 }
 
 /// Counts of all messages that ever entered or left a queue. At every index: `published + dead_lettered_in + redriven_in + replayed` =
-/// `acknowledged + dead_lettered_out + expired + dropped + purged + moved + cut + skipped` + what is in the queue.
+/// `acknowledged + dead_lettered_out + expired + dropped + purged + moved + cut + skipped + compacted` + what is in the queue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Stored by publishes.
@@ -196,4 +204,6 @@ pub struct Counters {
     pub skipped: u64,
     /// Messages not stored because their deduplication id was already known. They count as neither entering nor leaving the queue.
     pub deduplicated: u64,
+    /// Of a stream: removed by compaction. Of a group that leases: removed so before the group reached them.
+    pub compacted: u64,
 }

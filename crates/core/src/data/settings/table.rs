@@ -161,4 +161,32 @@ queue_settings! {
     PriorityThreshold(priority_threshold: Option<u64> = None),
     public_name: "priority_threshold", roles: [WorkQueue], since: version::RELEASE_0_5_0,
     form: Count(within(limits::PRIORITY_DEFAULT as u64 + 1, limits::PRIORITY_MAX as u64, "be 5 to 31"));
+
+    /// Whether the leader removes each message that a later one of its partition with the same key replaces: see
+    /// [`crate::command::RemoveRecords`]. A publish without a key is refused with `KeyRequired`, after its sequence and its route are checked, and
+    /// before its deduplication id is. If the stream has no limit of its own, it takes none from a policy either.
+    Compact(compact: bool = false),
+    public_name: "compact", roles: [Stream], since: version::COMPACTION,
+    form: Flag;
+
+    /// How long after its arrival a message is safe from compaction, in ms; `None` = as the leader chooses.
+    MinCompactionLag(min_compaction_lag_ms: Option<u64> = None),
+    public_name: "min_compaction_lag", roles: [Stream], since: version::COMPACTION,
+    form: Duration(within(1, limits::AGE_MS_MAX, "be 1 ms to 100 years"));
+
+    /// How long after its arrival a message makes a compaction due, in ms; `None` = no limit. It must not be below `min_compaction_lag_ms`.
+    MaxCompactionLag(max_compaction_lag_ms: Option<u64> = None),
+    public_name: "max_compaction_lag", roles: [Stream], since: version::COMPACTION,
+    form: Duration(within(1, limits::AGE_MS_MAX, "be 1 ms to 100 years"));
+
+    /// How long a tombstone outlasts the messages that it replaces, at least, in ms; `None` = [`limits::TOMBSTONE_RETENTION_MS_DEFAULT`].
+    TombstoneRetention(tombstone_retention_ms: Option<u64> = None),
+    public_name: "tombstone_retention", roles: [Stream], since: version::COMPACTION,
+    form: Duration(within(1, limits::AGE_MS_MAX, "be 1 ms to 100 years"));
+
+    /// The bytes that each partition keeps, at least 1; `None` = no limit. The leader removes its oldest publishes while the others have that
+    /// many. A policy whose `max_bytes` applies takes this out of effect.
+    MaxPartitionBytes(max_partition_bytes: Option<u64> = None),
+    public_name: "max_partition_bytes", roles: [Stream], since: version::COMPACTION,
+    form: Bytes(within(1, u64::MAX, "be at least 1"));
 }

@@ -4,6 +4,7 @@
 //! piece of partition 0. A cut touches no partition: their starts are derived from the stream's first offset.
 
 mod chunk;
+mod removal;
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -20,12 +21,14 @@ use crate::data::row::{Row, RowKey, Run};
 
 #[derive(Default)]
 pub(crate) struct Partitions {
-    /// By partition and first offset. A partition's last chunk is never freed, since it tells the partition's end.
+    /// By partition, and the offset at which the chunk before ended. A partition's last chunk is never freed, since it tells the partition's end.
     chunks: Tracked<(u32, u64), PieceChunk>,
     /// The keys of the other chunks, by where they end in the stream.
     closed: BTreeMap<Offset, (u32, u64)>,
     /// The offsets below which partitions were trimmed.
     pub(crate) trimmed: Tracked<u32, u64>,
+    /// Whether any partition may have a gap. It differs between nodes, and no answer depends on it.
+    has_gaps: bool,
 }
 
 impl Empty for Partitions {
@@ -33,6 +36,7 @@ impl Empty for Partitions {
         chunks: Tracked::new(),
         closed: BTreeMap::new(),
         trimmed: Tracked::new(),
+        has_gaps: false,
     };
 }
 
@@ -56,13 +60,13 @@ impl Partitions {
         piece.offset
     }
 
-    /// The partition's chunks, from the one that has this offset on.
-    fn chunks_from(&self, partition: u32, offset: u64) -> impl Iterator<Item = &PieceChunk> {
+    /// The partition's chunks, from the one that has this offset on, each with the offset at which it begins.
+    fn chunks_from(&self, partition: u32, offset: u64) -> impl Iterator<Item = (u64, &PieceChunk)> {
         let first = self.chunks.last_in((partition, 0)..=(partition, offset));
         let first = first.map_or((partition, 0), |(key, _)| *key);
         self.chunks
             .range(first..=(partition, u64::MAX))
-            .map(|(_, chunk)| chunk)
+            .map(|((_, start), chunk)| (*start, chunk))
     }
 
     /// Frees the chunks whose messages are all below an offset of the stream.
@@ -78,8 +82,11 @@ impl Partitions {
 
     /// Loads a stored row. Returns false if it is invalid.
     pub(crate) fn load(&mut self, partition: u32, offset: u64, pieces: &[Piece]) -> bool {
-        let chunk = PieceChunk::load(pieces).filter(|_| pieces[0].offset == offset);
-        chunk.is_some_and(|chunk| self.chunks.load((partition, offset), chunk))
+        let chunk = PieceChunk::load(pieces).filter(|_| pieces[0].offset >= offset);
+        chunk.is_some_and(|chunk| {
+            self.has_gaps |= chunk.messages != chunk.last.end() - offset;
+            self.chunks.load((partition, offset), chunk)
+        })
     }
 
     /// Finds the closed chunks after a restore. Returns false if a piece lies beyond the stream's end.
@@ -98,7 +105,7 @@ impl Partitions {
         for (&(partition, offset), chunk) in self.chunks.iter() {
             rows.push((
                 RowKey::Pieces(stream, partition, offset),
-                Row::Pieces(chunk.pieces().collect()),
+                Row::Pieces(chunk.row()),
             ));
         }
         for (partition, start) in self.trimmed.iter() {
@@ -131,7 +138,7 @@ impl Partitions {
     ) {
         self.chunks
             .drain_dirty(rows_left, |&(partition, offset), chunk| {
-                let row = chunk.map(|chunk| Row::Pieces(chunk.pieces().collect()));
+                let row = chunk.map(|chunk| Row::Pieces(chunk.row()));
                 tell(RowKey::Pieces(stream, partition, offset), row);
             });
         self.trimmed.drain_dirty(rows_left, |partition, start| {
@@ -167,20 +174,55 @@ impl Messages {
 
     /// Adds messages to a partition, just before they are appended to the stream. Returns their first offset in the partition.
     pub(crate) fn append_piece(&mut self, partition: u32, piece: Piece) -> u64 {
-        let earlier = self.unindexed(0);
-        let Some(stream) = self.stream.as_deref_mut() else {
-            return 0;
-        };
-        if let Some(earlier) = earlier {
+        self.index_partitions();
+        let stream = self.stream.as_deref_mut();
+        stream.map_or(0, |stream| stream.partitions.append(partition, piece))
+    }
+
+    /// Gives the stream an index, if it has messages and none yet.
+    pub(super) fn index_partitions(&mut self) {
+        if let Some(earlier) = self.unindexed(0)
+            && let Some(stream) = self.stream.as_deref_mut()
+        {
             stream.partitions.append(0, earlier);
         }
-        stream.partitions.append(partition, piece)
     }
 
     pub(crate) fn partition(&self, partition: u32) -> PartitionView {
+        self.partition_from(partition, self.first_offset)
+    }
+
+    /// A partition as it is once the stream is cut up to an offset.
+    pub(crate) fn partition_from(&self, partition: u32, first: Offset) -> PartitionView {
+        let (index, first) = (self.partitions(), first.max(self.first_offset));
+        let trimmed = index.trimmed.get(&partition).copied().unwrap_or(0);
+        let mut start = self.unindexed(partition).map_or(0, |_| first.0);
+        for (begins, chunk) in index.chunks_from(partition, trimmed) {
+            if chunk.last.count > 0 && chunk.last.stream_end() <= first {
+                start = chunk.last.end();
+                continue;
+            }
+            let cut = chunk
+                .pieces()
+                .take_while(|it| it.stream_offset < first)
+                .last();
+            start = cut.map_or(begins, |cut| cut.in_partition(first).min(cut.end()));
+            break;
+        }
+        let end = self.partition_end(partition);
         PartitionView {
-            start: self.partition_offset(partition, Offset(0)),
-            end: self.partition_end(partition),
+            start: start.max(trimmed),
+            stable_end: self.first_uncommitted(partition).unwrap_or(end),
+            end,
+        }
+    }
+
+    /// Moves a partition's start forward, but not beyond its stable end.
+    pub(crate) fn trim(&mut self, partition: u32, start: u64) {
+        let view = self.partition(partition);
+        if let Some(stream) = self.stream.as_deref_mut().filter(|_| start > view.start) {
+            let trimmed = &mut stream.partitions.trimmed;
+            trimmed.insert(partition, start.min(view.stable_end));
         }
     }
 
@@ -195,7 +237,7 @@ impl Messages {
         }
     }
 
-    /// The stream's offset of the partition's message at `offset`; `None` at the partition's end.
+    /// The stream's offset of the partition's first message at or after `offset`.
     pub(crate) fn stream_offset(&self, partition: u32, offset: u64) -> Option<Offset> {
         Some(self.pieces(partition, offset).next()?.in_stream(offset))
     }
@@ -215,6 +257,7 @@ impl Messages {
     pub(crate) fn max_time_ms(&self, partition: u32, from: u64) -> Option<i64> {
         let first = self.pieces(partition, from).take(PIECE_CHUNK);
         let later = self.partitions().chunks_from(partition, from).skip(1);
+        let later = later.map(|(_, chunk)| chunk).filter(|it| it.messages > 0);
         first
             .map(|piece| piece.max_time_ms)
             .chain(later.map(|chunk| chunk.max_time_ms))
@@ -231,6 +274,7 @@ impl Messages {
         let chunks = self
             .partitions()
             .chunks_from(partition, from)
+            .map(|(_, chunk)| chunk)
             .filter(move |chunk| wanted(chunk));
         let all = self
             .unindexed(partition)
@@ -273,5 +317,6 @@ fn plain_piece(stream_offset: Offset, count: u64, time: WallTime) -> Piece {
         count,
         max_time_ms: i64::try_from(time.0).unwrap_or(i64::MAX),
         is_batch: false,
+        transaction: None,
     }
 }

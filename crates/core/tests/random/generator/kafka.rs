@@ -89,6 +89,9 @@ impl Generator {
             bytes: self.number(5_000),
             max_time_ms: self.number(1_000_000).cast_signed(),
             has_keys: self.random.one_in(2),
+            lacks_key: self.has_gaps && self.random.one_in(8),
+            only_tombstones: self.has_gaps && self.random.one_in(8),
+            transaction: None,
             sequence: self.random.one_in(2).then(|| BatchSequence {
                 user: UserId::ANONYMOUS,
                 producer: self.number(2),

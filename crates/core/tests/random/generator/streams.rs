@@ -14,6 +14,7 @@ impl Generator {
         Self {
             has_streams: true,
             has_kafka: seed % 5 < 2,
+            has_gaps: matches!(seed % 10, 1 | 2 | 6),
             ..Self::new(seed, wild)
         }
     }

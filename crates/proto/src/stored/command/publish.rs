@@ -102,6 +102,7 @@ fn publish_run(run: &PublishRun) -> store::PublishRun {
         allowance: match run.options.allowance {
             Allowance::None => store::QuotaAllowance::Unspecified,
             Allowance::HalfIfTemporary => store::QuotaAllowance::HalfIfTemporary,
+            Allowance::HalfIfCompacted => store::QuotaAllowance::HalfIfCompacted,
             Allowance::Half => store::QuotaAllowance::Half,
             Allowance::Whole => store::QuotaAllowance::Whole,
         } as i32,
@@ -194,6 +195,7 @@ fn allowance_from(stored: i32) -> Result<Allowance, DecodeError> {
     Ok(match known? {
         store::QuotaAllowance::Unspecified => Allowance::None,
         store::QuotaAllowance::HalfIfTemporary => Allowance::HalfIfTemporary,
+        store::QuotaAllowance::HalfIfCompacted => Allowance::HalfIfCompacted,
         store::QuotaAllowance::Half => Allowance::Half,
         store::QuotaAllowance::Whole => Allowance::Whole,
     })

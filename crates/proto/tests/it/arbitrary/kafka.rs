@@ -25,11 +25,14 @@ pub(crate) fn produce() -> BoxedStrategy<Command> {
     let parts = (
         name(),
         name(),
-        any::<(u32, u32, u64, i64, bool)>(),
+        any::<(u32, u32, u64, i64, [bool; 3])>(),
         of(sequence),
+        of((name(), any::<u64>())
+            .prop_map(|(name, sent_after)| InTransaction { name, sent_after })),
     );
-    let produce = parts.prop_map(|(namespace, stream, numbers, sequence)| {
-        let (partition, count, bytes, max_time_ms, has_keys) = numbers;
+    let produce = parts.prop_map(|(namespace, stream, numbers, sequence, transaction)| {
+        let (partition, count, bytes, max_time_ms, flags) = numbers;
+        let [has_keys, lacks_key, only_tombstones] = flags;
         Command::Produce(Produce {
             namespace,
             stream,
@@ -38,7 +41,10 @@ pub(crate) fn produce() -> BoxedStrategy<Command> {
             bytes,
             max_time_ms,
             has_keys,
+            lacks_key,
+            only_tombstones,
             sequence,
+            transaction,
         })
     });
     produce.boxed()
@@ -105,19 +111,11 @@ pub(super) fn command() -> BoxedStrategy<Command> {
             session_ms,
         });
     let leave = (group(), name()).prop_map(|(group, member)| LeaveGroup { group, member });
-    let position = (any::<(u32, u64, Option<u32>)>(), name()).prop_map(
-        |((partition, offset, epoch), metadata)| NewPosition {
-            epoch,
-            partition,
-            offset,
-            metadata,
-        },
-    );
     let commit = (
         group(),
         of(member()),
         name(),
-        vec(position, 0..3),
+        vec(new_position(), 0..3),
         of(0..3_u64),
         any::<u64>(),
     )
@@ -172,6 +170,7 @@ pub(super) fn row_key() -> BoxedStrategy<RowKey> {
         at().prop_map(|(id, partition)| RowKey::PartitionStart(id, partition)),
         (at(), number()).prop_map(|((id, _), n)| RowKey::UnloadedKeySpans(id, Offset(n))),
         (at(), number()).prop_map(|((id, _), n)| RowKey::LoadedKeySpans(id, Offset(n))),
+        (at(), number()).prop_map(|((id, _), n)| RowKey::GapSpans(id, Offset(n))),
         sequence.prop_map(RowKey::Sequence),
         at().prop_map(|(id, partition)| RowKey::Position(id, partition)),
         group().prop_map(|group| RowKey::Membership(group.into())),
@@ -181,16 +180,17 @@ pub(super) fn row_key() -> BoxedStrategy<RowKey> {
 }
 
 pub(super) fn row() -> BoxedStrategy<Row> {
-    let piece =
-        any::<([u64; 3], i64, bool)>().prop_map(|([offset, at, count], max_time_ms, is_batch)| {
-            Piece {
-                offset,
-                stream_offset: Offset(at),
-                count,
-                max_time_ms,
-                is_batch,
-            }
-        });
+    let parts = any::<([u64; 3], i64, bool, Option<u64>)>();
+    let piece = parts.prop_map(
+        |([offset, at, count], max_time_ms, is_batch, transaction)| Piece {
+            offset,
+            stream_offset: Offset(at),
+            count,
+            max_time_ms,
+            is_batch,
+            transaction,
+        },
+    );
     let batch =
         any::<(u32, u32, u64)>().prop_map(|(first_sequence, count, offset)| SequencedBatch {
             first_sequence,
@@ -263,7 +263,18 @@ fn group() -> impl Strategy<Value = GroupName> {
     (name(), name()).prop_map(|(namespace, name)| GroupName { namespace, name })
 }
 
-fn member() -> BoxedStrategy<MemberRef> {
+pub(super) fn new_position() -> BoxedStrategy<NewPosition> {
+    let parts = (any::<(u32, u64, Option<u32>)>(), name());
+    let position = parts.prop_map(|((partition, offset, epoch), metadata)| NewPosition {
+        epoch,
+        partition,
+        offset,
+        metadata,
+    });
+    position.boxed()
+}
+
+pub(super) fn member() -> BoxedStrategy<MemberRef> {
     let parts = (name(), of(name()), any::<u32>());
     parts
         .prop_map(|(id, instance, generation)| MemberRef {

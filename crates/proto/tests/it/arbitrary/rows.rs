@@ -8,7 +8,7 @@ use ticketrail_core::*;
 
 use super::{
     client, exchange_settings, kafka, labels, letters, mode, name, owner, policies, repeats, rule,
-    schedules, settings, statuses, streams, tls, users,
+    schedules, settings, statuses, streams, tls, transactional, users,
 };
 
 /// Any key of a row.
@@ -71,7 +71,8 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
         (number(), number())
             .prop_map(|(id, n)| RowKey::Labels(LabelsOf::Binding(ExchangeId(id), n))),
     ];
-    prop_oneof![3 => others, 1 => kafka::row_key()].boxed()
+    let of_id = transactional::id().prop_map(|id| RowKey::Transactional(id.into()));
+    prop_oneof![6 => others, 2 => kafka::row_key(), 1 => of_id].boxed()
 }
 
 pub(super) fn reason() -> impl Strategy<Value = DeathReason> {
@@ -101,6 +102,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         statuses::row(),
         schedules::row(),
         kafka::row(),
+        transactional::row(),
     ]
     .boxed()
 }
@@ -328,6 +330,7 @@ fn queue(namespace: String, name: String, settings: QueueSettings, n: [u64; 22])
         replayed: n[19],
         skipped: n[20],
         deduplicated: n[21],
+        compacted: n[21].rotate_left(32),
     };
     QueueRow {
         namespace,

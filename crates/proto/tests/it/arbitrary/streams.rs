@@ -5,7 +5,7 @@ use ticketrail_core::command::*;
 use ticketrail_core::row::{CursorRow, StreamRow};
 use ticketrail_core::*;
 
-use super::{name, redis, settings};
+use super::{compaction, name, redis, settings};
 
 fn position() -> impl Strategy<Value = StreamPosition> {
     prop_oneof![
@@ -43,19 +43,30 @@ pub(super) fn command() -> impl Strategy<Value = Command> {
 }
 
 pub(super) fn stream() -> impl Strategy<Value = StreamRow> {
-    any::<([u64; 3], Option<u64>)>().prop_map(|([first, end, freed], time)| StreamRow {
-        first_offset: Offset(first),
-        end_offset: Offset(end),
-        freed_below: Offset(freed),
-        last_cut_time: time.map(WallTime),
-    })
+    let parts = (
+        any::<[u64; 4]>(),
+        any::<Option<u64>>(),
+        compaction::compacted(),
+    );
+    parts.prop_map(
+        |([first, end, freed, aborted], time, compacted)| StreamRow {
+            first_offset: Offset(first),
+            end_offset: Offset(end),
+            freed_below: Offset(freed),
+            last_cut_time: time.map(WallTime),
+            aborted,
+            compacted,
+        },
+    )
 }
 
 pub(super) fn cursor() -> impl Strategy<Value = CursorRow> {
-    any::<([u64; 7], Option<u64>, bool)>().prop_map(|(n, seeking, has_positions)| CursorRow {
+    any::<([u64; 9], Option<u64>, bool)>().prop_map(|(n, seeking, has_positions)| CursorRow {
         stream: QueueId(n[0]),
         position: Offset(n[1]),
         seen_end: Offset(n[2]),
+        seen_aborted: n[7],
+        gaps: n[8],
         cut_below: Offset(n[3]),
         first_fence: Fence(n[4]),
         seeking: seeking.map(Offset),

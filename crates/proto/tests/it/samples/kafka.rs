@@ -35,6 +35,9 @@ pub(crate) fn produce(stream: &str, values: &[&'static str]) -> StoredCommand {
         bytes: batch.len() as u64,
         max_time_ms: TIME_MS,
         has_keys: true,
+        lacks_key: false,
+        only_tombstones: false,
+        transaction: None,
         sequence: Some(BatchSequence {
             user: UserId(6),
             producer: 1 << 50,
@@ -141,6 +144,7 @@ pub(super) fn partition_rows() -> Vec<(&'static str, RowKey, Row)> {
             count: 3,
             max_time_ms: TIME_MS,
             is_batch: false,
+            transaction: None,
         },
         Piece {
             offset: 903,
@@ -148,6 +152,7 @@ pub(super) fn partition_rows() -> Vec<(&'static str, RowKey, Row)> {
             count: 2,
             max_time_ms: -1,
             is_batch: true,
+            transaction: None,
         },
     ];
     let producer = SequenceKey {
@@ -286,7 +291,7 @@ fn group() -> GroupName {
     GroupName::new("shop", "billing")
 }
 
-fn member() -> MemberRef {
+pub(super) fn member() -> MemberRef {
     MemberRef {
         id: "worker-1f".to_owned(),
         instance: Some("pod-0".to_owned()),

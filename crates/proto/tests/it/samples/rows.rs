@@ -280,6 +280,8 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(super::schedules::rows());
     all.extend(super::kafka::partition_rows());
     all.extend(super::kafka::group_rows());
+    all.extend(super::compaction::rows());
+    all.extend(super::transactional::rows());
     all.extend(producers::rows());
     all.extend(labels::rows());
     all.extend(super::policies::rows());
@@ -361,6 +363,7 @@ pub(super) fn queue_row() -> QueueRow {
             replayed: 0,
             skipped: 0,
             deduplicated: 0,
+            compacted: 0,
         },
         next_offset: Offset(12),
         next_fence: Fence(13),

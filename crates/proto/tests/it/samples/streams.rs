@@ -79,6 +79,7 @@ pub(super) fn rows() -> Vec<(&'static str, RowKey, Row)> {
             end_offset: Offset(9_000),
             freed_below: Offset(600),
             last_cut_time: Some(WallTime(1_800_000_000_005)),
+            ..StreamRow::default()
         }),
         ..queue_row()
     };

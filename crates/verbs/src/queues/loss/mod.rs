@@ -40,6 +40,8 @@ pub(crate) struct Loss {
     hidden_groups: usize,
     /// If set, the messages are deleted only once this holds, such as `it is unused for 1h`.
     condition: Option<String>,
+    /// Whether the leader deletes the messages after the command has ended.
+    is_later: bool,
 }
 
 /// Shows a dry run, or asks the person who typed the command. Returns whether to carry it out.
@@ -132,7 +134,7 @@ impl Contents {
 
     /// The loss if the queue, stream or group is deleted.
     pub(crate) fn deleted(&self) -> Loss {
-        self.with_all_kept(self.stats.kept + unfinished(&self.stats))
+        self.with_all_kept(self.stats.kept + self.stats.held_back + unfinished(&self.stats))
     }
 
     /// The loss if the queue or stream is purged.
@@ -176,6 +178,7 @@ impl Contents {
             hidden_groups: (all as usize).saturating_sub(groups.len()),
             groups,
             condition: None,
+            is_later: false,
         }
     }
 }
@@ -201,6 +204,7 @@ impl Loss {
             groups: Vec::new(),
             hidden_groups: 0,
             condition: None,
+            is_later: false,
         }
     }
 
@@ -217,6 +221,7 @@ impl Loss {
                 "{source} {} be deleted with its {messages} once {condition}",
                 if is_done { "will" } else { "would" },
             ),
+            (None, true) if self.is_later => format!("{messages} will be deleted from {source}"),
             (None, true) => format!("{messages} deleted from {source}"),
             (None, false) => format!("{messages} would be deleted from {source}"),
         }];
@@ -225,7 +230,11 @@ impl Loss {
     }
 
     fn group_lines(&self, is_done: bool) -> Vec<String> {
-        let has = if is_done { "had" } else { "has" };
+        let has = if is_done && !self.is_later {
+            "had"
+        } else {
+            "has"
+        };
         let named = self.groups.iter().take(GROUPS_NAMED_MAX);
         let named = named.map(|(name, count)| match (show::name(name), count.0) {
             (name, 0) => {

@@ -1,4 +1,4 @@
-//! New settings that delete messages: a lower retention, a shorter idle expiry, or auto-delete.
+//! New settings that delete messages: a lower retention, compaction, a shorter idle expiry, or auto-delete.
 //!
 //! No other setting does. A work queue refuses a limit below what it holds, and a new time to live is only for new messages.
 
@@ -42,6 +42,8 @@ impl Change {
         for (source, new) in wanted {
             let may_delete = new.max_age.or(new.idle_expiry).is_some()
                 || new.max_bytes.or(new.max_messages).is_some()
+                || new.max_partition_bytes.is_some()
+                || new.compact
                 || new.auto_delete;
             // A dry run always looks the queue up, so that it fails if the queue is missing.
             if (may_delete || consent.dry_run)
@@ -70,8 +72,15 @@ impl Change {
                 Lowered::Retention(limits) => {
                     let (client, Contents { queue, groups, .. }) = (&context.client, contents);
                     let may_peek = may_here(client, Right::Peek, &queue.name, "").await;
-                    let (cut, unfinished) =
-                        retention::forecast(client, queue, groups, limits, may_peek).await?;
+                    let (cut, unfinished) = retention::forecast(
+                        client,
+                        queue,
+                        &contents.stats,
+                        groups,
+                        limits,
+                        may_peek,
+                    )
+                    .await?;
                     contents.loss(cut, unfinished)
                 }
                 Lowered::Lifetime(condition) => deleted_once(contents, condition),
@@ -93,7 +102,14 @@ impl Change {
             };
             if after.queue.settings != before.queue.settings {
                 losses.push(match lowered {
-                    Lowered::Retention(_) => cut_between(before, &after),
+                    Lowered::Retention(limits) => match limits.later(&before.stats, &before.groups)
+                    {
+                        Some((messages, unfinished)) => Loss {
+                            is_later: true,
+                            ..before.loss(messages, unfinished)
+                        },
+                        None => cut_between(before, &after),
+                    },
                     Lowered::Lifetime(condition) => deleted_once(&after, condition),
                 });
             }
@@ -119,7 +135,7 @@ impl Lowered {
         for value in values.filter(|it| it.status() == PolicyValueStatus::Applied) {
             match value.name.as_str() {
                 "max_age" => new.max_age = None,
-                "max_bytes" => new.max_bytes = None,
+                "max_bytes" => (new.max_bytes, new.max_partition_bytes) = (None, None),
                 "max_messages" => new.max_messages = None,
                 _ => {}
             }

@@ -63,6 +63,9 @@ pub(super) async fn run(context: &Context, args: Publish) -> Result {
 
 /// The body of a single message: the `BODY` argument, or else the entire input.
 fn whole(args: &Publish) -> Result<Bytes> {
+    if args.tombstone {
+        return Ok(Bytes::new());
+    }
     if let Some(body) = args.body.as_ref().filter(|body| *body != "-") {
         return Ok(Bytes::copy_from_slice(body.as_bytes()));
     }
@@ -243,7 +246,11 @@ fn open(args: &Publish) -> Result<Box<dyn BufRead + Send>> {
 }
 
 fn publication(args: &Publish, body: Bytes) -> Publication {
-    let mut message = keys::add(&args.keys, Message::new(body));
+    let message = match &args.keys.group_key {
+        Some(key) if args.tombstone => Message::tombstone(key),
+        _ => Message::new(body),
+    };
+    let mut message = keys::add(&args.keys, message);
     for (key, value) in &args.headers {
         message = message.header(key, value.as_str());
     }

@@ -43,6 +43,11 @@ struct Traffic {
 
 /// Prints the stream's estimated resource use, and warns if a disk is too small. `held_bytes` is what the stream already has on disk.
 pub(super) async fn tell(context: &Context, settings: &QueueSettings, held_bytes: u64) {
+    // The size of such a stream depends on its keys or its partitions, which traffic does not tell.
+    if settings.max_bytes.is_none() && (settings.compact || settings.max_partition_bytes.is_some())
+    {
+        return;
+    }
     let (traffic, room) = tokio::join!(busiest(context), least_room(context));
     if !context.show.is_json() {
         if let Some(bytes) = settings.max_bytes {

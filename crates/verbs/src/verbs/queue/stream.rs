@@ -32,10 +32,11 @@ pub(super) fn check_limits(name: &str, options: &QueueOptions, is_stream: bool) 
 pub(super) fn check_retention(settings: &QueueSettings) -> Result {
     let has_limit =
         settings.max_age.is_some() || settings.max_bytes.or(settings.max_messages).is_some();
-    if has_limit || settings.keep_forever {
+    let is_cleaned = settings.compact || settings.max_partition_bytes.is_some();
+    if has_limit || is_cleaned || settings.keep_forever {
         return Ok(());
     }
-    let text = "a stream needs a retention limit (--keep-age, --keep-bytes, --keep-messages), or `--keep forever`";
+    let text = "a stream needs a retention limit (--keep-age, --keep-bytes, --keep-messages), --compact, or `--keep forever`";
     Err(Failure::Usage(text.to_owned()))
 }
 

@@ -5,7 +5,7 @@
 
 mod member;
 mod owner;
-mod producer;
+pub(super) mod producer;
 mod reading;
 mod worker;
 
@@ -68,7 +68,10 @@ fn partition_ref(partition: u32) -> PartitionRef<'static> {
 
 impl Client {
     /// Like [`Self::until_answered`], and often on another node than the last call.
-    async fn on_any_node<T, F>(&mut self, make: impl FnOnce(Handle, Instant) -> F + Clone) -> T
+    pub(super) async fn on_any_node<T, F>(
+        &mut self,
+        make: impl FnOnce(Handle, Instant) -> F + Clone,
+    ) -> T
     where
         T: Send + 'static,
         F: Future<Output = Result<T, Problem>> + Send + 'static,

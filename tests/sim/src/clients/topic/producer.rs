@@ -86,7 +86,7 @@ async fn send_window(
     }
 }
 
-fn rules(_: &Labels) -> BatchRules {
+pub(in crate::clients) fn rules(_: &Labels) -> BatchRules {
     BatchRules {
         bytes_max: 1 << 20,
         has_log_append_time: false,

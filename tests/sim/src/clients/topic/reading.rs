@@ -23,7 +23,11 @@ impl Client {
                     .await?;
                 let [start, end] =
                     [start, end].map(|found| found.expect("a partition has both").offset);
-                views.push(PartitionView { start, end });
+                views.push(PartitionView {
+                    start,
+                    stable_end: end,
+                    end,
+                });
             }
             Ok(views)
         });
@@ -67,6 +71,7 @@ impl Client {
             bytes_min: self.dice.below(200) as usize,
             bytes_max: 2 * bytes_max,
             skips_markers: true,
+            only_committed: false,
             leader_epoch: -1,
             wait: Duration::from_millis(self.dice.below(200)),
         };

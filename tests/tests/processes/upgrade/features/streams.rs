@@ -1,6 +1,7 @@
 //! Streams and their groups, which came with version 3.
 
 use prost_types::FieldMask;
+use ticketrail_core::STATE_VERSION;
 use ticketrail_proto::checklist;
 use ticketrail_proto::v1::*;
 use ticketrail_tests::cluster::Refused;
@@ -18,9 +19,11 @@ impl Asking {
         let mut settings = checklist::settings();
         settings.retain(|setting| setting.alone.kind() == QueueKind::Stream);
         for mut setting in settings {
-            let (since, field) = match setting.alone.partitions {
-                Some(_) => (4, "settings.partitions"),
-                None => (SINCE, "settings.kind"),
+            let (since, field) = match setting.name.as_str() {
+                "max_age" | "keep_forever" => (SINCE, "settings.kind"),
+                "partitions" => (4, "settings.partitions"),
+                // It is new in the next release.
+                name => (STATE_VERSION, name),
             };
             // A stream needs a retention.
             setting.alone.keep_forever |= setting.alone.max_age.is_none();
