@@ -70,11 +70,11 @@ def at(offset: int, batch: bytes) -> bytes:
 
 
 def decode(data: bytes) -> dict[int, Record]:
-    """The records of a fetch, by offset."""
+    """The records of a fetch, by offset. A marker is none."""
     records = {}
     for batch in MemoryRecords(bytes(data)):
         assert batch.validate_crc()
-        for record in batch:
+        for record in () if batch.is_control_batch else batch:
             assert record.offset not in records
             records[record.offset] = Record(record.value, record.key, tuple(record.headers), record.timestamp)
     return records

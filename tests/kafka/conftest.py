@@ -7,9 +7,11 @@ from typing import Any
 
 import pytest
 import ticketrail
+from members import LONG_MS
 from raw import Client, ok
 from sasl import authenticate
 from support import Cluster, Node, Site
+from transactional import Transactional
 
 NUMBERS = itertools.count(1)
 
@@ -52,6 +54,18 @@ def topic(raw: Client, name: str) -> str:
 def group() -> str:
     """A name that no group has."""
     return f"group-{next(NUMBERS)}"
+
+
+@pytest.fixture
+def transactional(
+    request: pytest.FixtureRequest, connect: Callable[..., Client], name: str
+) -> Callable[..., Transactional]:
+    """Starts transactional producers. By default their id is `name`, and their node is that of `raw`."""
+
+    def start(name: str = name, timeout_ms: int = LONG_MS, node: Node | None = None) -> Transactional:
+        return Transactional(lambda: connect(node or request.getfixturevalue("node")), name, timeout_ms)
+
+    return start
 
 
 @pytest.fixture

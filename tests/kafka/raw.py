@@ -15,6 +15,7 @@ from typing import Any
 from batches import Record, decode
 from kafka import errors
 from kafka.protocol import admin, consumer, metadata, producer, sasl
+from kafka.record import MemoryRecords
 from support import PATIENCE_S, Node
 
 MESSAGES = {name: kind for part in (admin, consumer, metadata, producer, sasl) for name, kind in vars(part).items()}
@@ -22,6 +23,9 @@ MESSAGES = {name: kind for part in (admin, consumer, metadata, producer, sasl) f
 Error = enum.IntEnum("Error", {kind.message: code for code, kind in errors.kafka_errors.items() if kind.message})
 EARLIEST, LATEST, MAX_TIME = -2, -1, -3
 TOPIC_RESOURCE = 2
+READ_COMMITTED = 1
+# The settings of a topic that is compacted within about a second.
+COMPACTED = {"cleanup.policy": "compact", "max.compaction.lag.ms": 100}
 PATIENCE_MS = PATIENCE_S * 1000
 
 
@@ -179,9 +183,9 @@ class Client(Connection):
         self.send_fetch(topic, {partition: offset}, **fields)
         return self.fetched()[0]
 
-    def list_offset(self, topic: str, time_ms: int, partition: int = 0) -> Any:
+    def list_offset(self, topic: str, time_ms: int, partition: int = 0, **fields: Any) -> Any:
         topics = [{"name": topic, "partitions": [{"partition_index": partition, "timestamp": time_ms}]}]
-        return self.call("ListOffsets", replica_id=-1, topics=topics).topics[0].partitions[0]
+        return self.call("ListOffsets", replica_id=-1, topics=topics, **fields).topics[0].partitions[0]
 
     def end_of_epoch(self, topic: str, epoch: int) -> Any:
         topics = [{"topic": topic, "partitions": [{"partition": 0, "leader_epoch": epoch}]}]
@@ -201,6 +205,22 @@ class Client(Connection):
 
     def values(self, topic: str, partition: int = 0) -> list[bytes | None]:
         return [record.value for record in self.records(topic, partition)]
+
+    def kept(self, topic: str, partition: int = 0, **fields: Any) -> dict[int, Record]:
+        """All that the partition keeps, by offset. It passes gaps as a consumer does, so each fetch must advance."""
+        offset, end = (ok(self.list_offset(topic, which, partition, **fields)).offset for which in (EARLIEST, LATEST))
+        found: dict[int, Record] = {}
+        while offset < end:
+            answer = ok(self.fetch(topic, offset, partition, max_wait_ms=PATIENCE_MS, **fields))
+            ends = [one.base_offset + one.last_offset_delta + 1 for one in MemoryRecords(bytes(answer.records))]
+            assert ends and ends[-1] > offset and not answer.aborted_transactions, f"at {offset}: {answer}"
+            found |= decode(answer.records)
+            offset = ends[-1]
+        return found
+
+    def committed(self, topic: str, partition: int = 0) -> list[bytes | None]:
+        """The values that a consumer with `read_committed` gets."""
+        return [record.value for record in self.kept(topic, partition, isolation_level=READ_COMMITTED).values()]
 
     def delete_records(self, topic: str, before: int, partition: int = 0) -> Any:
         topics = [{"name": topic, "partitions": [{"partition_index": partition, "offset": before}]}]

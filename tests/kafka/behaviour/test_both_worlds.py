@@ -259,6 +259,16 @@ def test_a_deleted_record_leaves_no_marker_that_a_client_could_take_for_a_record
     assert [offsets(raw, offset, max_bytes=1) for offset in (0, 1)] == [[0], [3]]
 
 
+def test_the_rest_of_a_batch_stays_as_it_was_sent_when_a_record_is_deleted(new_cluster, connect):
+    (node,) = new_cluster(redis=True).nodes
+    raw, headers = connect(node), (("a", b"1"), ("a", None))
+    records = [Record(value, b"\xff", headers, TIME_MS + int(value)) for value in numbers(3)]
+    ok(raw.produce(topic := raw.create("events"), batch(records, "zstd")))
+    redis_cli(node, "XDEL", topic, entry_ids(node, topic)[1])
+    assert raw.kept(topic) == {0: records[0], 2: records[2]}
+    assert {one.compression_type for one in MemoryRecords(bytes(raw.fetch(topic).records))} == {CODECS["zstd"][0]}
+
+
 def test_deleted_records_are_gone_for_all_readers(new_cluster, connect):
     cluster = new_cluster(redis=True)
     raw = connect(*cluster.nodes)

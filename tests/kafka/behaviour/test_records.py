@@ -123,7 +123,7 @@ def test_retention_cuts_into_a_batch(raw, client, topic):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("setting", "value", "start"), [("retention.ms", 1000, 8), ("retention.bytes", 1 << 20, 5)])
+@pytest.mark.parametrize(("setting", "value", "start"), [("retention.ms", 1000, 8), ("retention.bytes", 1 << 20, 6)])
 def test_retention_follows_the_settings_of_the_topic(raw, name, setting, value, start):
     raw.create(name, 2, {setting: value})
     for _ in range(8):

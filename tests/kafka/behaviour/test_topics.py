@@ -11,8 +11,10 @@ from members import Member, form
 from raw import TOPIC_RESOURCE, Error, ok
 from support import objects
 
-# Each setting with a value that is not its default. This file and `test_records.py` test those that work.
+# Each setting with a value that is not its default. This file and its neighbours test those that work.
 WORKING = {
+    **dict.fromkeys(["delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms"], "7"),
+    "cleanup.policy": "compact",
     "max.message.bytes": "2000000",
     "message.timestamp.after.max.ms": "3600000",
     "message.timestamp.before.max.ms": "7",
@@ -23,7 +25,6 @@ WORKING = {
 HARMLESS = {
     **{f"compression.{codec}.level": "5" for codec in ("gzip", "lz4", "zstd")},
     **{f"segment.{name}": "2000000" for name in ("bytes", "index.bytes", "jitter.ms", "ms")},
-    **dict.fromkeys(["delete.retention.ms", "max.compaction.lag.ms", "min.compaction.lag.ms"], "7"),
     **dict.fromkeys(["file.delete.delay.ms", "flush.messages", "flush.ms", "index.interval.bytes"], "7"),
     **dict.fromkeys(["local.retention.bytes", "local.retention.ms", "min.insync.replicas"], "2"),
     **dict.fromkeys(["preallocate", "remote.log.copy.disable", "remote.log.delete.on.disable"], "true"),
@@ -32,7 +33,6 @@ HARMLESS = {
     "unclean.leader.election.enable": "true",
 }
 REFUSED = {
-    "cleanup.policy": "compact",
     "follower.replication.throttled.replicas": "*",
     "leader.replication.throttled.replicas": "*",
     "remote.storage.enable": "true",
@@ -59,7 +59,7 @@ def test_a_tool_creates_changes_enlarges_and_deletes_a_topic(node, client, name)
     own = {config.name: config.value for config in configs if not config.is_default}
     assert own == {"retention.bytes": "1000000", "retention.ms": "60000"}
     settings = client.get_queue(name).settings
-    assert (settings.partitions, settings.max_age.seconds, settings.max_bytes) == (5, 60, 5_000_000)
+    assert (settings.partitions, settings.max_age.seconds, settings.max_partition_bytes) == (5, 60, 1_000_000)
     assert name in admin.list_topics().topics
     admin.delete_topics([name])[name].result()
     assert name not in admin.list_topics().topics
@@ -132,7 +132,7 @@ def test_the_times_of_records_are_bounded(raw, name):
     assert errors() == [0] * 4
 
 
-@pytest.mark.parametrize("partitions, configs", [(3, {"cleanup.policy": "compact"}), (10_001, {})])
+@pytest.mark.parametrize("partitions, configs", [(3, {"remote.storage.enable": "true"}), (10_001, {})])
 def test_a_refused_topic_is_not_created_by_its_first_use(cluster, connect, raw, name, partitions, configs):
     for _ in range(2):
         assert raw.try_create(name, partitions, configs).error_code

@@ -5,6 +5,7 @@ from batches import batch, numbers
 from kafka.protocol.api_key import ApiKey
 from members import Member, form
 from raw import MESSAGES, TOPIC_RESOURCE, Client, Error, ok
+from transactional import Transactional
 
 CALLS = {key.value: key.name for key in ApiKey}
 NEWEST = 12
@@ -36,6 +37,7 @@ def test_all_calls(cluster, node, name, group, version):
         greet(raw, cluster)
         use_topic(raw, name)
         use_group(raw, name, group)
+        use_transaction(raw, name, f"{group}-transactional")
         ok(raw.delete(name))
         assert raw.fetch(name).error_code == Error.UNKNOWN_TOPIC_OR_PARTITION
         ask_for_acls(raw)
@@ -99,6 +101,20 @@ def use_group(raw, topic, group):
     ok(raw.delete_position(group, topic))
     assert raw.position(group, topic) == -1
     ok(raw.delete_group(group))
+
+
+def use_transaction(raw, topic, group):
+    if raw.versions["FindCoordinator"] > 0:
+        answer = raw.call("FindCoordinator", key=topic, coordinator_keys=[topic], key_type=1)
+        ok(answer.coordinators[0] if answer.coordinators else answer)
+    producer = Transactional(lambda: raw, topic)
+    producer.write(topic, b"a")
+    producer.move(group, topic, 1)
+    assert ok(producer.describe()).transaction_state == "Ongoing"
+    assert topic in [one.transactional_id for one in ok(raw.call("ListTransactions")).transaction_states]
+    (part,) = raw.call("DescribeProducers", topics=[{"name": topic, "partition_indexes": [0]}]).topics[0].partitions
+    assert [one.producer_id for one in ok(part).active_producers] == [producer.id]
+    assert (producer.commit(), raw.committed(topic), raw.position(group, topic)) == (0, [b"a"], 1)
 
 
 def ask_for_acls(raw):
