@@ -60,6 +60,41 @@ def checked(answer: Any) -> Any:
     return raw.ok(answer)
 
 
+def create(topic: str, client: Client, node: Node) -> None:
+    """Creates a topic, and a group of the same name."""
+    with connect(node) as connection:
+        if (answer := connection.try_create(topic, PARTITIONS)).error_code != Error.TOPIC_ALREADY_EXISTS:
+            checked(answer)
+        # So the members need no `auto.offset.reset`, which would hide "out of range" and a missing position.
+        for partition in range(PARTITIONS):
+            with client.call(commit(partition_name(topic, partition), 0, is_fenced=False)):
+                checked(connection.commit(topic, topic, 0, partition))
+
+
+def positions(topic: str, client: Client, connection: Any) -> list[int]:
+    start, topics = now(), [{"name": topic, "partition_indexes": list(range(PARTITIONS))}]
+    (group,) = connection.call("OffsetFetch", groups=[{"group_id": topic, "topics": topics}]).groups
+    offsets = [checked(part).committed_offset for part in checked(group).topics[0].partitions]
+    for partition, offset in zip(range(PARTITIONS), offsets, strict=True):
+        queue = partition_name(topic, partition)
+        assert offset >= 0, f"the position of {queue} is missing"
+        client.record(start, {"position": {"queue": queue, "offset": offset}})
+    return offsets
+
+
+def ends(topic: str, connection: Any) -> list[int]:
+    return [checked(connection.list_offset(topic, LATEST, partition)).offset for partition in range(PARTITIONS)]
+
+
+def process(library: Library, role: str, topic: str, settings: Mapping[str, object]) -> tuple[list[str], Path]:
+    """The command of a new process, and the file for its log."""
+    client_id = f"{topic}-{role}-{tester.unique()}"
+    settings = {**bootstrap_servers(), "client.id": client_id, **settings}
+    arguments = [role, topic, *(f"{name}={value}" for name, value in settings.items())]
+    (logs := tester.FOLDER / "kafka").mkdir(exist_ok=True)
+    return [*library.command, *arguments], logs / f"{client_id}.log"
+
+
 class Topic:
     def __init__(self, name: str, library: Library, results: Sender | None, owner: contextlib.ExitStack) -> None:
         """`owner` kills the processes at its end. The group has the topic's name."""
@@ -70,8 +105,8 @@ class Topic:
         rules = {"partition": True, "duplicates": not is_idempotent, "expects": ["fencing"]}
         for queue in self._queues:
             Client().record(now(), {"declare": {"queue": queue, "rules": rules}})
-        tester.once(self._create, EXCUSED)
-        self._producer = Producer(name, *self._command("produce", library.producer), is_idempotent)
+        tester.once(functools.partial(create, name), EXCUSED)
+        self._producer = Producer(name, *process(library, "produce", name, library.producer), is_idempotent)
         owner.callback(self._producer.kill)
         self._members = [self._new_member() for _ in range(MEMBERS)]
 
@@ -92,15 +127,6 @@ class Topic:
                 threads.join()
             self._drain()
 
-    def _create(self, client: Client, node: Node) -> None:
-        with connect(node) as connection:
-            if (answer := connection.try_create(self._name, PARTITIONS)).error_code != Error.TOPIC_ALREADY_EXISTS:
-                checked(answer)
-            # So the members need no `auto.offset.reset`, which would hide "out of range" and a missing position.
-            for partition, queue in enumerate(self._queues):
-                with client.call(commit(queue, 0, is_fenced=False)):
-                    checked(connection.commit(self._name, self._name, 0, partition))
-
     def _send(self, *_: object) -> None:
         tester.pace(0.1)
         for partition in random.choices(range(PARTITIONS), k=5):
@@ -116,7 +142,7 @@ class Topic:
                 tester.pace(0.1)
                 start, last = now(), self._producer.last_confirmed
                 if last is None or random.random() < 0.4:
-                    self._positions(client, connection)
+                    positions(self._name, client, connection)
                     continue
                 partition, offset = last
                 if random.random() < 0.5:
@@ -124,15 +150,6 @@ class Topic:
                 else:
                     end = checked(connection.list_offset(self._name, LATEST, partition)).offset
                 client.record(start, {"end": {"queue": self._queues[partition], "offset": end}})
-
-    def _positions(self, client: Client, connection: Any) -> list[int]:
-        start, topics = now(), [{"name": self._name, "partition_indexes": list(range(PARTITIONS))}]
-        (group,) = connection.call("OffsetFetch", groups=[{"group_id": self._name, "topics": topics}]).groups
-        offsets = [checked(part).committed_offset for part in checked(group).topics[0].partitions]
-        for queue, offset in zip(self._queues, offsets, strict=True):
-            assert offset >= 0, f"the position of {queue} is missing"
-            client.record(start, {"position": {"queue": queue, "offset": offset}})
-        return offsets
 
     def _disturb(self, fate: Callable[[Member], Member]) -> None:
         """The oldest member meets its fate while it has records that it has not committed."""
@@ -188,8 +205,8 @@ class Topic:
 
     def _await_last_commits(self, client: Client, node: Node) -> None:
         with connect(node) as connection:
-            ends = [checked(connection.list_offset(self._name, LATEST, one)).offset for one in range(PARTITIONS)]
-            while self._positions(client, connection) != ends and tester.is_running():
+            last = ends(self._name, connection)
+            while positions(self._name, client, connection) != last and tester.is_running():
                 time.sleep(0.2)
 
     def _read_back(self, partition: int, client: Client, node: Node) -> None:
@@ -206,14 +223,6 @@ class Topic:
 
     def _new_member(self) -> Member:
         settings = {"group.id": self._name, **self._library.member}
-        member = Member(self._name, *self._command("consume", settings), self._results)
+        member = Member(self._name, *process(self._library, "consume", self._name, settings), self._results)
         self._owner.callback(member.kill)
         return member
-
-    def _command(self, role: str, settings: Mapping[str, object]) -> tuple[list[str], Path]:
-        """The command of a new process, and the file for its log."""
-        client_id = f"{self._name}-{role}-{tester.unique()}"
-        settings = {**bootstrap_servers(), "client.id": client_id, **settings}
-        arguments = [role, self._name, *(f"{name}={value}" for name, value in settings.items())]
-        (logs := tester.FOLDER / "kafka").mkdir(exist_ok=True)
-        return [*self._library.command, *arguments], logs / f"{client_id}.log"

@@ -35,6 +35,9 @@ JAVA = TIMEOUTS | {
 # The poll interval is also how long a member waits for a frozen node to answer its JoinGroup.
 SESSION = {"session.timeout.ms": 6000, "heartbeat.interval.ms": 1000, "max.poll.interval.ms": 20_000}
 LARGE_POLLS = {"max.poll.records": 10_000}
+READ_COMMITTED = {"isolation.level": "read_committed"}
+# Long faults outlast it, so some transactions time out.
+TRANSACTIONS = {"transaction.timeout.ms": 10_000}
 
 
 class Library(NamedTuple):
@@ -57,9 +60,17 @@ def library(name: str) -> Library:
             producer = PYTHON | idempotent("snappy") | {"max.batch.size": 1 << 19}
             return Library(python("aiokafka"), producer, PYTHON | SESSION)
         case "java":
-            command = java_client.compiled(tester.FOLDER / f"java-{tester.unique()}", PROGRAMS / "WithJava.java")
-            return Library([*command, "WithJava"], JAVA | idempotent("lz4"), JAVA | SESSION | LARGE_POLLS)
+            return Library(java("WithJava"), JAVA | idempotent("lz4"), JAVA | SESSION | LARGE_POLLS)
     raise ValueError(f"there is no library `{name}`")
+
+
+def worker_libraries(name: str) -> list[Library]:
+    """Workers with transactions use librdkafka. With `--kafka-client java`, Kafka's own client works beside it."""
+    program, member = [sys.executable, str(PROGRAMS / "worker_with_confluent_kafka.py")], SESSION | READ_COMMITTED
+    libraries = [Library(program, RDKAFKA | idempotent("zstd") | TRANSACTIONS, RDKAFKA | member)]
+    if name == "java":
+        libraries.append(Library(java("WorkerWithJava"), JAVA | idempotent("lz4") | TRANSACTIONS, JAVA | member))
+    return libraries
 
 
 def bootstrap_servers() -> dict[str, object]:
@@ -68,6 +79,10 @@ def bootstrap_servers() -> dict[str, object]:
 
 def python(module: str) -> list[str]:
     return [sys.executable, str(PROGRAMS / f"with_{module}.py")]
+
+
+def java(main_class: str) -> list[str]:
+    return [*java_client.compiled(tester.FOLDER / f"java-{tester.unique()}", *PROGRAMS.glob("*.java")), main_class]
 
 
 def idempotent(codec: str) -> dict[str, object]:

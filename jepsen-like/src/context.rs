@@ -13,6 +13,7 @@ use ticketrail_tls::Connector;
 
 use crate::programs::Python;
 use crate::testbed::Ports;
+use crate::workloads::exactly_once::INPUTS;
 
 pub(crate) struct Context {
     pub(crate) seed: u64,
@@ -41,6 +42,8 @@ pub(crate) struct State {
     pub(crate) confirmed: usize,
     /// How many of those the workload `jobs` has published.
     pub(crate) jobs: usize,
+    /// How many of them are inputs of the workload `exactly-once`.
+    pub(crate) inputs: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -89,6 +92,8 @@ impl Context {
             (Action::Publish { items, .. }, Outcome::Ok) => {
                 let mut state = self.state();
                 state.confirmed += items.iter().filter(|item| !item.refused).count();
+                let inputs = items.iter().filter(|item| item.queue.starts_with(INPUTS));
+                state.inputs += inputs.count();
                 let served = state.served.entry(operation.node).or_default();
                 *served = operation.start.max(*served);
             }

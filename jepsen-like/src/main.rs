@@ -47,13 +47,16 @@ struct RunArguments {
     /// The run also continues until the workload `jobs` has published so many: about 2,000 a minute
     #[arg(long, default_value_t = 0)]
     jobs: usize,
+    /// The run also continues until the workload `exactly-once` has so many inputs: up to 30,000 a minute
+    #[arg(long, default_value_t = 0)]
+    inputs: usize,
     /// The size of the cluster: 3 or 5
     #[arg(long, default_value_t = 3)]
     nodes: u64,
     /// The traffic, separated by commas. `grpc` stands for all from `queue` to `schedules`
     #[arg(long, default_value = "all", value_delimiter = ',', value_parser = choices::<Workload>(&["all", "grpc"]))]
     workload: Vec<String>,
-    /// The library of the workloads `kafka` and `hand-over`
+    /// The library of the workloads `kafka` and `hand-over`. `exactly-once` uses librdkafka, and `java` beside it
     #[arg(long, value_enum, default_value_t)]
     kafka_client: KafkaClient,
     /// The faults, separated by commas. They occur alone and combined, and hit the leader about two times in three
@@ -127,6 +130,10 @@ impl RunArguments {
             self.jobs == 0 || workloads.contains(&Workload::Jobs),
             "--jobs needs the workload `jobs`: add it to --workload"
         );
+        ensure!(
+            self.inputs == 0 || workloads.contains(&Workload::ExactlyOnce),
+            "--inputs needs the workload `exactly-once`: add it to --workload"
+        );
         let isolation = if self.compose {
             Isolation::Compose
         } else if self.unprivileged || !rustix::process::geteuid().is_root() {
@@ -154,6 +161,7 @@ impl RunArguments {
             nodes: self.nodes,
             isolation,
             jobs: self.jobs,
+            inputs: self.inputs,
             workloads,
             kafka_client: self.kafka_client,
             nemeses,

@@ -30,8 +30,8 @@ use crate::workloads::{Load, Workload};
 
 /// How long a recovery may take. It includes joining nodes, and the 30 s for which rebooted nodes wait for a lost one.
 const RECOVERY_TIMEOUT: Micros = 90 * SECOND;
-/// How much longer than planned a run may take to publish its jobs.
-const JOBS_TIMEOUT: Micros = 20 * 60 * SECOND;
+/// How much longer than planned a run may take to publish its jobs and its inputs.
+const EXTRA_TIME: Micros = 20 * 60 * SECOND;
 
 /// What to run.
 #[derive(Debug)]
@@ -40,6 +40,8 @@ pub struct Plan {
     pub minutes: f64,
     /// The faults also continue until the workload `jobs` has published so many.
     pub jobs: usize,
+    /// And until so many inputs of the workload `exactly-once` are confirmed.
+    pub inputs: usize,
     /// The size of the cluster.
     pub nodes: NodeId,
     /// Where the nodes run.
@@ -156,12 +158,16 @@ impl Plan {
             0 => String::new(),
             jobs => format!(" --jobs {jobs}"),
         };
+        let inputs = match self.inputs {
+            0 => String::new(),
+            inputs => format!(" --inputs {inputs}"),
+        };
         let library = match self.kafka_client == KafkaClient::default() {
             true => String::new(),
             false => format!(" --kafka-client {}", name(&self.kafka_client)),
         };
         format!(
-            "run --minutes {minutes}{jobs} --nodes {nodes} --workload {workloads}{library} --nemesis {nemeses} --seed {seed}{flag}"
+            "run --minutes {minutes}{jobs}{inputs} --nodes {nodes} --workload {workloads}{library} --nemesis {nemeses} --seed {seed}{flag}"
         )
     }
 
@@ -214,7 +220,7 @@ impl Run<'_> {
         self.observe().await?;
         let load = timeout(
             Duration::from_micros(RECOVERY_TIMEOUT),
-            Load::start(&self.context, &self.plan.workloads),
+            Load::start(&self.context, self.plan),
         )
         .await;
         let mut load = load.context("the workloads cannot create their queues")?;
@@ -245,12 +251,13 @@ impl Run<'_> {
             "{:>6}  {:>9}  {:>8}  FAULTS",
             "ENDED", "CONFIRMED", "RECOVERY"
         );
-        while self.context.now() < end || !unused.is_empty() || self.lacks_jobs() {
-            let jobs = self.context.state().jobs;
-            ensure!(
-                self.context.now() < end + JOBS_TIMEOUT || !self.lacks_jobs(),
-                "only {jobs} jobs were confirmed in the extra time: raise --minutes, or lower --jobs"
-            );
+        while self.context.now() < end || !unused.is_empty() || self.shortfall().is_some() {
+            if let Some((what, count)) = self.shortfall() {
+                ensure!(
+                    self.context.now() < end + EXTRA_TIME,
+                    "only {count} {what} were confirmed in the extra time: raise --minutes, or lower --{what}"
+                );
+            }
             if upcoming.is_empty() {
                 upcoming = rounds(&self.plan.nemeses, &mut rng);
             }
@@ -264,8 +271,11 @@ impl Run<'_> {
         Ok(true)
     }
 
-    fn lacks_jobs(&self) -> bool {
-        self.context.state().jobs < self.plan.jobs
+    /// The flag whose number has not been reached, and how many are confirmed.
+    fn shortfall(&self) -> Option<(&'static str, usize)> {
+        let state = self.context.state();
+        let jobs = (state.jobs < self.plan.jobs).then_some(("jobs", state.jobs));
+        jobs.or((state.inputs < self.plan.inputs).then_some(("inputs", state.inputs)))
     }
 
     async fn round(&mut self, nemeses: &[Nemesis], rng: &mut StdRng) -> Result<bool> {

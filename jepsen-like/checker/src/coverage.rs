@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::history::{Action, Evidence, JobState, Micros, Outcome};
 use crate::index::{Index, Message, Queue, Schedule};
+use crate::pipeline::Pipeline;
 
 /// The acks that count as [`Evidence::Acks`], and the results that count as [`Evidence::Results`].
 const ACKS_MIN: usize = 20;
@@ -96,7 +97,9 @@ pub(crate) fn missing(index: &Index) -> Vec<String> {
         missing.push("the history ends before the recovery from its last fault".to_owned());
     }
     for (name, queue) in &index.queues {
-        if queue.drained.is_none() && queue.rules.retains.is_none() && queue.rules.from.is_none() {
+        let rules = &queue.rules;
+        let needs_drain = rules.retains.is_none() && rules.from.is_none() && !rules.pipeline;
+        if needs_drain && queue.drained.is_none() {
             missing.push(format!(
                 "`{name}` was not drained, so a loss would go unnoticed"
             ));
@@ -193,8 +196,23 @@ fn lack(index: &Index, name: &str, queue: &Queue, evidence: Evidence) -> Option<
                 "no skipped occurrence",
             )
         }
+        Evidence::Commit => (has_transaction(index, Outcome::Ok), "no commit"),
+        Evidence::Abort => (has_transaction(index, Outcome::Fail), "no abort"),
+        Evidence::Compaction => (Pipeline::of(index).was_compacted(), "no compaction"),
+        Evidence::Readers => (was_read(index), "a reader that did not finish, or none"),
     };
     (!found).then_some(lack)
+}
+
+fn has_transaction(index: &Index, outcome: Outcome) -> bool {
+    let mut all = index.operations.iter();
+    all.any(|one| one.outcome == outcome && matches!(one.action, Action::Transform(_)))
+}
+
+fn was_read(index: &Index) -> bool {
+    let pipeline = Pipeline::of(index);
+    let has_reader = |of_table| pipeline.complete_readers(of_table).next().is_some();
+    has_reader(false) && has_reader(true) && pipeline.readers.values().all(|one| one.end.is_some())
 }
 
 fn crashes(index: &Index) -> usize {

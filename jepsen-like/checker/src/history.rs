@@ -1,10 +1,12 @@
 //! The record of a run: one line of JSON for each operation. Each retry of a call is an operation of its own.
 
 mod jobs;
+mod pipeline;
 
 use std::io::{self, BufRead};
 
 pub use jobs::{JobState, Lookup, Occurrence, Recurrence, Tally};
+pub use pipeline::{Observation, Step};
 use serde::{Deserialize, Serialize};
 
 /// Microseconds since the run began, on the one monotonic clock that all clients share.
@@ -100,6 +102,10 @@ pub enum Action {
     Position { queue: String, offset: u64 },
     /// Reads the end of a partition.
     End { queue: String, offset: u64 },
+    /// A worker's transaction in a pipeline. It is `ok` if it was committed, and has failed if it was aborted.
+    Transform(Vec<Step>),
+    /// Reads what the transactions of a pipeline have written.
+    Observe(Observation),
     /// Reads a queue's counters.
     Count {
         queue: String,
@@ -171,6 +177,8 @@ pub struct Rules {
     pub key_batches: bool,
     /// A result of its messages may be stored without the ack. An ack still never counts without its results.
     pub repeats_work: bool,
+    /// It has the inputs or the outputs of a pipeline, whose readers take the place of its drain.
+    pub pipeline: bool,
     /// The run is void unless all of this happens in the queue.
     pub expects: Vec<Evidence>,
 }
@@ -207,6 +215,14 @@ pub enum Evidence {
     Occurrences,
     /// A schedule skipped an occurrence.
     Skip,
+    /// A transaction of the pipeline was committed.
+    Commit,
+    /// One was aborted.
+    Abort,
+    /// Compaction removed a record of the pipeline's table.
+    Compaction,
+    /// The pipeline's outputs and its table had readers, and each of them reached the end.
+    Readers,
 }
 
 /// One message of a publish.

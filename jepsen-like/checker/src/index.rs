@@ -159,6 +159,11 @@ impl<'a> Index<'a> {
         })
     }
 
+    pub(crate) fn is_in_pipeline(&self, queue: &str) -> bool {
+        let queue = self.queues.get(queue);
+        queue.is_some_and(|queue| queue.rules.pipeline)
+    }
+
     fn entry(&mut self, queue: &'a str, value: Value) -> &mut Message<'a> {
         self.queues
             .entry(queue)

@@ -10,6 +10,7 @@ mod coverage;
 pub mod history;
 mod index;
 mod invariants;
+mod pipeline;
 pub mod report;
 
 use std::fmt;

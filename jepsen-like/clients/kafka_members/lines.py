@@ -11,6 +11,16 @@ the end of the input. They print:
     committed
     uncommitted REASON
     error REASON                           of a send or a poll
+
+A worker, `PROGRAM transform TOPIC SETTING=VALUE...`, has a consumer and a producer with transactions. A setting that
+begins with `consumer.` or `producer.` is only for that client. It prints `ready` when it has its transactional id.
+After each poll with records it prints them as `read`, then `polled`, and reads lines of `TOPIC|PARTITION|KEY|VALUE` up
+to an empty one. It writes those and its offsets in a transaction, prints `written`, and waits for the line `commit` or
+`abort`. A transaction ends with one of:
+
+    committed
+    aborted REASON                         also after an error; it then reads the same records again
+    fatal REASON                           it exits, also after a commit that has failed
 """
 
 import json
@@ -28,6 +38,12 @@ def start() -> tuple[str, str, dict[str, Any]]:
     role, topic, *settings = sys.argv[1:]
     pairs = (setting.split("=") for setting in settings)
     return role, topic, {name: json.loads(text) if text.isdigit() or text == "true" else text for name, text in pairs}
+
+
+def settings_of(client: str, settings: dict[str, Any]) -> dict[str, Any]:
+    """Those for a worker's `consumer` or `producer`."""
+    own = {name.removeprefix(f"{client}."): value for name, value in settings.items()}
+    return {name: value for name, value in own.items() if not name.startswith(("consumer.", "producer."))}
 
 
 def with_underscores(settings: dict[str, Any]) -> dict[str, Any]:

@@ -1,6 +1,7 @@
 //! The clients of a run. Each workload has queues of its own, and a line in [`Workload`].
 
 mod dead_letters;
+pub(crate) mod exactly_once;
 mod jobs;
 mod keys;
 mod monitor;
@@ -26,6 +27,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::context::{Context, Phase};
 use crate::grpc::{Client, Source};
+use crate::run::Plan;
 
 /// How long a healthy cluster may take to empty all queues. A run's length divided by `DRAIN_PART` is added, since backlogs and the
 /// records to read back grow with it.
@@ -69,6 +71,8 @@ pub enum Workload {
     Crossing,
     /// Workers that hand jobs from queue to queue, as the users of each of those protocols do
     HandOver,
+    /// Kafka's workers that read, transform and write in transactions, also to a compacted topic
+    ExactlyOnce,
 }
 
 impl Workload {
@@ -92,7 +96,7 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    pub(crate) async fn start(context: &Arc<Context>, workloads: &[Workload]) -> Self {
+    pub(crate) async fn start(context: &Arc<Context>, plan: &Plan) -> Self {
         let mut load = Self {
             admin: Client::new(context, 1),
             clients: 1,
@@ -100,7 +104,7 @@ impl Load {
             consumers: JoinSet::new(),
             sources: Vec::new(),
         };
-        for workload in workloads {
+        for workload in &plan.workloads {
             match workload {
                 Workload::Queue => queue::start(&mut load).await,
                 Workload::Producers => producers::start(&mut load).await,
@@ -119,6 +123,7 @@ impl Load {
                 Workload::Kafka => protocols::kafka(&mut load),
                 Workload::Crossing => protocols::crossing(&mut load).await,
                 Workload::HandOver => protocols::hand_over(&mut load).await,
+                Workload::ExactlyOnce => exactly_once::start(&mut load, plan.inputs).await,
             }
         }
         monitor::start(&mut load).await;

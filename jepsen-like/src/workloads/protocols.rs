@@ -155,7 +155,7 @@ impl Load {
         }
     }
 
-    fn kafka_client(&self) -> String {
+    pub(super) fn kafka_client(&self) -> String {
         let python = self.admin.context.python.as_ref();
         name(&python.map(|python| python.kafka_client).unwrap_or_default())
     }

@@ -60,6 +60,12 @@ fn each_library_for_kafka_survives_kills_pauses_and_partitions() {
 }
 
 #[test]
+#[ignore = "needs a JDK"]
+fn a_hundred_thousand_inputs_have_one_output_each_under_every_nemesis() {
+    passes("--minutes 0 --inputs 100000 --workload exactly-once --kafka-client java");
+}
+
+#[test]
 #[ignore = "needs Docker"]
 fn the_compose_cluster_survives_its_faults() {
     passes("--minutes 1 --compose");

@@ -53,7 +53,11 @@ pub(super) fn lost(index: &Index, findings: &mut Findings) {
 }
 
 pub(super) fn phantom(index: &Index, findings: &mut Findings) {
-    for (name, value, message) in index.messages() {
+    // No publish stores the outputs of a pipeline: `exactly_once` knows their transactions.
+    let published = index
+        .messages()
+        .filter(|(name, ..)| !index.is_in_pipeline(name));
+    for (name, value, message) in published {
         let Some(seen) = message.sightings.iter().map(|(seen, _)| seen.end).min() else {
             continue;
         };

@@ -3,6 +3,7 @@
 mod atomicity;
 mod cluster;
 mod counts;
+mod exactly_once;
 mod jobs;
 mod leases;
 mod messages;
@@ -54,6 +55,10 @@ pub const INVARIANTS: &[Invariant] = &[
     invariant("stream", streams::positions, "A stream has no gaps, retention is never early, and a seek is exact."),
     invariant("position", partitions::positions, "A group's position is its last commit, and a fenced member commits nothing."),
     invariant("stale-end", partitions::ends, "The end of a partition includes all that was confirmed."),
+    invariant("exactly-once", exactly_once::one_output, "Each reader gets exactly one output of a confirmed input, and at most one of any other."),
+    invariant("aborted-read", exactly_once::only_committed, "No reader gets a record of a transaction that was aborted."),
+    invariant("torn-transaction", exactly_once::all_or_nothing, "The records and the positions of a worker's transaction all take effect, or none does."),
+    invariant("lost-last-value", exactly_once::last_values, "A compacted topic has the last committed value of each key."),
     invariant("stale-topology", topology::takes_effect, "A confirmed change of a binding or a permission applies on every node."),
     invariant("status", jobs::statuses, "A message is done after its ack, cancelled only after a cancel, and stays so on every node."),
     invariant("result", jobs::results, "A result is that of the ack that counted, and never changes."),
@@ -101,7 +106,12 @@ pub(crate) fn untested(index: &Index) -> Vec<&'static str> {
     let has_lookups = index
         .messages()
         .any(|(_, _, message)| !message.lookups.is_empty());
+    let has_pipeline = in_queue(|rules| rules.pipeline);
     let features = [
+        ("exactly-once", has_pipeline),
+        ("aborted-read", has_pipeline),
+        ("torn-transaction", has_pipeline),
+        ("lost-last-value", has_pipeline),
         ("status", has_lookups),
         ("result", has_lookups),
         (

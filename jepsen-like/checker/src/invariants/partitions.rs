@@ -37,7 +37,9 @@ pub(super) fn positions(index: &Index, findings: &mut Findings) {
         }
     }
     for read in index.operations {
-        if let &Action::Position { ref queue, offset } = &read.action {
+        if let &Action::Position { ref queue, offset } = &read.action
+            && !index.is_in_pipeline(queue)
+        {
             if causes
                 .get(&(queue, offset))
                 .is_none_or(|cause| read.end < *cause)
@@ -90,7 +92,7 @@ pub(super) fn ends(index: &Index, findings: &mut Findings) {
 }
 
 /// A change that later reads must show. It has no start, so that it is compared with nothing earlier.
-fn confirmed(rank: u64, change: &Operation) -> Ranked<&Operation> {
+pub(super) fn confirmed(rank: u64, change: &Operation) -> Ranked<&Operation> {
     Ranked {
         rank,
         start: 0,
@@ -100,7 +102,7 @@ fn confirmed(rank: u64, change: &Operation) -> Ranked<&Operation> {
 }
 
 /// A read. It has no end, so that it is compared with nothing later.
-fn told(rank: u64, read: &Operation) -> Ranked<&Operation> {
+pub(super) fn told(rank: u64, read: &Operation) -> Ranked<&Operation> {
     Ranked {
         rank,
         start: read.start,

@@ -184,6 +184,60 @@ const STALE_END: &[&str] = &[
     "publish 1 {|late}; end 1; read 1",
 ];
 
+const EXACTLY_ONCE: &[&str] = &[
+    // Two transactions have the same input, or a reader gets one output twice.
+    "transform 1; transform 2 input={1|2}; observe 1 2",
+    "transform 1 info; transform 2 input=1; observe {1 2|2} complete",
+    "transform 1; observe 1; observe 1 reader={r|s}",
+    "declare pipeline=true; publish 1 info; transform 1; transform 2 input={1|2}; observe 1 2",
+    // An input has no output.
+    "declare pipeline=true; publish 1 {|info}; observe complete",
+    "declare pipeline=true; publish 1; transform 1 fail; observe {complete|}",
+    // A group that leases is a reader, too. It may get one output again.
+    "declare pipeline=true; declare queue=g stream=q; transform 1; transform 2 input={1|2};
+     receive 1 2 queue=g; receive 1 queue=g count=2",
+    "declare pipeline=true; declare queue=i pipeline=true; declare queue=g stream=q;
+     publish i:1 {|info}; drained queue=g",
+];
+
+const ABORTED_READ: &[&str] = &[
+    "transform 1 {fail|info}; observe 1",
+    "transform 1 {fail|info}; observe 1 table",
+    "{|transform 1}; observe 1",
+    // It is not also a second output of its input.
+    "transform 1 fail; transform 2 input=1; observe {1 2|2} complete",
+    "declare pipeline=true; declare queue=g stream=q; transform 1 {fail|info}; receive 1 queue=g",
+    "declare pipeline=true; declare queue=g stream=q; transform 1; receive {0|1} queue=g",
+];
+
+const TORN_TRANSACTION: &[&str] = &[
+    "transform 1 2 info; observe {1|} complete",
+    "transform 1 2; observe 1 {complete|}",
+    "transform 1 {|info}; observe complete",
+    // One topic or one reader has it, and another does not.
+    "transform 1 info; observe {1|} table; observe complete",
+    "declare pipeline=true; declare queue=g stream=q; transform 1 info; observe {1|}; drained queue=g",
+    // Positions without their records.
+    "declare pipeline=true; transform 1 {fail|info}; position 2",
+    "declare pipeline=true; transform 1 info; position 2; observe {|1} complete",
+    "declare pipeline=true; transform 1 2; position {2|3} early",
+    // Records without their positions.
+    "declare pipeline=true; transform 1 {|late}; position 0",
+    "declare pipeline=true; transform 1 info; observe 1 {|late}; position 0",
+    "declare pipeline=true; declare queue=p pipeline=true; transform 1 p:2; position 2; position {0|3} queue=p",
+];
+
+const LOST_LAST_VALUE: &[&str] = &[
+    "transform 1; transform 2; observe {1|2} table complete",
+    "transform 1 key=8; transform 2; observe 2 table complete; {|observe 1 table key=8}",
+    "transform 1; transform 2 {|fail}; observe 1 table complete",
+    "transform 1; observe table {complete|}",
+    // The outputs show that a transaction without an answer was committed.
+    "transform 1; transform 2 info; observe {1 2|1}; observe 1 table complete",
+    // An older value is behind the last one.
+    "transform 1 2; observe 1 table offset={3|1}; observe 2 table complete",
+];
+
 const STALE_TOPOLOGY: &[&str] = &[
     "enable {fail|info}; publish 1 needs=b",
     "publish 1 needs=b {|late}; enable",
@@ -281,6 +335,10 @@ const CASES: &[(&str, &[&str])] = &[
     ("stream", STREAM),
     ("position", POSITION),
     ("stale-end", STALE_END),
+    ("exactly-once", EXACTLY_ONCE),
+    ("aborted-read", ABORTED_READ),
+    ("torn-transaction", TORN_TRANSACTION),
+    ("lost-last-value", LOST_LAST_VALUE),
     ("stale-topology", STALE_TOPOLOGY),
     ("status", STATUS),
     ("result", RESULT),

@@ -6,6 +6,8 @@
 //! * The schedule `s` is due at 100, 200 and so on. `arrive 2` is the message of its second occurrence.
 //! * `name=value` sets each field of that name. A delivery's lease is its count, unless it is set.
 //! * A `hidden` delivery shows no id or offset. `commit 2`, `position 2` and `end 2` name offsets.
+//! * `transform 1 2` is a transaction that turns the inputs 1 and 2 into the outputs 1 and 2 of key 7. `observe 1` reads an output, or
+//!   a record of the `table`. That reader is `complete` if it has read everything.
 //! * `info` and `fail` are outcomes. An `early` step starts before all others, and a `late` one ends after them.
 //! * `{wrong|right}` marks where a history and its near miss differ.
 
@@ -45,7 +47,8 @@ fn line(start: u64, step: &str) -> Option<String> {
             ("info" | "fail", _) => fields.push(("outcome", word)),
             ("early", _) => fields.push(("start", "0")),
             ("late", _) => fields.push(("end", "1000")),
-            ("refused" | "first" | "fenced", _) => fields.push((word, "true")),
+            ("refused" | "first" | "fenced" | "complete", _) => fields.push((word, "true")),
+            ("table", _) => fields.extend([("table", "true"), ("reader", "table")]),
             ("hidden", _) => fields.extend([("id", "0"), ("offset", "null")]),
             (_, Some(("count", count))) => fields.extend([("count", count), ("lease", count)]),
             (_, Some(field)) => fields.push(field),
@@ -85,13 +88,20 @@ fn action(verb: &str, messages: &[(&str, u64)]) -> Value {
         "plan" => json!({"command": "", "cluster": "", "nemeses": []}),
         "declare" => {
             json!({"queue": "q", "rules": {"retains": null, "stream": null, "from": null, "max_deliveries": null, "scheduled": false,
-                "partition": false, "duplicates": false, "key_batches": false, "repeats_work": false, "expects": []}})
+                "partition": false, "duplicates": false, "key_batches": false, "repeats_work": false, "pipeline": false, "expects": []}})
         }
         "publish" => json!({"items": items}),
         "receive" => json!({"queue": "q", "deliveries": seen}),
         "read" => json!({"queue": "q", "from": 1, "first": 0, "end": 100, "messages": seen}),
         "commit" => json!({"queue": "q", "offset": messages[0].1, "fenced": false}),
         "position" | "end" => json!({"queue": "q", "offset": messages[0].1}),
+        "transform" => json!(each(
+            &|queue, n| json!({"queue": queue, "offset": n, "input": n, "output": n, "key": 7})
+        )),
+        "observe" => {
+            let records = each(&|_, n| json!({"value": n, "offset": n, "key": 7}));
+            json!({"reader": "r", "table": false, "records": records, "complete": false})
+        }
         "count" => json!({"queue": "q", "published": 1, "acknowledged": 0}),
         "inspect" | "cancel" => {
             json!({"queue": "q", "value": messages[0].1, "state": "running", "attempt": 1, "has_output": verb == "inspect", "result": null})

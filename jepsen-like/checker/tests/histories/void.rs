@@ -104,6 +104,24 @@ fn jobs_must_end_and_schedules_must_recur() {
 }
 
 #[test]
+fn a_pipeline_must_commit_abort_compact_and_be_read() {
+    assert_lacks("commit", "no commit", "pipeline=true; transform 1 {info|}");
+    let story = "pipeline=true; transform 1 {info|fail}";
+    assert_lacks("abort", "no abort", story);
+    let story = "pipeline=true; transform 1 2; observe {1 2|2} table complete";
+    assert_lacks("compaction", "no compaction", story);
+    let story = "pipeline=true; transform 1 {fail|}; transform 2; observe 2 table complete";
+    assert_lacks("compaction", "no compaction", story);
+    for story in [
+        "observe complete; {|observe table complete}",
+        "{|observe complete}; observe table complete",
+        "observe complete; observe table complete; observe reader=s {|complete}",
+    ] {
+        assert_lacks("readers", "a reader", &format!("pipeline=true; {story}"));
+    }
+}
+
+#[test]
 fn totals_count_messages_and_not_their_retries() {
     let story =
         "status; fault; publish 1 2 info; publish 1 2; publish 1 2; fault; status term=2 leader=0;
