@@ -7,7 +7,7 @@
 set -euo pipefail
 
 : "${NODES:=3}" "${ROUNDS:=3}" "${MESSAGES:=100000}" "${BATCH:=100}" "${SIZE:=100}" "${CLIENTS:=1}"
-: "${LOGIN:=no}" "${PORT:=27600}" "${OUT:=$(dirname "$0")/target/instructions}"
+: "${LOAD:=grpc}" "${LOGIN:=no}" "${PORT:=27600}" "${OUT:=$(dirname "$0")/target/instructions}"
 
 fail() {
     echo "$0: $*" >&2
@@ -19,6 +19,11 @@ for program in "$@"; do
     [ -x "$program" ] || fail "$program is not a program"
 done
 command -v valgrind >/dev/null || fail "valgrind is not installed"
+case $LOAD/$LOGIN in
+grpc/*) ;;
+kafka/no) command -v kcat >/dev/null || fail "kcat is not installed" ;;
+*) fail "LOAD must be grpc, or kafka without LOGIN" ;;
+esac
 
 client=$1
 pids=()
@@ -38,14 +43,15 @@ trap stop_nodes EXIT
 
 # start_nodes PROGRAM PREFIX_OF_FILES
 start_nodes() {
-    local id members=()
+    local id members=() kafka=()
     data=$(mktemp -d "$OUT/data.XXXXXX")
     for id in $(seq "$NODES"); do
         members+=("$id=127.0.0.1:$((PORT + 10 + id))@127.0.0.1:$((PORT + id))")
     done
     for id in $(seq "$NODES"); do
+        [ "$LOAD" = grpc ] || kafka=(--kafka-listen "127.0.0.1:$((PORT + 20 + id))")
         valgrind --tool=callgrind --quiet --fair-sched=yes --vgdb-prefix="$data/vgdb" --callgrind-out-file="$2-node-$id" \
-            "$1" serve --node-id "$id" --data-dir "$data/$id" --bootstrap "$(IFS=,; echo "${members[*]}")" \
+            "$1" serve "${kafka[@]}" --node-id "$id" --data-dir "$data/$id" --bootstrap "$(IFS=,; echo "${members[*]}")" \
             --listen "127.0.0.1:$((PORT + id))" --peer-listen "127.0.0.1:$((PORT + 10 + id))" 2>"$2-node-$id.log" &
         pids+=($!)
     done
@@ -86,6 +92,12 @@ log_in() {
 # load NODE MESSAGES: publishes them all, then consumes and acknowledges them. Each client has one batch under way, so the
 # batches do not depend on how fast the machine is.
 load() {
+    if [ "$LOAD" = kafka ]; then
+        # It only produces. The long linger fills every batch.
+        seq -f "%0$SIZE.0f" "$2" | kcat -P -b "127.0.0.1:$((PORT + 20 + $1))" -t bench -p 0 -X enable.idempotence=true -X max.in.flight=1 \
+            -X batch.num.messages="$BATCH" -X linger.ms=1000 >"$data/load" 2>&1 || fail "the load failed: $(cat "$data/load")"
+        return
+    fi
     "$client" "${login[@]}" bench drain --endpoints "127.0.0.1:$((PORT + $1))" --timeout 60s --count "$2" --size "$SIZE" \
         --producers "$CLIENTS" --consumers "$CLIENTS" --batch "$BATCH" --window "$BATCH" --prefetch "$BATCH" >"$data/load" 2>&1 ||
         fail "the load failed: $(cat "$data/load")"

@@ -42,11 +42,12 @@ def check_free(port: int) -> None:
 class Cluster:
     """Three nodes of one build, which is also their client. `cleanup` ends them and removes their data."""
 
-    def __init__(self, program: str, port: int, data: Path, cleanup: ExitStack) -> None:
-        for offset in range(1, 10):
+    def __init__(self, program: str, port: int, data: Path, cleanup: ExitStack, has_kafka: bool = False) -> None:
+        for offset in range(1, 14 if has_kafka else 10):
             check_free(port + offset)
         self.program = program
         self.addresses = {node: f"127.0.0.1:{port + node}" for node in NODES}
+        self.kafka = {node: f"127.0.0.1:{port + 10 + node}" for node in NODES if has_kafka}
         self.pids: list[int] = []
         peers = {node: f"127.0.0.1:{port + 5 + node}" for node in NODES}
         members = ",".join(f"{node}={peers[node]}@{self.addresses[node]}" for node in NODES)
@@ -54,6 +55,7 @@ class Cluster:
         for node in NODES:
             command = [program, "serve", "--node-id", str(node), "--data-dir", f"{folder}/{node}"]
             command += ["--listen", self.addresses[node], "--peer-listen", peers[node], "--bootstrap", members]
+            command += ["--kafka-listen", self.kafka[node]] if has_kafka else []
             with open(data / f"{port + node}.log", "wb") as log:
                 process = cleanup.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
             cleanup.callback(process.kill)
