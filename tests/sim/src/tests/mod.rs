@@ -534,9 +534,10 @@ fn a_vote_that_is_answered_before_it_is_on_the_disk_is_caught() {
     );
 }
 
+/// Mostly the follower itself notices first: after a crash it lacks an entry that it has confirmed.
 #[test]
 fn a_follower_that_answers_before_its_sync_is_caught() {
-    let signs = ["with digest", "are lost", "the log has", "stored twice"];
+    let signs = ["OLD_DISK", "with digest", "are lost", "the log has"];
     let only = &[Fault::FollowersForget];
     caught(Planted::AckBeforeSync, only, 20, &signs);
 }
