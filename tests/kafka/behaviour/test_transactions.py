@@ -161,14 +161,17 @@ def test_flink_commits_with_a_saved_id_after_its_restart(cluster, connect, raw, 
     wait_for(lambda: raw.committed(topic) == [b"checkpointed"])
 
 
-def test_flink_finds_its_leftovers(raw, transactional, topic):
+def test_flink_finds_its_leftovers(cluster, connect, raw, transactional, topic):
     done, left = transactional(f"{topic}-0"), transactional(f"{topic}-1", HOUR_MS)
     done.write(topic, b"done")
     left.write(topic, b"left", b"over")
     assert done.commit() == 0
 
     def listed(**filters):
-        states = ok(raw.call("ListTransactions", **filters)).transaction_states
+        # Clients ask every broker, and join the answers.
+        answers = [ok(connect(node).call("ListTransactions", **filters)) for node in cluster.nodes]
+        states = [one for answer in answers for one in answer.transaction_states]
+        assert len(states) == len({one.transactional_id for one in states})
         return {one.transactional_id: one.transaction_state for one in states if one.producer_id in (done.id, left.id)}
 
     assert listed() == {done.name: "CompleteCommit", left.name: "Ongoing"}

@@ -111,7 +111,10 @@ def use_transaction(raw, topic, group):
     producer.write(topic, b"a")
     producer.move(group, topic, 1)
     assert ok(producer.describe()).transaction_state == "Ongoing"
-    assert topic in [one.transactional_id for one in ok(raw.call("ListTransactions")).transaction_states]
+    is_listed = topic in [one.transactional_id for one in ok(raw.call("ListTransactions")).transaction_states]
+    # The coordinator of a group of this name is that of the transactional id.
+    answer = raw.call("FindCoordinator", key=topic, coordinator_keys=[topic])
+    assert is_listed == (ok(answer.coordinators[0] if answer.coordinators else answer).port == raw.node.kafka_port)
     (part,) = raw.call("DescribeProducers", topics=[{"name": topic, "partition_indexes": [0]}]).topics[0].partitions
     assert [one.producer_id for one in ok(part).active_producers] == [producer.id]
     assert (producer.commit(), raw.committed(topic), raw.position(group, topic)) == (0, [b"a"], 1)

@@ -67,9 +67,9 @@ impl Brokers {
             .expect("there is a broker")
     }
 
-    /// Whether this node lists the group. Tools ask every broker, and join the answers.
-    pub(crate) fn is_own_share(&self, group: &str) -> bool {
-        self.choose(group).id == self.own_id
+    /// Whether this node lists a group or a transactional id. Tools ask every broker, and join the answers.
+    pub(crate) fn is_own_share(&self, name: &str) -> bool {
+        self.choose(name).id == self.own_id
     }
 
     pub(super) fn include(&self, socket: SocketAddr) -> bool {

@@ -24,23 +24,25 @@ const STATES: [&str; 8] = [
     "Dead",
 ];
 
+/// Tools ask every broker and join the answers, so each lists only its share.
 pub(crate) async fn list(
     call: &Call,
     request: ListTransactionsRequest,
 ) -> Result<ListTransactionsResponse, Problem> {
-    let ids = own(call).await?;
+    let (brokers, ids) = (call.brokers().await?, own(call).await?);
     let states: BTreeSet<String> = request.state_filters.into_iter().collect();
     let producers: BTreeSet<i64> = request.producer_id_filters.into_iter().collect();
     let duration_ms = u64::try_from(request.duration_filter_ms).ok();
     let began_before_ms = duration_ms.map(|it| ids.now_ms().saturating_sub(it));
-    let is_wanted = |it: TransactionalOutline| {
-        (states.is_empty() || states.contains(state_name(it.phase)))
+    let is_wanted = |name: &str, it: TransactionalOutline| {
+        brokers.is_own_share(name)
+            && (states.is_empty() || states.contains(state_name(it.phase)))
             && (producers.is_empty() || producers.contains(&it.producer.id.cast_signed()))
             && began_before_ms.is_none_or(|limit| it.began_at_ms.is_some_and(|at| at < limit))
     };
     let mut bytes = 0;
     ids.each(|name, it| {
-        if is_wanted(it) {
+        if is_wanted(name, it) {
             bytes += size_of::<ListedTransaction>() + STRING_COPIES * name.len();
         }
     })
@@ -48,7 +50,7 @@ pub(crate) async fn list(
     call.reserve_answer(bytes).await?;
     let mut transactions = Vec::new();
     ids.each(|name, it| {
-        transactions.extend(is_wanted(it).then(|| ListedTransaction {
+        transactions.extend(is_wanted(name, it).then(|| ListedTransaction {
             transactional_id: name.to_owned(),
             producer_id: it.producer.id.cast_signed(),
             state: state_name(it.phase),
