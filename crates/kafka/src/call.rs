@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use ticketrail_broker::{AuthorizedBroker, Bound, PartitionRef, Share, TransactionCall};
 use ticketrail_core::command::{InTransaction, RequestOrigin};
 use ticketrail_gateway::Gateway;
+use ticketrail_gateway::connection::Reader;
 use ticketrail_gateway::limits::RETRY_AFTER;
 use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::runtime::Notices;
@@ -41,7 +42,7 @@ pub(crate) struct Session {
     number: OnceLock<u64>,
     /// How many such commands it has submitted.
     serial: AtomicU64,
-    /// How far the log was applied when it began, or last ended a transaction. Any batch that is read later was sent after that.
+    /// How far the log was applied when its client was last known to wait for its batches.
     sent_after: AtomicU64,
     issued_member_id: Mutex<Option<String>>,
     lost_group: Mutex<Option<String>>,
@@ -153,10 +154,12 @@ impl Call {
         }
     }
 
-    /// Spares this connection a reconnect after its own abort, since its requests are read in order.
-    pub(crate) fn note_ended_transaction(&self) {
+    /// A client closes its connection when it gives a batch up. So the batches of an open one are of no transaction that has ended by now.
+    pub(crate) fn note_whether_open(&self, reader: &Reader) {
         let index = self.gateway().applied_index();
-        self.session.sent_after.store(index, Ordering::Relaxed);
+        if !reader.is_closed_by_client() {
+            self.session.sent_after.store(index, Ordering::Relaxed);
+        }
     }
 
     /// Keeps a share until the answer is written. Not for Produce, of which many are open at a time.

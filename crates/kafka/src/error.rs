@@ -129,7 +129,7 @@ impl Code {
             (TooManySessions, Groups) => Self::GroupMaxSizeReached,
             (TooManySessions, Transactions) => Self::PolicyViolation,
             (PositionOutOfRange, _) => Self::OffsetOutOfRange,
-            (OutOfSequence, _) => Self::OutOfOrderSequenceNumber,
+            (OutOfSequence | SequenceReused, _) => Self::OutOfOrderSequenceNumber,
             (ProducerFenced, _) => Self::InvalidProducerEpoch,
             (UnknownProducer, _) => Self::UnknownProducerId,
             (UnknownTransactionalId, _) => Self::InvalidProducerIdMapping,

@@ -65,7 +65,8 @@ def test_an_empty_key_is_a_key_and_an_empty_value_is_no_tombstone(raw, name):
 
 def test_a_record_without_a_key_is_refused_with_its_batch(raw, client, name):
     raw.create(name, 1, COMPACTED)
-    assert raw.produce(name, batch([OTHER, Record(b"no key")], "gzip")).error_code == Error.INVALID_RECORD
+    answer = raw.produce(name, batch([OTHER, Record(b"no key")], "gzip"))
+    assert (answer.error_code, [one.batch_index for one in answer.record_errors]) == (Error.INVALID_RECORD, [1])
     with pytest.raises(ticketrail.Error) as refusal:
         client.publish(name, b"no key")
     assert (refusal.value.reason, raw.bounds(name)) == ("KEY_REQUIRED", (0, 0))

@@ -6,9 +6,12 @@ arrive. These tests send it on the old connection when it would do the most harm
 
 import contextlib
 import copy
+import socket
 
 import pytest
+from batches import Record
 from raw import Error, ok
+from support import wait_for
 
 
 def assert_turned_away(call):
@@ -101,8 +104,41 @@ def test_a_repeated_batch_is_not_part_of_the_next_transaction(raw, transactional
 def test_a_late_batch_of_an_aborted_transaction_does_not_join_the_next(connect, node, raw, transactional, topic):
     producer = transactional()
     producer.write(topic, b"aborted")
-    late = copy.deepcopy(producer, {id(producer.raw): connect(node), id(producer.connect): producer.connect})
+    late = connect(node)
     assert (producer.abort(), producer.add(topic)) == (0, 0)
-    assert late.produce(topic, b"late").error_code == Error.NOT_LEADER_FOR_PARTITION
+    wait_for(lambda: list(late.kept(topic)) == [])
+    # The batch and the end of its connection arrive together, as after a network partition.
+    late.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+    late.send_produce(topic, {0: producer.next_batch(topic, [b"late"])}, transactional_id=producer.name)
+    late.socket.shutdown(socket.SHUT_WR)
+    assert late.produced()[0].error_code == Error.NOT_LEADER_FOR_PARTITION
     ok(producer.produce(topic, b"next"))
+    assert (producer.commit(), raw.committed(topic)) == (0, [b"next"])
+
+
+def test_an_abort_costs_the_other_connections_of_its_producer_nothing(connect, raw, transactional, topic):
+    producer = transactional()
+    other = connect(producer.raw.node)
+    producer.write(topic, b"aborted")
+    assert (producer.abort(), producer.add(topic)) == (0, 0)
+    wait_for(lambda: list(other.kept(topic)) == [])
+    ok(other.produce(topic, producer.next_batch(topic, [b"next"]), transactional_id=producer.name))
+    assert (producer.commit(), raw.committed(topic)) == (0, [b"next"])
+
+
+@pytest.mark.parametrize("is_late", [False, True], ids=["stored before the abort", "stored after it"])
+def test_a_sequence_that_an_abort_took_back_loses_no_record_unnoticed(raw, transactional, topic, is_late):
+    """librdkafka gives the sequence of an unanswered batch to the first batch after the abort."""
+    producer = transactional()
+    unanswered = producer.next_batch(topic, [Record(b"given up", time_ms=1)])
+    assert producer.add(topic) == 0
+    if not is_late:
+        ok(producer.raw.produce(topic, unanswered, transactional_id=producer.name))
+    assert producer.abort() == 0
+    wait_for(lambda: producer.add(topic) == 0)
+    if is_late:
+        ok(producer.raw.produce(topic, unanswered, transactional_id=producer.name))
+    assert producer.produce(topic, b"next").error_code == Error.OUT_OF_ORDER_SEQUENCE_NUMBER
+    assert (producer.abort(), producer.on_new_connection(producer.init)) == (0, 0)
+    producer.write(topic, b"next")
     assert (producer.commit(), raw.committed(topic)) == (0, [b"next"])

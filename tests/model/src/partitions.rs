@@ -103,6 +103,19 @@ impl Model {
             && (self.sequences.contains_key(&key) || !self.may_have_forgotten(id, sequence))
             && let Some(offset) = check_sequence(self.sequences.get(&key), sequence, c.count)?
         {
+            let row = transactional.as_ref().map(|it| &self.transactionals[it]);
+            if let Some(open) = row.filter(|it| it.aborted_at > 0).and_then(|it| it.open()) {
+                let written = open.partitions.get(&(id, c.partition)).copied().flatten();
+                let stream = self.stream(id);
+                let stored = stream.records(c.partition, offset..offset + 1).next();
+                let stored = stored.and_then(|(_, message)| stream.batch_of(message.offset));
+                let is_same = written.is_some_and(|it| it.first <= offset)
+                    && stored.is_some_and(|it| it.command.max_time_ms == c.max_time_ms);
+                if !is_same {
+                    let sequence = sequence.first_sequence.into();
+                    return Err(Rejection::SequenceReused { sequence });
+                }
+            }
             self.reached("duplicate batch");
             return Ok(Outcome::Produced {
                 offset,

@@ -24,6 +24,9 @@ use crate::log::submit::{stopped, unexpected};
 use crate::publishing::pipeline::Pipeline;
 use crate::usage::spans::sampled_parents;
 
+/// How many records without a key one refusal names: as many as librdkafka puts in a batch.
+const NAMED_RECORDS_MAX: usize = 10_000;
+
 /// What a stream demands of its batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BatchRules {
@@ -79,6 +82,9 @@ pub enum BatchRefusal {
         "the request has a transactional id, but its batch is not transactional; begin a transaction, or leave the id out"
     )]
     OutsideTransaction,
+    /// Its stream is compacted, and the records at these places have no key.
+    #[error("{0}")]
+    WithoutKey(Problem, Vec<u32>),
     /// The cause is not in the batch.
     #[error(transparent)]
     Problem(#[from] Problem),
@@ -167,7 +173,9 @@ impl BatchPublisher {
             .await;
         match &sent {
             Ok(_) => {}
-            Err(BatchRefusal::Problem(why)) => broker.report_refusal(namespace, why, records),
+            Err(BatchRefusal::Problem(why) | BatchRefusal::WithoutKey(why, _)) => {
+                broker.report_refusal(namespace, why, records)
+            }
             Err(_) => broker.usage().messages.refused.add(records),
         }
         sent
@@ -187,16 +195,21 @@ impl BatchPublisher {
             .require(Right::Publish, Resource::name(to.namespace, to.stream))
             .await?;
         let look = |state: &State| {
-            to.find(state)
-                .map(|(id, view)| (rules(&state.labels(&LabelsOf::Queue(id))), view))
+            to.find(state).map(|(id, view)| {
+                (
+                    rules(&state.labels(&LabelsOf::Queue(id))),
+                    view,
+                    state.is_compacted(id),
+                )
+            })
         };
         // A refusal must not come from a state that lags.
         let current = || async move {
             let found = broker.broker().read(deadline, look).await?;
             found.map_err(|missing| Problem::from(&missing))
         };
-        let (mut rules, view) = match broker.replica().with_state(look) {
-            Ok((rules, view)) if batch.len() <= rules.bytes_max => (rules, view),
+        let (mut rules, view, is_compacted) = match broker.replica().with_state(look) {
+            Ok(found) if batch.len() <= found.0.bytes_max => found,
             _ => current().await?,
         };
         at_most(
@@ -210,6 +223,9 @@ impl BatchPublisher {
         let name = transaction.as_ref().map(|it| it.name.as_str());
         check_transaction(broker, name, &batch, deadline).await?;
         let summary = check_records(broker, &batch).await?;
+        if summary.has_null_key && is_compacted && current().await?.2 {
+            return Err(without_key(broker, to.stream, &batch).await?);
+        }
         let now_ms = broker.log().wall_now().0 as i64;
         if rules.wrong_time(&summary, now_ms).is_some() {
             rules = current().await?.0;
@@ -292,6 +308,30 @@ async fn check_transaction(
         }
         (Some(_), true) => Ok(broker.await_transactional_ids(deadline).await?),
     }
+}
+
+/// Names the records that a compacted stream refuses, so that their producer can send the others again. The state checks once more.
+async fn without_key(
+    broker: &AuthorizedBroker,
+    stream: &str,
+    batch: &Batch,
+) -> Result<BatchRefusal, BatchRefusal> {
+    let find = |records: &Records| {
+        let mut places = Vec::new();
+        records.each(|record| {
+            if record.key.is_none() && places.len() < NAMED_RECORDS_MAX {
+                places.push(record.item);
+            }
+        })?;
+        Ok(places)
+    };
+    let places = with_records(broker.replica(), batch, UNPACKED_BYTES_MAX, find).await;
+    let stream = stream.to_owned();
+    let problem = Problem::from(&Rejection::KeyRequired { stream });
+    Ok(BatchRefusal::WithoutKey(
+        problem,
+        places.ok_or_else(stopped)??,
+    ))
 }
 
 /// Walks through all records, since the state trusts their count, and every consumer must be able to read them.

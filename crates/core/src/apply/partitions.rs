@@ -47,6 +47,12 @@ impl State {
         if let Some((key, claim)) = claim
             && let Some(offset) = self.sequences.check(key, &claim, count, created_at, now)?
         {
+            if let Some(id) = &transactional
+                && self.is_other_batch(id, (stream, kept), offset, command)
+            {
+                let sequence = claim.first_sequence.into();
+                return Err(Rejection::SequenceReused { sequence });
+            }
             return Ok(Outcome::Produced {
                 offset,
                 duplicate: true,
@@ -118,6 +124,26 @@ impl State {
             return Err(TransactionalRefusal::OldRequest.into());
         }
         Ok(Some(id))
+    }
+
+    /// Whether a batch only looks like a duplicate of the one at `offset`: see [`InTransaction`].
+    fn is_other_batch(
+        &self,
+        id: &TransactionalId,
+        (stream, kept): (QueueId, Source),
+        offset: u64,
+        command: &Produce,
+    ) -> bool {
+        let row = self.transactional(id).filter(|row| row.aborted_at > 0);
+        row.and_then(|row| row.open()).is_some_and(|open| {
+            let written = open.partitions.get(&(stream, command.partition));
+            let stored = (self.context.messages[kept].pieces(command.partition, offset)).next();
+            written
+                .copied()
+                .flatten()
+                .is_none_or(|it| offset < it.first)
+                || stored.is_none_or(|it| it.max_time_ms != command.max_time_ms)
+        })
     }
 
     /// What the open transaction has written to one of its partitions.

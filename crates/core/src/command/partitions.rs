@@ -49,12 +49,15 @@ pub struct Produce {
 /// What a batch says about its transaction.
 ///
 /// A batch of an aborted transaction may still be on its way, and has the sequence that the next transaction expects. So it is an `OldRequest`
-/// unless it was sent after the id's [last abort](crate::TransactionalRow::aborted_at).
+/// unless its client still waited for it after the id's [last abort](crate::TransactionalRow::aborted_at).
+///
+/// At an abort, clients such as librdkafka take back the sequences of unanswered batches, which may be stored. So while an id that has aborted
+/// in its epoch has a transaction open, a duplicate is `SequenceReused` unless the stored batch is of that transaction and has its greatest time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InTransaction {
     /// The name of the producer's transactional id.
     pub name: String,
-    /// A log index that was applied before the client sent the batch, such as the one at which its connection began.
+    /// A log index that was applied before the client gave the batch up, such as the one at which its connection began.
     pub sent_after: u64,
 }
 

@@ -28,6 +28,12 @@ impl State {
         self.context.messages.cleaned.iter().copied()
     }
 
+    /// Whether a stream has `compact`.
+    #[must_use]
+    pub fn is_compacted(&self, stream: QueueId) -> bool {
+        (self.queues.get(&stream)).is_some_and(|it| it.settings.compact)
+    }
+
     /// The compaction that a stream needs at `now`. One is due when as many bytes wait for it as it must read again, when a message has waited for
     /// `max_compaction_lag_ms`, when the namespace's quota is nearly full, or when tombstones have had their time.
     #[must_use]

@@ -201,8 +201,8 @@ fn a_late_batch_is_not_stored_in_the_next_transaction() {
     let write = producer.write(0, 1);
     script.run_all([producer.add(&[0]), write.clone(), producer.end(false)]);
     script.run(producer.add(&[0]));
-    let (offset, duplicate) = (0, true);
-    assert_eq!(script.run(write), Outcome::Produced { offset, duplicate });
+    let reused = Rejection::SequenceReused { sequence: 0 };
+    assert_eq!(script.refused(write), reused);
 
     // A client that gives a batch up asks for a new epoch.
     let given_up = producer.write(0, 1);
@@ -232,6 +232,25 @@ fn a_batch_from_before_an_abort_is_refused_though_it_has_the_next_sequence() {
     assert_eq!(script.refused(sent_after(before)), OldRequest.into());
     let outcome = script.run(sent_after(before + 1));
     assert!(matches!(outcome, Outcome::Produced { offset: 1, .. }));
+}
+
+#[test]
+fn after_an_abort_only_the_same_batch_is_a_duplicate() {
+    let mut script = two_partitions();
+    let mut producer = Producer::writing(&mut script, "a", 0, 1);
+    let write = producer.write(0, 1);
+    script.run_all([producer.end(false), producer.add(&[0]), write.clone()]);
+    let (offset, duplicate) = (1, true);
+    assert_eq!(
+        script.run(write.clone()),
+        Outcome::Produced { offset, duplicate }
+    );
+    let Command::Produce(mut other) = write else {
+        unreachable!();
+    };
+    other.max_time_ms += 1;
+    let reused = Rejection::SequenceReused { sequence: 1 };
+    assert_eq!(script.refused(Command::Produce(other)), reused);
 }
 
 #[test]

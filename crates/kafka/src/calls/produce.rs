@@ -64,13 +64,13 @@ impl Producing {
                         self.send(&call, transaction, &name, batch, &mut open.problem)
                             .await
                     }
-                    Err(error) => Err(error.clone()),
+                    Err(error) => Err(refused(index, error.clone())),
                 };
                 open.sent.extend(
                     sent.is_ok()
                         .then_some((open.response.topics.len(), partitions.len())),
                 );
-                partitions.push(sent.unwrap_or_else(|error| refused(index, error)));
+                partitions.push(sent.unwrap_or_else(|refusal| refusal));
                 tokio::task::consume_budget().await;
             }
             open.response.topics.push(Topic { name, partitions });
@@ -154,9 +154,9 @@ impl Producing {
         topic: &str,
         batch: ProducePartition,
         first_problem: &mut Option<Problem>,
-    ) -> Result<ProducedPartition, Error> {
-        self.stopped.clone().map_or(Ok(()), Err)?;
-        check_name(topic)?;
+    ) -> Result<ProducedPartition, ProducedPartition> {
+        let checked = (self.stopped.clone()).map_or_else(|| check_name(topic), Err);
+        checked.map_err(|error| refused(batch.index, error))?;
         let sent = self
             .publisher
             .send_in(
@@ -171,10 +171,18 @@ impl Producing {
         let sent = sent.map_err(|refusal| {
             let error = error_of(&refusal);
             self.stopped = is_repeated(error.code).then(|| error.clone());
-            if let BatchRefusal::Problem(problem) = refusal {
+            let mut answer = refused(batch.index, error);
+            if let BatchRefusal::WithoutKey(_, places) = &refusal {
+                let named = |place: &u32| RecordError {
+                    batch_index: place.cast_signed(),
+                    message: None,
+                };
+                answer.record_errors = places.iter().map(named).collect();
+            }
+            if let BatchRefusal::Problem(problem) | BatchRefusal::WithoutKey(problem, _) = refusal {
                 first_problem.get_or_insert(problem);
             }
-            error
+            answer
         })?;
         Ok(ProducedPartition {
             index: batch.index,
@@ -205,7 +213,9 @@ fn error_of(refusal: &BatchRefusal) -> Error {
         BatchRefusal::Problem(problem) if problem.reason() == Reason::NotYet => {
             return unsupported::transactions_during_upgrade();
         }
-        BatchRefusal::Problem(problem) => return Error::of(problem, Subject::Writing),
+        BatchRefusal::Problem(problem) | BatchRefusal::WithoutKey(problem, _) => {
+            return Error::of(problem, Subject::Writing);
+        }
         BatchRefusal::LacksTransaction => Code::TransactionalIdAuthorizationFailed,
         BatchRefusal::OutsideTransaction => Code::InvalidTxnState,
         BatchRefusal::Time(_) => Code::InvalidTimestamp,

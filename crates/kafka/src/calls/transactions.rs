@@ -171,12 +171,8 @@ pub(crate) async fn end(call: &Call, request: EndTxnRequest) -> TxnResponse {
     let producer = producer(request.producer_id, request.producer_epoch);
     let ended = call
         .broker
-        .end_transaction(id, producer, request.committed, call.deadline)
-        .await;
-    if ended.is_ok() {
-        call.note_ended_transaction();
-    }
-    respond(call, ended)
+        .end_transaction(id, producer, request.committed, call.deadline);
+    respond(call, ended.await)
 }
 
 /// A partition that is missing gets its own error, and the others are added, as on Kafka.

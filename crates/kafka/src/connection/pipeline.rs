@@ -162,6 +162,9 @@ impl Connection {
             Ok((request, bytes, share.map_err(|_| Close)?))
         };
         let (request, bytes, share) = self.while_answering(prepared).await?;
+        if request.transactional_id.is_some() {
+            call.note_whether_open(&self.input.reader);
+        }
         self.pipeline.producing.start(call, request, share).await;
         self.pipeline.bytes += bytes;
         self.pipeline.pending.push_back(Pending {

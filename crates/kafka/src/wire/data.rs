@@ -23,9 +23,10 @@ responses! {
         base_offset: i64 = -1,
         log_append_time_ms: i64 [2..] = -1,
         log_start_offset: i64 [5..] = -1,
-        record_errors: NoItems [8..],
+        record_errors: Vec<RecordError> [8..],
         error_message: Option<String> [8..],
     }
+    RecordError { batch_index: i32, message: Option<String> }
 }
 
 impl Request for ProduceRequest {
