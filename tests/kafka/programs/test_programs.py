@@ -95,6 +95,8 @@ def test_a_table_of_faust_is_rebuilt(raw, tmp_path):
         changes = counter.rounds * len(KEYS)
         counter.wait_for(lambda: sum(raw.bounds(counter.changelog(), n)[1] for n in PARTITIONS) == changes)
         counter.restart_from_compacted_changelog()
+        # Faust's streams skip an event that they hold while its table is recovered.
+        counter.wait_for(lambda: counter.log().count("Worker ready") == 2)
         counter.feed_and_wait()
         counter.assert_counted_once()
 
