@@ -33,9 +33,13 @@ class Worker:
         self._consumer.close()
 
     def _subscribe(self) -> None:
-        self._consumer.subscribe([self._topic], on_assign=self._on_change, on_revoke=self._on_change)
+        self._consumer.subscribe([self._topic], on_assign=self._on_assign, on_revoke=self._on_revoke)
 
-    def _on_change(self, *_: object) -> None:
+    def _on_revoke(self, *_: object) -> None:
+        # `close` calls this, too, and the consumer may then have no metadata to tell.
+        self._inputs = []
+
+    def _on_assign(self, *_: object) -> None:
         # Later, a member that has lost its session would tell no generation, and a broker lets anybody commit so.
         self._inputs, self._membership = [], self._consumer.consumer_group_metadata()
 
