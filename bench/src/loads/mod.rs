@@ -9,6 +9,7 @@ mod failover;
 mod flow;
 mod fsyncs;
 mod ids;
+mod jobs;
 mod keys;
 mod measured;
 mod paced;
@@ -134,6 +135,10 @@ pub(crate) enum Load {
     Workers,
     /// 64 workers that acknowledge and publish in one transaction.
     Transactions,
+    /// Publish, then handle and acknowledge. Only when asked for by name.
+    Jobs,
+    /// The same, and each job leaves a result. Only when asked for by name.
+    Results,
     /// 32 connections that send, receive and delete one message with each call. Only when asked for by name.
     #[value(name = "unary-1")]
     #[serde(rename = "unary-1")]
@@ -145,7 +150,7 @@ pub(crate) enum Load {
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 32] = [
+    pub(crate) const ALL: [Self; 34] = [
         Self::EndToEnd,
         Self::Publish,
         Self::Sync64,
@@ -176,6 +181,8 @@ impl Load {
         Self::IdsSteady,
         Self::Workers,
         Self::Transactions,
+        Self::Jobs,
+        Self::Results,
         Self::Unary1,
         Self::Unary10,
     ];
@@ -183,8 +190,13 @@ impl Load {
     /// The loads of a run that names none.
     pub(crate) fn usual() -> Vec<Self> {
         let all = Self::ALL.into_iter();
-        all.filter(|load| !matches!(load, Self::IdsSteady | Self::Unary1 | Self::Unary10))
-            .collect()
+        all.filter(|load| {
+            !matches!(
+                load,
+                Self::IdsSteady | Self::Jobs | Self::Results | Self::Unary1 | Self::Unary10
+            )
+        })
+        .collect()
     }
 
     /// The time for which it is measured, warm-up included.
@@ -206,6 +218,8 @@ impl Load {
                 | Self::IdsSteady
                 | Self::Workers
                 | Self::Transactions
+                | Self::Jobs
+                | Self::Results
                 | Self::Unary1
                 | Self::Unary10
         )
@@ -283,6 +297,8 @@ impl Load {
             Self::IdsSteady => "10,000 deduplication ids a second for six minutes",
             Self::Workers => "64 workers that receive and acknowledge",
             Self::Transactions => "Transactions of 64 workers",
+            Self::Jobs => "Jobs",
+            Self::Results => "Jobs with results",
             Self::Unary1 => "Send, receive and delete one by one",
             Self::Unary10 => "Send, receive and delete in batches of ten",
         }
@@ -434,6 +450,13 @@ impl Load {
                 workers::WORKERS,
                 number(workers::MESSAGES as f64, 0)
             ),
+            Self::Jobs => format!(
+                "{} messages of {BODY_BYTES} B are published. Then {CLIENTS} workers with {} handlers each acknowledge them. Time and \
+                 CPU count from the first publish.",
+                number(jobs::JOBS as f64, 0),
+                jobs::CONCURRENCY
+            ),
+            Self::Results => format!("The same, but each handler returns a result of {} B, which the queue keeps.", jobs::RESULT_BYTES),
             Self::Unary1 => format!(
                 "{} connections to the leader each send a text of {BODY_BYTES} B, receive a message and delete it, by three unary \
                  calls. No client library or SDK is used. Latency covers all three calls.",
@@ -480,6 +503,8 @@ pub(crate) async fn measure<B: Broker>(
         Load::IdsSteady => ids::steady(servers).await,
         Load::Transactions => workers::measure(servers, span, Settlement::Transaction).await,
         Load::Workers => workers::measure(servers, span, Settlement::Ack).await,
+        Load::Jobs => jobs::measure(servers, false).await,
+        Load::Results => jobs::measure(servers, true).await,
         Load::Unary1 => unary::measure(servers, span, 1).await,
         Load::Unary10 => unary::measure(servers, span, 10).await,
         Load::Failover => return failover::measure::<B>(servers).await,

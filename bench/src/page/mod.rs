@@ -95,6 +95,8 @@ fn section(results: &Results, load: Load) -> String {
         | Load::Keys100000
         | Load::StuckKey
         | Load::Ids
+        | Load::Jobs
+        | Load::Results
         | Load::Backlog
         | Load::Replay => rates::throughput(results, load),
         Load::Sync64

@@ -12,7 +12,8 @@
 // | --- | --- |
 // | `v1` | the generated code |
 // | `reason` | the stable reasons of errors |
-// | `unary` | unary calls that share one copy of tonic |
+// | `unary` | calls that share one copy of tonic |
+// | `encoded` | the fields of a message that is not decoded |
 // | `backup` | the checksums of a backup's frames |
 // | `exchange_type` | the names of the exchange types |
 // | `message` | `Debug` for messages, without their payload |
@@ -20,6 +21,8 @@
 // | `user` | the names of rights, and `Debug` without secrets |
 
 mod backup;
+#[doc(hidden)]
+pub mod encoded;
 mod exchange_type;
 mod message;
 mod reason;

@@ -1,4 +1,4 @@
-//! Unary calls that share one instantiation of tonic's generic code.
+//! Calls that share one instantiation of tonic's generic code.
 //!
 //! The stubs in [`v1`](crate::v1) instantiate that code for each request and response type, in each crate that uses them. Here tonic
 //! sees only two types: an [`Outgoing`] message and raw incoming bytes. The bytes on the wire are the same as with the stubs.
@@ -33,7 +33,10 @@ pub trait Encode: Send + Sync {
 
 impl<M: Message> Encode for M {
     fn encode_into(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError> {
-        self.encode(buffer)
+        // The buffer would otherwise grow by doubling, which copies a large message again.
+        buffer.reserve(self.encoded_len());
+        self.encode_raw(buffer);
+        Ok(())
     }
 }
 

@@ -98,6 +98,7 @@ pub use cluster::health::{Health, Unhealthy, has_quorum};
 pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, NodeIdStatus};
 pub use cluster::view::{ClusterView, NodeView};
 pub use consumer::{Consumer, ConsumerEnd, ConsumerEvent, ConsumerLoad, OpenedConsumer};
+pub use consuming::batch::{DeliveryBatch, EncodedDeliveries};
 pub use consuming::delivery_ids;
 pub use consuming::requests::{ClientInfo, ConsumerOptions, ReceiveRequest};
 pub use consuming::workers::{
@@ -114,6 +115,7 @@ pub use dead_letters::{
 pub use hub::counts::SKIP_REASONS;
 pub use hub::recent_losses::{Loss, Losses};
 pub use input::batch::MessageLimits;
+pub use input::encoded_items::EncodedItems;
 pub use input::message::{NewMessage, read_message};
 pub use input::names::{GroupRef, Name, Namespace, QueueName, QueueRef};
 pub use input::namespace::namespace_or_default;

@@ -134,12 +134,7 @@ impl Client {
             .await?;
         let now = Instant::now();
         let deliveries = response.deliveries.into_iter();
-        Ok(deliveries
-            .map(|delivery| {
-                let remaining = convert::from_proto(delivery.lease_remaining);
-                Delivery::new(delivery, now + remaining.unwrap_or_default())
-            })
-            .collect())
+        Ok(deliveries.map(|one| Delivery::new(one, now)).collect())
     }
 
     /// Settles leases by their receipts, independently of each other. Returns one outcome per item, in order. More than 1,000 items are

@@ -37,6 +37,8 @@ pub(crate) const WATCH_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The HTTP/2 window of a connection covers the windows of all its streams. So streams that wait for budget cannot block other calls, such
 /// as settlements.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = CONNECTION_STREAMS_MAX * STREAM_WINDOW_BYTES;
+/// The largest frame of HTTP/2 that a client may send. With the default of 16 KiB, both sides make a system call for each 16 KiB.
+pub(crate) const FRAME_BYTES_MAX: u32 = 128 << 10;
 /// Largest answer that is encoded.
 pub(crate) const ENCODED_BYTES_MAX: usize = 64 << 20;
 /// Maximum streams on one client connection.

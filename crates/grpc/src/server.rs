@@ -13,10 +13,8 @@ use ticketrail_gateway::listen::{
 use ticketrail_gateway::{Gateway, Protocol};
 use ticketrail_proto::PUBLIC_DESCRIPTORS;
 use ticketrail_proto::v1::cluster_service_server::ClusterServiceServer;
-use ticketrail_proto::v1::consumer_service_server::ConsumerServiceServer;
 use ticketrail_proto::v1::dead_letter_service_server::DeadLetterServiceServer;
 use ticketrail_proto::v1::message_service_server::MessageServiceServer;
-use ticketrail_proto::v1::publisher_service_server::PublisherServiceServer;
 use ticketrail_proto::v1::queue_admin_service_server::QueueAdminServiceServer;
 use ticketrail_proto::v1::schedule_service_server::ScheduleServiceServer;
 use ticketrail_proto::v1::status_service_server::StatusServiceServer;
@@ -29,7 +27,7 @@ use tonic::transport::server::{Connected, Router};
 use tonic_health::pb::health_server::{Health, HealthServer};
 use tower::layer::util::{Identity, Stack};
 
-use crate::call::{self, CallLayer, UnaryServer};
+use crate::call::{self, CallLayer};
 use crate::limits;
 use crate::services::{
     Cluster, Consumer, DeadLetters, Messages, Publisher, QueueAdmin, Schedules, Statuses, Streams,
@@ -87,16 +85,12 @@ fn routes(
 ) -> Router<Stack<CallLayer, Identity>> {
     let bounds = gateway.limits;
     let request_max = limits::request_bytes_max(bounds.batch_bytes_max, bounds.body_bytes_max);
-    macro_rules! service {
-        ($server:ident, $service:ident) => {
-            $server::new($service(gateway.clone()))
-                .max_decoding_message_size(request_max)
-                .max_encoding_message_size(limits::ENCODED_BYTES_MAX)
-        };
-    }
+    let cluster = ClusterServiceServer::new(Cluster(gateway.clone()))
+        .max_decoding_message_size(request_max)
+        .max_encoding_message_size(limits::ENCODED_BYTES_MAX);
     macro_rules! unary {
         ($server:ident, $service:ident) => {
-            UnaryServer::<$server<$service>>::new($service(gateway.clone()), request_max)
+            call::Server::<$server<$service>>::new($service(gateway.clone()), request_max)
         };
     }
     let mut routes = client_server()
@@ -104,8 +98,8 @@ fn routes(
             gateway: gateway.clone(),
             request_bytes_max: request_max,
         })
-        .add_service(service!(PublisherServiceServer, Publisher))
-        .add_service(service!(ConsumerServiceServer, Consumer))
+        .add_service(Publisher::server(gateway, request_max))
+        .add_service(Consumer::server(gateway, request_max))
         .add_service(unary!(TransactionServiceServer, Transactions))
         .add_service(unary!(TopologyServiceServer, Topology))
         .add_service(unary!(QueueAdminServiceServer, QueueAdmin))
@@ -114,7 +108,7 @@ fn routes(
         .add_service(unary!(StreamServiceServer, Streams))
         .add_service(unary!(StatusServiceServer, Statuses))
         .add_service(unary!(ScheduleServiceServer, Schedules))
-        .add_service(service!(ClusterServiceServer, Cluster))
+        .add_service(cluster)
         .add_service(unary!(UserServiceServer, Users))
         .add_service(health);
     if reflection {
@@ -136,6 +130,7 @@ fn client_server() -> Server {
     Server::builder()
         .initial_stream_window_size(limits::STREAM_WINDOW_BYTES)
         .initial_connection_window_size(limits::CONNECTION_WINDOW_BYTES)
+        .max_frame_size(limits::FRAME_BYTES_MAX)
         .max_concurrent_streams(limits::CONNECTION_STREAMS_MAX)
         .http2_max_header_list_size(limits::METADATA_BYTES_MAX)
         .http2_keepalive_interval(Some(limits::KEEPALIVE_INTERVAL))

@@ -76,14 +76,14 @@ impl fmt::Debug for ReceiptKey {
 
 impl Receipt {
     /// Appends the receipt's [`RECEIPT_BYTES`] bytes.
-    pub fn encode_into(&self, cluster_id: u128, out: &mut BytesMut) {
+    pub fn encode_into(&self, cluster_id: u128, out: &mut impl BufMut) {
         let body = self.body(PLAIN);
         out.put_slice(&body);
         out.put_u32(check(cluster_id, &body));
     }
 
     /// Appends the [`SIGNED_RECEIPT_BYTES`] bytes of a receipt that is good for one user.
-    pub fn sign_into(&self, key: ReceiptKey, out: &mut BytesMut) {
+    pub fn sign_into(&self, key: ReceiptKey, out: &mut impl BufMut) {
         let body = self.body(SIGNED);
         out.put_slice(&body);
         out.put_u64(key.sign(&body));

@@ -42,6 +42,9 @@ pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};
 pub use kept_bodies::{Items, check_items, decode_bodies, keep_bodies, may_have_batches};
-pub use message::{correction_of, decode_message, encode_corrected, encode_message};
+pub use message::{
+    adopt_message, correction_of, decode_message, encode_corrected, encode_message,
+    has_ordering_key, without_correction,
+};
 pub use row::{decode_row, encode_row};
 pub use row_key::{decode_row_key, encode_row_key};

@@ -1,7 +1,7 @@
 //! The status of single messages: results, progress and cancellation, whichever node is asked.
 
 use ticketrail_proto::error::{Reason, reason_of};
-use ticketrail_proto::v1::consume_request::Frame::Drain;
+use ticketrail_proto::v1::consume_request::Frame::{Drain, Outputs};
 use ticketrail_proto::v1::consume_response::Frame;
 use ticketrail_proto::v1::get_message_status_request::Key;
 use ticketrail_proto::v1::settle_with_output_request::Output;
@@ -50,6 +50,8 @@ async fn every_node_tells_what_became_of_a_message() {
     shop.a_running_job_is_told_that_it_is_cancelled().await;
     shop.a_queue_without_results_forgets().await;
     shop.a_wrong_output_settles_nothing().await;
+    shop.outputs_travel_on_a_stream().await;
+    shop.an_output_that_the_log_refuses_leaves_its_lease().await;
 
     let before = status(&shop.web, 2, "orders", Key::MessageId(done), 0).await;
     shop.cluster.stop(2).await.unwrap();
@@ -219,6 +221,98 @@ impl Shop {
         );
     }
 
+    async fn outputs_travel_on_a_stream(&self) {
+        let mut ids = Vec::new();
+        for _ in 0..3 {
+            ids.push(publish(&self.web, "orders", "").await);
+        }
+        let (mut stream, opened) = Consume::open_on(self.worker.channel(1), open(3))
+            .await
+            .unwrap();
+        assert!(opened.takes_outputs);
+        let deliveries = stream.deliveries(3).await;
+        let mut several = output(3, SettleKind::Ack, "", "");
+        several.settlement.as_mut().unwrap().last_delivery_id = 4;
+        let outputs = vec![
+            output(1, SettleKind::Ack, "42", ""),
+            output(2, SettleKind::Reject, "", "line 7"),
+            output(3, SettleKind::Ack, &"x".repeat((16 << 10) + 1), ""),
+            output(3, SettleKind::Ack, "", "line 7"),
+            output(3, SettleKind::Nack, "42", ""),
+            output(3, SettleKind::Release, "", ""),
+            several,
+            output(4, SettleKind::Ack, "42", ""),
+        ];
+        let (exceptions, fates) = store(&mut stream, 1, outputs).await;
+        let fields = exceptions.iter().map(|it| {
+            assert_eq!(it.outcome(), v1::SettleOutcome::Invalid);
+            it.refusal
+                .as_ref()
+                .unwrap()
+                .field
+                .trim_start_matches("outputs.outputs")
+        });
+        let expected = [
+            "[2].result",
+            "[3].traceback",
+            "[4].settlement.kind",
+            "[5].settlement.kind",
+            "[6].settlement.last_delivery_id",
+            "[7].settlement.first_delivery_id",
+        ];
+        assert_eq!(Vec::from_iter(fields), expected);
+        assert_eq!(
+            Vec::from_iter(fates.iter().map(|it| it.first_delivery_id)),
+            [2]
+        );
+        assert_eq!(
+            self.status("orders", ids[0]).await.result.unwrap().body,
+            "42"
+        );
+        assert_eq!(self.status("orders", ids[1]).await.traceback, "line 7");
+        assert!(!self.report(&deliveries[2], None).await.lease_lost);
+
+        let outputs = [1, 3].map(|id| output(id, SettleKind::Ack, "43", ""));
+        let (exceptions, _) = store(&mut stream, 2, outputs.into()).await;
+        let outcomes = exceptions
+            .iter()
+            .map(|it| (it.first_delivery_id, it.outcome()));
+        assert_eq!(
+            Vec::from_iter(outcomes),
+            [(1, v1::SettleOutcome::AlreadySettled)]
+        );
+        for (id, result) in [(ids[0], "42"), (ids[2], "43")] {
+            assert_eq!(self.status("orders", id).await.result.unwrap().body, result);
+        }
+        stream.close().await;
+    }
+
+    async fn an_output_that_the_log_refuses_leaves_its_lease(&self) {
+        let open = v1::ConsumeOpen {
+            queue: "refusing".to_owned(),
+            ..open(1)
+        };
+        self.cluster.queue(&open.queue).await;
+        let id = publish(&self.web, &open.queue, "").await;
+        let (mut stream, _) = Consume::open_on(self.worker.channel(2), open)
+            .await
+            .unwrap();
+        stream.deliveries(1).await;
+        let (exceptions, _) =
+            store(&mut stream, 1, vec![output(1, SettleKind::Ack, "42", "")]).await;
+        let refusal = exceptions[0].refusal.as_ref().unwrap();
+        assert!(refusal.message.contains("keep_results"), "{refusal:?}");
+        assert_eq!(self.status("refusing", id).await.kind(), Kind::InFlight);
+        assert!(
+            stream
+                .settle(1, 1, SettleKind::Ack)
+                .await
+                .exceptions
+                .is_empty()
+        );
+        stream.close().await;
+    }
+
     async fn status(&self, queue: &str, id: u64) -> v1::MessageStatus {
         let answer = status(&self.operator, 0, queue, Key::MessageId(id), 0);
         answer.await.unwrap()
@@ -264,6 +358,44 @@ impl Shop {
         };
         let answer = self.worker.statuses(1).settle_with_output(request).await;
         Ok(answer?.into_inner())
+    }
+}
+
+fn output(
+    first_delivery_id: u64,
+    kind: SettleKind,
+    result: &str,
+    traceback: &str,
+) -> v1::ConsumeOutput {
+    v1::ConsumeOutput {
+        settlement: Some(v1::SettleRange {
+            first_delivery_id,
+            kind: kind.into(),
+            ..Default::default()
+        }),
+        result: result.to_owned().into(),
+        traceback: traceback.to_owned(),
+        ..Default::default()
+    }
+}
+
+/// Sends the settlement frame with this number, and collects its answers.
+async fn store(
+    stream: &mut Consume,
+    number: u64,
+    outputs: Vec<v1::ConsumeOutput>,
+) -> (Vec<v1::SettleException>, Vec<v1::DeliveryFate>) {
+    stream.send(Outputs(v1::ConsumeOutputs { outputs })).await;
+    let (mut exceptions, mut fates) = (Vec::new(), Vec::new());
+    loop {
+        let Frame::Settled(settled) = stream.next().await else {
+            panic!("another frame came before the answer");
+        };
+        exceptions.extend(settled.exceptions);
+        fates.extend(settled.fates);
+        if settled.through_settlement == number {
+            return (exceptions, fates);
+        }
     }
 }
 

@@ -41,8 +41,8 @@ impl Getter {
         let mut messages = Vec::new();
         loop {
             match self.consumer.next().await {
-                ConsumerEvent::Deliveries(deliveries) => {
-                    for delivery in deliveries {
+                ConsumerEvent::Deliveries(batch) => {
+                    for delivery in batch.decode()? {
                         self.delivered = delivery.delivery_id;
                         messages.push(message::delivered(delivery, self.shows_count));
                     }

@@ -215,7 +215,10 @@ impl Subscription {
             let Step::Event(event) =
                 ready!(pin!(consumer.step(buffered, never(), never())).poll(cx));
             return Poll::Ready(match event {
-                ConsumerEvent::Deliveries(deliveries) => Event::Leased(deliveries),
+                ConsumerEvent::Deliveries(batch) => match batch.decode() {
+                    Ok(deliveries) => Event::Leased(deliveries),
+                    Err(problem) => Event::Ended(Some(problem)),
+                },
                 ConsumerEvent::Fetched { ready } => Event::Fetched(ready),
                 ConsumerEvent::Drained { .. } if self.phase == Phase::Cancelling => {
                     self.phase = Phase::Cancelled;

@@ -2576,7 +2576,7 @@ pub struct Fate {
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeRequest {
     /// Exactly one kind must be set.
-    #[prost(oneof = "consume_request::Frame", tags = "1, 2, 3, 4")]
+    #[prost(oneof = "consume_request::Frame", tags = "1, 2, 3, 4, 5")]
     pub frame: ::core::option::Option<consume_request::Frame>,
 }
 /// Nested message and enum types in `ConsumeRequest`.
@@ -2596,6 +2596,9 @@ pub mod consume_request {
         /// Stops the deliveries, before a clean end.
         #[prost(message, tag = "4")]
         Drain(super::ConsumeDrain),
+        /// Ends leases, and stores results or tracebacks. Only if `opened.takes_outputs` is set.
+        #[prost(message, tag = "5")]
+        Outputs(super::ConsumeOutputs),
     }
 }
 /// Opens a subscription.
@@ -2687,6 +2690,33 @@ pub struct ConsumeSettlement {
     /// `items` must not both be empty.
     #[prost(message, repeated, tag = "2")]
     pub items: ::prost::alloc::vec::Vec<SettleItem>,
+}
+/// Settles deliveries with their outputs, as StatusService.SettleWithOutput does. It is a settlement frame, and is numbered and answered
+/// like a ConsumeSettlement. The node reads no further frame while 512 KiB of outputs wait for their commit.
+///
+/// An output that cannot be stored is answered with INVALID, and its lease continues. Its `refusal` has the error of SettleWithOutput,
+/// such as QUEUE_FULL. Since release 0.5.0.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ConsumeOutputs {
+    /// 1..1,000 outputs.
+    #[prost(message, repeated, tag = "1")]
+    pub outputs: ::prost::alloc::vec::Vec<ConsumeOutput>,
+}
+/// One settlement with its output.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ConsumeOutput {
+    /// An ACK, a NACK or a REJECT of one delivery. Required.
+    #[prost(message, optional, tag = "1")]
+    pub settlement: ::core::option::Option<SettleRange>,
+    /// With ACK, the body of the result: up to 16 KiB. Send a larger one with SettleWithOutput.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub result: ::prost::bytes::Bytes,
+    /// With ACK, the media type of the result: up to 255 bytes.
+    #[prost(string, tag = "3")]
+    pub content_type: ::prost::alloc::string::String,
+    /// With NACK and REJECT, the traceback. Of a text over 16 KiB, the server keeps the first and the last 8 KiB.
+    #[prost(string, tag = "4")]
+    pub traceback: ::prost::alloc::string::String,
 }
 /// Consecutive deliveries that are settled in the same way.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2786,6 +2816,9 @@ pub struct ConsumeOpened {
     /// The name of the queue.
     #[prost(string, tag = "6")]
     pub queue: ::prost::alloc::string::String,
+    /// The node accepts `outputs` frames. Since release 0.5.0.
+    #[prost(bool, tag = "7")]
+    pub takes_outputs: bool,
 }
 /// A batch of deliveries.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -96,9 +96,9 @@ impl AuthorizedBroker {
         let queue = request.queue.clone();
         let (position, leased) = self.lease(request, deadline).await?;
         let (leased, share) = leased.into_parts();
-        let deliveries = receipts.deliveries(leased, std::iter::repeat(0))?;
         // They are settled by receipt, perhaps on another node, so their settlements get no spans.
-        self.report_deliveries(&queue, &deliveries);
+        self.report_deliveries(&queue, &leased, 0);
+        let deliveries = receipts.deliveries(leased, std::iter::repeat(0))?;
         Ok(Received {
             position: position.filter(|_| !deliveries.is_empty()),
             deliveries,

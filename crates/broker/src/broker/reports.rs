@@ -8,10 +8,11 @@ use ticketrail_core::outcome::{AcceptedRange, RefusedItem};
 use ticketrail_core::{Position, Rejection, split_group};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::decode_message;
-use ticketrail_proto::v1;
 
 use super::{AuthorizedBroker, Broker};
+use crate::consuming::deliver::Delivery;
 use crate::input::message::NewMessage;
+use crate::input::names::is_same_name;
 use crate::usage::Usage;
 use crate::usage::spans::{Span, Tracer, Work, sampled_parent};
 use crate::usage::totals::Totals;
@@ -100,7 +101,11 @@ impl AuthorizedBroker {
     }
 
     pub(crate) fn begin_publish(&self, namespace: &str, messages: &[NewMessage]) -> PendingPublish {
-        for run in messages.chunk_by(|one, next| destination(one) == destination(next)) {
+        let is_same = |one: &NewMessage, next: &NewMessage| {
+            let (one, next) = (destination(one), destination(next));
+            is_same_name(one.0, next.0) && is_same_name(one.1, next.1)
+        };
+        for run in messages.chunk_by(is_same) {
             self.usage()
                 .sends(namespace, destination(&run[0]), run.len());
         }
@@ -189,27 +194,29 @@ impl AuthorizedBroker {
         }
     }
 
-    /// Reports leased messages. Returns the delivery id and the span of those that are sampled.
+    /// Reports leased messages, whose delivery ids count from `first_id`. Returns the id and the span of those that are sampled.
     pub(crate) fn report_deliveries(
         &self,
         queue: &str,
-        all: &[v1::Delivery],
+        all: &[Delivery],
+        first_id: u64,
     ) -> Vec<(u64, String)> {
         self.usage().messages.delivered.add(all.len() as u64);
         let Some(tracer) = self.spans() else {
             return Vec::new();
         };
-        let span = |delivery: &v1::Delivery| {
-            let parent = sampled_parent(delivery.message.as_ref()?)?;
+        let span = |(delivery, id): (&Delivery, u64)| {
+            let message = decode_message(delivery.message.clone()).ok()?;
+            let parent = sampled_parent(&message)?;
             let work = Work::Deliver {
                 queue: split_group(queue).0,
-                message_id: Some(delivery.message_id),
+                message_id: Some(delivery.message_id.0),
                 delivery_count: Some(delivery.delivery_count),
             };
             let span = tracer.record(Span::instant(work, parent));
-            Some((delivery.delivery_id, span))
+            Some((id, span))
         };
-        all.iter().filter_map(span).collect()
+        all.iter().zip(first_id..).filter_map(span).collect()
     }
 }
 

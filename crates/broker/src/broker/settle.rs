@@ -7,7 +7,7 @@ use std::time::Duration;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::outcome::SettleException;
 use ticketrail_core::version::RESERVED_LEASES;
-use ticketrail_core::{Command, Offset, Outcome, SettleFate, State};
+use ticketrail_core::{Command, Offset, Outcome, Rejection, SettleFate, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::receipt::Receipt;
 use ticketrail_proto::{public, v1};
@@ -122,6 +122,17 @@ impl AuthorizedBroker {
             .await
     }
 
+    /// The error for a settlement whose result or traceback the log has refused.
+    pub(crate) fn output_refusal(&self, rejection: &Rejection) -> Problem {
+        match rejection {
+            Rejection::QuotaFull {
+                namespace, limit, ..
+            } => Problem::quota_full_for_output(namespace, *limit),
+            Rejection::InvalidField { field: "queue", .. } => not_of_a_work_queue().inside("item"),
+            _ => self.problem_for(rejection),
+        }
+    }
+
     /// Fails at the first receipt that belongs to another namespace; receipts of deleted queues are accepted.
     /// `ranges` must have one lease per item of the request's list `field`, so that the error can give the item's index.
     pub(crate) fn check_namespace(
@@ -144,6 +155,11 @@ impl AuthorizedBroker {
             Ok(())
         })
     }
+}
+
+pub(crate) fn not_of_a_work_queue() -> Problem {
+    let must = "from a work queue: the messages of a consumer group have no status";
+    Problem::invalid_field("receipt", must)
 }
 
 /// Checks an item, and returns the range of its one lease. Field paths are relative to the item.

@@ -4,12 +4,13 @@ use std::collections::VecDeque;
 
 use futures::future::BoxFuture;
 use futures::stream::{FuturesOrdered, StreamExt};
-use ticketrail_proto::error::Problem;
+use ticketrail_proto::error::{Problem, Reason};
 use tokio::sync::oneshot;
 
 use crate::consuming::delivery_ids::Batch;
 use crate::consuming::settle::Settled;
 use crate::input::limits;
+use crate::log::submit::RETRY_AFTER;
 
 type Command = BoxFuture<'static, Result<Done, Problem>>;
 
@@ -20,6 +21,13 @@ pub(super) enum Done {
         /// The number of messages in the settle command.
         messages: u64,
         /// The command's result; `None` if nothing was proposed, because none of its delivery ids is still remembered.
+        settled: Option<Settled>,
+    },
+    /// The same for settlements with outputs.
+    Stored {
+        batch: Batch,
+        count: u64,
+        bytes: usize,
         settled: Option<Settled>,
     },
     Credit,
@@ -99,11 +107,32 @@ impl Commands {
         self.running.push_back(command);
     }
 
+    /// Adds a command that settles. `ended` gets the reason if it fails.
+    pub(super) fn push_settlement(
+        &mut self,
+        settle: impl Future<Output = Result<Done, Problem>> + Send + 'static,
+        ended: Option<impl FnOnce(Option<Reason>) + Send + 'static>,
+    ) {
+        let (before, committed) = self.take_turn();
+        self.push(Box::pin(async move {
+            if let Some(before) = before {
+                let failed = |_| Problem::outcome_unknown(RETRY_AFTER);
+                before.await.map_err(failed)?;
+            }
+            let done = settle.await;
+            if let Some(committed) = committed.filter(|_| done.is_ok()) {
+                let _ = committed.send(());
+            }
+            if let Some(ended) = ended {
+                ended(done.as_ref().err().map(Problem::reason));
+            }
+            done
+        }));
+    }
+
     /// Chains a settlement after the previous one. Returns (receiver for the previous commit, sender to signal this commit).
     /// Both are `None` if settlements need not be ordered.
-    pub(super) fn take_turn(
-        &mut self,
-    ) -> (Option<oneshot::Receiver<()>>, Option<oneshot::Sender<()>>) {
+    fn take_turn(&mut self) -> (Option<oneshot::Receiver<()>>, Option<oneshot::Sender<()>>) {
         if !self.settles_in_order {
             return (None, None);
         }

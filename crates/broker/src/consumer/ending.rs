@@ -169,7 +169,7 @@ impl Consumer {
         self.commands = Commands::default();
         let delivered = match self.attachment.acknowledged().await {
             Ok(batch) if batch.is_empty() => return None,
-            batch => batch.and_then(|batch| self.deliver(batch)),
+            batch => batch.map(|batch| self.deliver(batch)),
         };
         if let Err(problem) = &delivered {
             tracing::debug!(%problem, "the last batch of a refused consumer is not delivered");

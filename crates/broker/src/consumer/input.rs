@@ -16,7 +16,6 @@ use crate::consuming::requests::Credit;
 use crate::input::limits;
 use crate::input::settlement::{delivery_ids_of, kind_of_item, kind_of_range};
 use crate::log::route::Urgency;
-use crate::log::submit::RETRY_AFTER;
 use crate::overload::MessageShare;
 
 /// Maximum bytes of an invalid receipt that are echoed to the client.
@@ -26,7 +25,13 @@ impl Consumer {
     /// Whether to read from the client now; ask again after each event. Input that comes anyway keeps its order, but waits in memory.
     #[must_use]
     pub fn wants_input(&self) -> bool {
-        !self.is_closed && !self.gathered.is_full() && self.commands.has_room()
+        !self.is_closed && self.takes_settlement()
+    }
+
+    pub(super) fn takes_settlement(&self) -> bool {
+        !self.gathered.is_full()
+            && self.commands.has_room()
+            && self.storing_bytes < limits::OUTPUTS_WAITING_BYTES_MAX
     }
 
     /// Accepts one settlement, with `ranges` by delivery id and `items` by receipt. [`super::ConsumerEvent::Settled`] answers it and lists its
@@ -37,13 +42,9 @@ impl Consumer {
         items: &[v1::SettleItem],
         share: Option<MessageShare>,
     ) -> bool {
-        if self.ending.is_some() {
+        if !self.begin_settlement(false, share) {
             return false;
         }
-        if self.gathered.is_full() {
-            self.flush();
-        }
-        self.shares.extend(share);
         if let Some(spans) = &mut self.spans {
             ranges.iter().for_each(|range| spans.settle(range));
         }
@@ -82,7 +83,23 @@ impl Consumer {
         });
         self.settlements
             .gather(ranges, items, "settlement", &mut self.gathered);
-        !self.gathered.is_full()
+        self.takes_settlement()
+    }
+
+    /// Makes room for one more settlement. Returns `false` if the consumer is ending.
+    pub(super) fn begin_settlement(
+        &mut self,
+        has_outputs: bool,
+        share: Option<MessageShare>,
+    ) -> bool {
+        if self.ending.is_some() {
+            return false;
+        }
+        if !self.gathered.takes(has_outputs) {
+            self.flush();
+        }
+        self.shares.extend(share);
+        true
     }
 
     /// Submits the settlements that were taken. Waiting for the next event does that, too.
@@ -93,10 +110,10 @@ impl Consumer {
         let mut gathered = mem::take(&mut self.gathered);
         let mut end_spans = self.spans.as_mut().map(|spans| spans.submit());
         let shared = Arc::new((gathered.take_reasons(), mem::take(&mut self.shares)));
-        let redelivered = gathered.has_redelivered();
+        let (redelivered, outputs) = (gathered.has_redelivered(), gathered.take_outputs());
         self.settling += gathered.messages;
         let commands = gathered.into_commands();
-        let last = commands.len() - 1;
+        let last = commands.len() + usize::from(outputs.is_some()) - 1;
         for (place, (batch, ranges)) in commands.into_iter().enumerate() {
             let (handle, shared) = (self.attachment.handle.clone(), Arc::clone(&shared));
             let end_spans = end_spans.take_if(|_| place == last);
@@ -111,24 +128,21 @@ impl Consumer {
                 self.commands.push(Box::pin(async { Ok(done(None)) }));
                 continue;
             }
-            let (before, committed) = self.commands.take_turn();
-            self.commands.push(Box::pin(async move {
+            let settle = async move {
                 let (reasons, _shares) = &*shared;
-                if let Some(before) = before {
-                    let failed = |_| Problem::outcome_unknown(RETRY_AFTER);
-                    before.await.map_err(failed)?;
-                }
                 let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
                 let settled = handle.settle_with_reasons(ranges, reasons, urgency, deadline);
-                let settled = settled.await;
-                if let Some(committed) = committed.filter(|_| settled.is_ok()) {
-                    let _ = committed.send(());
-                }
-                if let Some(end_spans) = end_spans {
-                    end_spans(settled.as_ref().err().map(Problem::reason));
-                }
-                Ok(done(Some(settled?)))
-            }));
+                Ok(done(Some(settled.await?)))
+            };
+            self.commands.push_settlement(settle, end_spans);
+        }
+        if let Some(outputs) = outputs {
+            let store = self.store(outputs, &shared.0, redelivered);
+            let store = async move {
+                let _shares = shared;
+                store.await
+            };
+            self.commands.push_settlement(store, end_spans);
         }
     }
 
@@ -138,7 +152,7 @@ impl Consumer {
     /// - a redelivered message may have been granted alone;
     /// - a consumer that let leases expire gets one message at a time;
     /// - under a byte limit, the next message may be waiting for the freed bytes.
-    fn urgency(&mut self, ranges: &[SettleRange], redelivered: bool) -> Urgency {
+    pub(super) fn urgency(&mut self, ranges: &[SettleRange], redelivered: bool) -> Urgency {
         let next_waits = mem::take(&mut self.has_lapsed) || redelivered || self.has_keys;
         let out = self.settlements.held.unsettled() + self.settling;
         let spares = 2 * out <= u64::from(self.credit.messages)
@@ -187,7 +201,12 @@ impl Consumer {
             false => Phase::Draining { stopped: false },
         };
         self.forget_settled_elsewhere();
-        let unsettled = u32::try_from(self.settlements.held.unsettled()).unwrap_or(u32::MAX);
+        let unsettled = self
+            .settlements
+            .held
+            .unsettled()
+            .saturating_sub(self.storing);
+        let unsettled = u32::try_from(unsettled).unwrap_or(u32::MAX);
         let handle = self.attachment.handle.clone();
         let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
         if release_unsettled {

@@ -1,6 +1,6 @@
 //! [`Consumer`]: the life of a consumer on one connection, for any protocol.
 //!
-//! A protocol opens it (`open`), passes on what its client sends (`input`), and writes its events until [`ConsumerEvent::Ended`].
+//! A protocol opens it (`open`), passes on what its client sends (`input`, `outputs`), and writes its events until [`ConsumerEvent::Ended`].
 //! The consumer itself watches the node's stop and its user's right (`ending`), and keeps its commands in order (`commands`).
 //!
 //! Deliveries are prepared only when nothing waits to be written. So a slow client holds what its credit allows in the replicated state,
@@ -10,6 +10,7 @@ mod commands;
 mod ending;
 mod input;
 mod open;
+mod outputs;
 
 use std::convert::Infallible;
 use std::future::{pending, poll_fn};
@@ -20,13 +21,14 @@ use std::task::{Context, Poll};
 use futures::FutureExt;
 use ticketrail_core::SessionMode;
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1;
+use ticketrail_proto::stored::has_ordering_key;
 
 use self::commands::{Commands, Done};
 use self::ending::Ending;
 pub use self::open::OpenedConsumer;
 use crate::broker::AuthorizedBroker;
 use crate::consuming::attachment::{Attachment, AttachmentEvent};
+use crate::consuming::batch::DeliveryBatch;
 use crate::consuming::deliver::Delivery;
 use crate::consuming::delivery_ids::{Answer, Gathered, Settlements};
 use crate::consuming::receipts::Receipts;
@@ -40,7 +42,7 @@ use crate::usage::spans::ConsumerSpans;
 #[derive(Debug)]
 pub enum ConsumerEvent {
     /// Messages were leased to the consumer. Their delivery ids count from 1 on each connection.
-    Deliveries(Vec<v1::Delivery>),
+    Deliveries(DeliveryBatch),
     /// These settlements, and all earlier ones, are committed.
     Settled(Answer),
     /// A change of credit is committed.
@@ -117,6 +119,9 @@ pub struct Consumer {
     commands: Commands,
     /// The number of messages whose settlements are on their way to the log.
     settling: u64,
+    /// The number and size of the results and tracebacks on their way to the log.
+    storing: u64,
+    storing_bytes: usize,
     /// The client let leases expire, and has not settled anything since.
     has_lapsed: bool,
     /// The client was sent a message with a key, so each ack may unblock another message.
@@ -250,6 +255,18 @@ impl Consumer {
                 let answer = self.settlements.answer(&batch, settled.as_ref());
                 return Some(ConsumerEvent::Settled(answer));
             }
+            Done::Stored {
+                batch,
+                count,
+                bytes,
+                settled,
+            } => {
+                self.storing -= count;
+                self.storing_bytes -= bytes;
+                self.settlements.stored(&batch);
+                let answer = self.settlements.answer(&batch, settled.as_ref());
+                return Some(ConsumerEvent::Settled(answer));
+            }
             Done::Barrier => {}
             Done::Fetched(ready) => self.fetched = Some(ready),
             // The session is being closed before its cancellation was over.
@@ -281,10 +298,7 @@ impl Consumer {
 
     fn on_event(&mut self, event: AttachmentEvent) -> Option<ConsumerEvent> {
         match event {
-            AttachmentEvent::Deliveries(batch) => match self.deliver(batch) {
-                Ok(event) => return Some(event),
-                Err(problem) => self.end(ConsumerEnd::Failed(problem)),
-            },
+            AttachmentEvent::Deliveries(batch) => return Some(self.deliver(batch)),
             AttachmentEvent::LeasesLost {
                 first_offset,
                 count,
@@ -318,7 +332,7 @@ impl Consumer {
         ConsumerEvent::Drained { released }
     }
 
-    fn deliver(&mut self, batch: Vec<Delivery>) -> Result<ConsumerEvent, Problem> {
+    fn deliver(&mut self, batch: Vec<Delivery>) -> ConsumerEvent {
         // Fetches go beyond the credit.
         let expected = match self.mode.passive {
             true => self.still_unsettled,
@@ -337,13 +351,16 @@ impl Consumer {
             // Mark auto-acked deliveries as settled, so that the client gets the correct answer if it settles them anyway.
             held.leases(first_id, held.next_id() - 1, true);
         }
-        let deliveries = self.receipts.deliveries(batch, first_id..)?;
-        self.has_keys = self.has_keys || deliveries.iter().any(has_key);
-        let sampled = (self.broker).report_deliveries(self.attachment.names().1, &deliveries);
+        self.has_keys = self.has_keys || batch.iter().any(|one| has_ordering_key(&one.message));
+        let sampled = (self.broker).report_deliveries(self.attachment.names().1, &batch, first_id);
         if let Some(spans) = self.spans.as_mut().filter(|_| !self.auto_ack) {
             spans.await_settlements(sampled);
         }
-        Ok(ConsumerEvent::Deliveries(deliveries))
+        ConsumerEvent::Deliveries(DeliveryBatch {
+            deliveries: batch,
+            receipts: self.receipts,
+            first_id,
+        })
     }
 
     /// Forgets deliveries that were settled outside this connection. They would otherwise pile up for a client that settles only through
@@ -360,12 +377,6 @@ impl Consumer {
             spans.forget(delivery_ids);
         }
     }
-}
-
-fn has_key(delivery: &v1::Delivery) -> bool {
-    let message = delivery.message.as_ref();
-    let properties = message.and_then(|message| message.properties.as_ref());
-    properties.is_some_and(|properties| !properties.ordering_key().is_empty())
 }
 
 /// Polls for the next event; `None` once grants have stopped and all of them are delivered. Neither generic nor `async`, so that the

@@ -140,6 +140,8 @@ impl AuthorizedBroker {
                 shares: Vec::new(),
                 commands: Commands::new(settles_in_order),
                 settling: 0,
+                storing: 0,
+                storing_bytes: 0,
                 has_lapsed: false,
                 has_keys: false,
                 is_closed: false,

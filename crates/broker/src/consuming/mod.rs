@@ -7,6 +7,7 @@
 //! `requests` checks what a client asks for, and `public` makes what it gets. Start at `attachment`.
 
 pub(crate) mod attachment;
+pub(crate) mod batch;
 pub(crate) mod deliver;
 pub mod delivery_ids;
 pub(crate) mod drain;

@@ -29,35 +29,46 @@ impl Receipts {
 }
 
 fn one(delivery: Delivery, receipt: Bytes, id: u64) -> Result<v1::Delivery, Problem> {
-    let deaths = death_records(&delivery.deaths, &delivery.exchange, &delivery.routing_key);
+    let mut public = lease_and_history(&delivery);
+    public.delivery_id = id;
+    public.receipt = receipt;
+    public.message_id = delivery.message_id.0;
+    public.offset = delivery.offset.0;
+    public.exchange = delivery.exchange;
+    public.routing_key = delivery.routing_key;
+    public.message = Some(read_message(delivery.message)?);
+    Ok(public)
+}
+
+/// A delivery without its ids, receipt, route and message.
+#[inline]
+pub(super) fn lease_and_history(delivery: &Delivery) -> v1::Delivery {
     let status = delivery.status.as_deref();
-    Ok(v1::Delivery {
+    v1::Delivery {
         keeps_result: status.is_some_and(|status| status.keeps_result),
         cancel_requested: status.is_some_and(|status| status.cancel_requested),
         progress: status
             .and_then(|status| status.progress.as_ref())
             .map(public::progress)
             .map(Box::new),
-        delivery_id: id,
-        receipt,
-        message_id: delivery.message_id.0,
-        offset: delivery.offset.0,
         delivery_count: delivery.delivery_count,
         lease_remaining: Some(duration_to_proto(delivery.lease_left)),
         published_at: Some(timestamp(delivery.published_at)),
         position: Some(commit_position(delivery.position)),
-        exchange: delivery.exchange,
-        routing_key: delivery.routing_key,
         corrected_from: corrected_from(&delivery.message),
-        message: Some(read_message(delivery.message)?),
-        deaths,
-        failures: delivery
-            .failures
-            .map(|failures| public::failures(*failures)),
+        deaths: death_records(&delivery.deaths, &delivery.exchange, &delivery.routing_key),
+        failures: delivery.failures.as_deref().cloned().map(public::failures),
         redelivered_to_session: delivery.resent,
         delivered_before: delivery.delivered_before,
         arrived_by: arrived_by(&delivery.deaths).map(Box::new),
-    })
+        delivery_id: 0,
+        receipt: Bytes::new(),
+        message_id: 0,
+        offset: 0,
+        exchange: String::new(),
+        routing_key: String::new(),
+        message: None,
+    }
 }
 
 /// The route by which a message with this history came to its queue; `None` if it came as it was published.
@@ -116,7 +127,7 @@ pub(crate) fn death_records(
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::time::Duration;
 
     use prost::Message as _;
@@ -129,7 +140,7 @@ mod tests {
     use crate::input::limits::ANSWER_SPARE_BYTES;
 
     /// A delivery with the largest possible value in each field.
-    fn large() -> Delivery {
+    pub(in crate::consuming) fn large() -> Delivery {
         let latest = WallTime(u64::MAX);
         let name = "x".repeat(255);
         let route = Box::new(Route {

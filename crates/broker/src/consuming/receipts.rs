@@ -1,6 +1,6 @@
 //! Receipts, for all protocols. Each delivery carries a receipt, with which its user can settle it on any node.
 
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use ticketrail_proto::receipt::{Receipt, ReceiptKey, SIGNED_RECEIPT_BYTES, queue_tag};
 
 use super::deliver::Delivery;
@@ -31,17 +31,22 @@ impl Receipts {
         // All receipts share one allocation.
         let mut receipts = BytesMut::with_capacity(deliveries.len() * SIGNED_RECEIPT_BYTES);
         deliveries.into_iter().map(move |delivery| {
-            let receipt = Receipt {
-                queue: delivery.queue,
-                offset: delivery.offset,
-                fence: delivery.fence,
-                queue_tag: self.queue_tag,
-            };
-            match self.key {
-                Some(key) => receipt.sign_into(key, &mut receipts),
-                None => receipt.encode_into(self.cluster_id, &mut receipts),
-            }
+            self.write(&delivery, &mut receipts);
             (delivery, receipts.split().freeze())
         })
+    }
+
+    /// Appends the receipt of a delivery.
+    pub(super) fn write(&self, delivery: &Delivery, out: &mut impl BufMut) {
+        let receipt = Receipt {
+            queue: delivery.queue,
+            offset: delivery.offset,
+            fence: delivery.fence,
+            queue_tag: self.queue_tag,
+        };
+        match self.key {
+            Some(key) => receipt.sign_into(key, out),
+            None => receipt.encode_into(self.cluster_id, out),
+        }
     }
 }

@@ -54,12 +54,27 @@ impl MessageLimits {
         items: Vec<v1::PublishItem>,
         trace: &Trace,
     ) -> impl ExactSizeIterator<Item = Result<NewMessage, Problem>> {
-        items.into_iter().map(move |item| {
-            let missing = || Problem::invalid_field("message", "given");
-            let message = item.message.as_ref().ok_or_else(missing)?;
-            let (exchange, key, bytes_max) = (item.exchange, item.routing_key, self.body_bytes_max);
-            NewMessage::new(exchange, key, item.mandatory, message, trace, bytes_max)
-        })
+        items.into_iter().map(move |item| self.message(item, trace))
+    }
+
+    pub(super) fn message(
+        &self,
+        item: v1::PublishItem,
+        trace: &Trace,
+    ) -> Result<NewMessage, Problem> {
+        let missing = || Problem::invalid_field("message", "given");
+        let message = item.message.as_ref().ok_or_else(missing)?;
+        let (exchange, key, bytes_max) = (item.exchange, item.routing_key, self.body_bytes_max);
+        NewMessage::new(exchange, key, item.mandatory, message, trace, bytes_max)
+    }
+
+    pub(super) fn check_count(&self, found: usize) -> Result<(), Problem> {
+        let max = self.batch_messages_max;
+        if found == 0 || found > max {
+            let must = format!("1..{max} messages, it has {found}");
+            return Err(Problem::invalid_field("items", must));
+        }
+        Ok(())
     }
 
     /// Collects the checked messages of a batch. The first invalid message fails the whole batch.
@@ -104,13 +119,8 @@ impl MessageLimits {
         items: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
         mut take: impl FnMut(Result<NewMessage, Problem>) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let (max, found) = (self.batch_messages_max, items.len());
-        if found == 0 || found > max {
-            return Err(Problem::invalid_field(
-                "items",
-                format!("1..{max} messages, it has {found}"),
-            ));
-        }
+        let found = items.len();
+        self.check_count(found)?;
         // A single message is limited only by the bounds of its body and headers.
         let bytes_max = match found {
             1 => usize::MAX,

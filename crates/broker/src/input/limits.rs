@@ -122,6 +122,8 @@ pub const STATUS_WAIT_MAX: Duration = Duration::from_secs(20);
 pub const RESULT_BYTES_MAX: usize = 1 << 20;
 /// The maximum size of a traceback. Of a longer one, the start and the end are kept.
 pub const TRACEBACK_BYTES_MAX: usize = 16 << 10;
+/// The largest result that a consumer may send on its stream.
+pub(crate) const SMALL_RESULT_BYTES_MAX: usize = 16 << 10;
 /// An output up to this stored size is treated as a settlement, and a larger one as a publish. Every traceback is small.
 pub(crate) const SMALL_OUTPUT_BYTES_MAX: u32 = 17 << 10;
 /// How late an occurrence of a schedule may be before it counts as missed.
@@ -138,6 +140,8 @@ pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
 /// The maximum number of uncommitted settlement frames per stream. At this limit, no further frame is read until one
 /// is answered.
 pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
+/// The same for the bytes of results and tracebacks, since they take the memory that is reserved for all settlements.
+pub(crate) const OUTPUTS_WAITING_BYTES_MAX: usize = 512 << 10;
 /// How long to wait for the last settlements of a client that has disconnected.
 pub(crate) const LAST_SETTLEMENTS_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a `Consume` stream tries to release its unsent messages when the node shuts down.
@@ -186,6 +190,7 @@ const _: () = {
     assert!(PREFETCH_DEFAULT <= core::PREFETCH_MAX);
     assert!(TOPOLOGY_BYTES_MAX < ANSWER_BYTES_MAX);
     assert!(RESULT_BYTES_MAX + PROPERTY_BYTES_MAX + 32 <= core::OUTPUT_BYTES_MAX as usize);
+    assert!(SMALL_RESULT_BYTES_MAX + PROPERTY_BYTES_MAX + 32 <= SMALL_OUTPUT_BYTES_MAX as usize);
     assert!(TRACEBACK_BYTES_MAX + 32 <= SMALL_OUTPUT_BYTES_MAX as usize);
     // Otherwise a schedule would never catch up.
     assert!(MISSED_OCCURRENCE_PAUSE.as_millis() < core::INTERVAL_MS_MIN as u128);

@@ -44,7 +44,7 @@ pub struct NewMessage {
     pub(crate) given: Option<Bytes>,
     /// The part of the message that must be identical in a retry: all but trace headers and empty properties. `None` if it has neither.
     /// It is encoded only for idempotent publishes.
-    pub(crate) essence: Option<v1::Message>,
+    pub(crate) essence: Option<Box<v1::Message>>,
     /// `None` if the message has neither extra properties nor type labels.
     pub(crate) extras: Option<Box<Extras>>,
     /// Other rules for routing and capacity.
@@ -75,6 +75,26 @@ impl NewMessage {
         trace: &Trace,
         body_bytes_max: usize,
     ) -> Result<Self, Problem> {
+        let message = (message, encode_message(message));
+        Self::of_encoded(
+            exchange,
+            routing_key,
+            mandatory,
+            message,
+            trace,
+            body_bytes_max,
+        )
+    }
+
+    /// Like [`Self::new`], for a message that comes with the bytes of [`encode_message`].
+    pub(super) fn of_encoded(
+        exchange: String,
+        routing_key: String,
+        mandatory: bool,
+        (message, given): (&v1::Message, Bytes),
+        trace: &Trace,
+        body_bytes_max: usize,
+    ) -> Result<Self, Problem> {
         if !exchange.is_empty() {
             name(&exchange, "exchange")?;
         }
@@ -88,7 +108,6 @@ impl NewMessage {
         let priority = priority(properties);
         let timing = timing(properties);
         let timing = timing.map_err(|problem| problem.inside("message"))?;
-        let given = encode_message(message);
         let essence = essence(message);
         let extras = extras(message).map(Box::new);
         let traced = trace
@@ -157,18 +176,18 @@ fn extras(message: &v1::Message) -> Option<Extras> {
 }
 
 /// The message without what may differ in a retry: its trace, and empty properties. `None` if there is nothing to leave out.
-fn essence(message: &v1::Message) -> Option<v1::Message> {
+fn essence(message: &v1::Message) -> Option<Box<v1::Message>> {
     let is_trace = |header: &v1::Header| is_trace_key(&header.key);
     let is_empty = message.properties.as_ref() == Some(&v1::Properties::default());
     if !is_empty && !message.headers.iter().any(is_trace) {
         return None;
     }
     let others = message.headers.iter().filter(|header| !is_trace(header));
-    Some(v1::Message {
+    Some(Box::new(v1::Message {
         body: message.body.clone(),
         headers: others.cloned().collect(),
         properties: message.properties.clone().filter(|_| !is_empty),
-    })
+    }))
 }
 
 /// Decodes a stored message. The body is a slice of `stored`, not a copy.

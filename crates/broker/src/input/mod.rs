@@ -6,6 +6,7 @@
 
 pub(crate) mod batch;
 pub mod check;
+pub(crate) mod encoded_items;
 pub(crate) mod hashes;
 pub(crate) mod labels;
 pub mod limits;

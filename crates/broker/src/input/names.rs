@@ -264,6 +264,13 @@ impl fmt::Debug for QueueName {
     }
 }
 
+/// `one == other`, for a loop over messages, whose exchange is mostly empty. With AVX-512, `memcmp` takes hundreds of cycles for the
+/// dangling pointer of an empty string.
+#[inline]
+pub(crate) fn is_same_name(one: &str, other: &str) -> bool {
+    one.len() == other.len() && (one.is_empty() || one == other)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -24,7 +24,7 @@ use crate::broker::reports::Decision;
 use crate::input::batch::MessageLimits;
 use crate::input::hashes::hash_of_user;
 use crate::input::message::NewMessage;
-use crate::input::names::Namespace;
+use crate::input::names::{Namespace, is_same_name};
 use crate::input::namespace::namespace_or_default;
 use crate::input::timing::check_ahead;
 use crate::input::{check, limits};
@@ -344,8 +344,8 @@ pub(crate) fn publish_of(
         let bytes = message.len() as u64;
         match runs.last_mut() {
             Some(run)
-                if run.routing_key == routing_key
-                    && run.exchange == exchange
+                if is_same_name(&run.routing_key, &routing_key)
+                    && is_same_name(&run.exchange, &exchange)
                     && (run.mandatory, run.priority) == (mandatory, priority)
                     && run.timing == timing
                     && run.options == options =>
@@ -528,7 +528,7 @@ mod tests {
     #[test]
     fn a_claim_is_known_to_nodes_of_both_sides_of_an_upgrade() {
         let traced = NewMessage {
-            essence: Some(v1::Message::default()),
+            essence: Some(Box::default()),
             ..message("", 4, true)
         };
         let producer = Producer {

@@ -1,14 +1,14 @@
 //! What a worker reports about a delivery, by its receipt: its progress, and its result or traceback.
 
 use ticketrail_core::command::{ReportProgress, SettleKind, SettleRange, SettleWithOutput};
-use ticketrail_core::{Command, Outcome, Progress, Rejection, State};
+use ticketrail_core::{Command, Outcome, Progress, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1::settle_with_output_request::Output;
 use ticketrail_proto::{public, v1};
 use tokio::time::Instant;
 
 use crate::broker::AuthorizedBroker;
-use crate::broker::settle::lease_of;
+use crate::broker::settle::{lease_of, not_of_a_work_queue};
 use crate::consuming::reasons::FailureReasons;
 use crate::input::limits::SMALL_OUTPUT_BYTES_MAX;
 use crate::input::output::{output, progress};
@@ -61,16 +61,7 @@ impl AuthorizedBroker {
                     position: Some(public::commit_position(position)),
                 })
             }
-            (
-                _,
-                Outcome::Rejected(Rejection::QuotaFull {
-                    namespace, limit, ..
-                }),
-            ) => Err(Problem::quota_full_for_output(&namespace, limit)),
-            (_, Outcome::Rejected(Rejection::InvalidField { field: "queue", .. })) => {
-                Err(not_of_a_work_queue().inside("item"))
-            }
-            (_, Outcome::Rejected(rejection)) => Err(self.problem_for(&rejection)),
+            (_, Outcome::Rejected(rejection)) => Err(self.output_refusal(&rejection)),
             (_, other) => Err(unexpected(&other)),
         }
     }
@@ -155,9 +146,4 @@ impl AuthorizedBroker {
         }
         lease
     }
-}
-
-fn not_of_a_work_queue() -> Problem {
-    let must = "from a work queue: the messages of a consumer group have no status";
-    Problem::invalid_field("receipt", must)
 }

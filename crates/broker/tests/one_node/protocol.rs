@@ -102,7 +102,7 @@ async fn a_stop_releases_nothing_of_a_session_that_has_moved_meanwhile() {
     .await;
 
     let mut new = open_session(&node, Some(old.session), Arc::default()).await;
-    expect!(new.consumer, ConsumerEvent::Deliveries(deliveries) if deliveries.len() == 2);
+    expect!(new.consumer, ConsumerEvent::Deliveries(batch) if batch.count() == 2);
     let held = |state: &State| state.held(new.session);
     let before = node.broker.node.replica().with_state(held);
     expect!(old.consumer, ConsumerEvent::GoAway);
@@ -128,7 +128,7 @@ async fn a_settlement_waits_for_the_changes_of_credit_before_it() {
     let node = Node::start().await;
     node.publish(30).await;
     let mut consumer = open(&node, Arc::default()).await;
-    expect!(consumer, ConsumerEvent::Deliveries(deliveries) if deliveries.len() == 10);
+    expect!(consumer, ConsumerEvent::Deliveries(batch) if batch.count() == 10);
     consumer.set_credit(5, None).unwrap();
     consumer.set_credit(1, None).unwrap();
     ack_through(&mut consumer, 10);

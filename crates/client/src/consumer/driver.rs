@@ -24,6 +24,7 @@ use super::session::{SILENCE_MAX, Session, Stopped};
 use super::{ConsumerBuilder, Shared};
 use crate::client::Client;
 use crate::client::failed_streams::FailedStreams;
+use crate::data::delivery::{Delivery, Received};
 use crate::error::{Error, Result};
 use crate::transport::outage::Outage;
 use crate::transport::pool::Pick;
@@ -291,33 +292,30 @@ impl Driver {
     }
 
     async fn send_settlements(&mut self, session: &mut Session) -> Result<()> {
-        loop {
-            let ranges = self.shared.lock().ledger.next_frame();
-            if ranges.is_empty() {
-                break;
-            }
+        while let Some(frame) = self.next_settlement(session) {
             session.waiting_since.get_or_insert_with(Instant::now);
-            tracing::trace!(ranges = ranges.len(), "settling");
-            session
-                .send(Out::Settlement(v1::ConsumeSettlement {
-                    ranges,
-                    items: Vec::new(),
-                }))
-                .await?;
+            session.send(frame).await?;
         }
-        self.call_by_receipt();
+        self.call_by_receipt(session.takes_outputs);
         Ok(())
     }
 
-    /// Starts the unary calls for the settlements that cannot go on the current stream. Returns `false` if there are none.
-    fn call_by_receipt(&mut self) -> bool {
-        let (call, has_outputs) = {
-            let ledger = &mut self.shared.lock().ledger;
-            (ledger.next_call(), ledger.has_outputs())
-        };
-        if has_outputs {
-            self.call_with_outputs();
+    fn next_settlement(&self, session: &Session) -> Option<Out> {
+        let ledger = &mut self.shared.lock().ledger;
+        let (ranges, items) = (ledger.next_frame(), Vec::new());
+        if !ranges.is_empty() {
+            tracing::trace!(ranges = ranges.len(), "settling");
+            return Some(Out::Settlement(v1::ConsumeSettlement { ranges, items }));
         }
+        let outputs = session.takes_outputs.then(|| ledger.next_outputs());
+        let outputs = outputs.filter(|outputs| !outputs.is_empty())?;
+        Some(Out::Outputs(v1::ConsumeOutputs { outputs }))
+    }
+
+    /// Starts the unary calls for the settlements that cannot go on the current stream. Returns `false` if there are none.
+    fn call_by_receipt(&mut self, takes_outputs: bool) -> bool {
+        let call = self.shared.lock().ledger.next_call();
+        let has_outputs = self.call_with_outputs(takes_outputs);
         let Some(call) = call else {
             return has_outputs;
         };
@@ -334,7 +332,7 @@ impl Driver {
 
     /// Sends unconfirmed settlements by receipt and waits up to `at_most`, so that the next stream does not redeliver their messages.
     async fn settle_by_receipt(&mut self, at_most: Duration) {
-        if !self.call_by_receipt() {
+        if !self.call_by_receipt(false) {
             return;
         }
         let all = async { while self.by_receipt.join_next().await.is_some() {} };
@@ -345,30 +343,24 @@ impl Driver {
     fn handle(
         &mut self,
         session: &mut Session,
-        response: std::result::Result<Option<v1::ConsumeResponse>, Status>,
+        response: std::result::Result<Option<Bytes>, Status>,
     ) -> Option<End> {
-        let response = match response {
-            Ok(Some(response)) => response,
+        let now = Instant::now();
+        let decode = |frame| {
+            Received::decode(&frame, now).map_err(|error| Status::internal(error.to_string()))
+        };
+        let received = match response.and_then(|frame| frame.map(decode).transpose()) {
+            Ok(Some(received)) => received,
             Ok(None) => return Some(End::Broken(Error::stream_ended(&session.pick.endpoint))),
             Err(status) => {
                 let error = Error::from_status(&status, &session.pick.endpoint);
                 return Some(self.ended_by(error));
             }
         };
-        match response.frame {
-            Some(In::Deliveries(batch)) => {
-                tracing::trace!(messages = batch.deliveries.len(), "delivered");
-                let (mut state, now) = (self.shared.lock(), Instant::now());
-                let first_end = state.ledger.deliver(batch.deliveries, now);
-                state.keep_order();
-                drop(state);
-                if self.may_move() {
-                    let client = &self.options.client;
-                    self.placement.delivered(client, session.pick.index, now);
-                }
-                session.extend_before(first_end, self.lease);
-                self.shared.delivered.wake();
-            }
+        if !received.deliveries.is_empty() {
+            self.deliver(session, received.deliveries, now);
+        }
+        match received.other {
             Some(In::Settled(settled)) => {
                 let mut state = self.shared.lock();
                 if let (Some(asked), Some(adaptive)) =
@@ -402,16 +394,29 @@ impl Driver {
                     endpoint,
                     "the node is stopping; moving the session to another one"
                 );
-                let now = Instant::now();
                 let addresses = go_away.addresses.iter().map(String::as_str);
                 let pool = &self.options.client.shared.pool;
                 pool.leaves(session.pick.index, addresses, now);
                 session.leaving_since = Some(now);
             }
             Some(In::Drained(_)) => session.drained = true,
-            Some(In::Opened(_)) | None => {}
+            Some(In::Opened(_) | In::Deliveries(_)) | None => {}
         }
         None
+    }
+
+    fn deliver(&mut self, session: &mut Session, deliveries: Vec<Delivery>, now: Instant) {
+        tracing::trace!(messages = deliveries.len(), "delivered");
+        let mut state = self.shared.lock();
+        let first_end = state.ledger.deliver(deliveries, now);
+        state.keep_order();
+        drop(state);
+        if self.may_move() {
+            let client = &self.options.client;
+            self.placement.delivered(client, session.pick.index, now);
+        }
+        session.extend_before(first_end, self.lease);
+        self.shared.delivered.wake();
     }
 
     /// Sends the pending settlements, releases the other deliveries, and ends the stream.
@@ -419,11 +424,26 @@ impl Driver {
         self.shared.lock().ledger.release_buffer();
         let draining = async {
             self.send_settlements(session).await?;
-            // The node must not release a message whose ack is on its way by receipt.
-            while self.by_receipt.join_next().await.is_some() {
+            // The node must not release a message whose ack is on its way by receipt, or may still have to go that way.
+            loop {
+                if self.shared.lock().ledger.awaits_outputs() {
+                    let response = session.inbound.message().await;
+                    if let Some(End::Broken(error) | End::Fatal(error)) =
+                        self.handle(session, response)
+                    {
+                        return Err(error);
+                    }
+                } else if self.by_receipt.join_next().await.is_none() {
+                    break;
+                }
                 self.send_settlements(session).await?;
             }
             session.stop(Stopped::GivesBack).await?;
+            if !session.gives_back() {
+                // Deliveries may have arrived while outputs were awaited.
+                self.shared.lock().ledger.release_buffer();
+                self.send_settlements(session).await?;
+            }
             while !session.drained || self.shared.lock().ledger.is_waiting() {
                 let response = session.inbound.message().await;
                 match self.handle(session, response) {

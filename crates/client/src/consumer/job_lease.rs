@@ -9,7 +9,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::leased::Lease;
-use super::ledger::{Asker, PendingSettlement};
+use super::ledger::{Asker, Key, PendingSettlement};
 use super::shared::Shared;
 use crate::data::delivery::Receipt;
 use crate::data::settlement::{Settled, Settlement};
@@ -42,6 +42,10 @@ impl JobLease {
         &self.lease.shared
     }
 
+    pub(crate) fn key(&self) -> Key {
+        self.lease.key
+    }
+
     pub(crate) fn receipt(&self) -> &Receipt {
         &self.lease.receipt
     }
@@ -57,7 +61,7 @@ impl JobLease {
     pub(crate) async fn is_current(&self, is_in_doubt: bool) -> bool {
         let (is_held, is_on_stream, lease) = {
             let ledger = &mut self.shared().lock().ledger;
-            let is_held = ledger.leases().is_held(self.receipt());
+            let is_held = ledger.leases().is_held(self.key());
             let is_on_stream = ledger.is_on_stream(self.lease.key);
             (is_held, is_on_stream, ledger.leases().duration())
         };
@@ -75,7 +79,7 @@ impl JobLease {
             .lock()
             .ledger
             .leases()
-            .watch_revocation(self.receipt());
+            .watch_revocation(self.key());
         let Some(watcher) = watcher else { return false };
         if watcher.await.is_err() {
             return false;
@@ -88,7 +92,7 @@ impl JobLease {
     pub(crate) fn skip(mut self) {
         self.lease.settled = true;
         let ledger = &mut self.lease.shared.lock().ledger;
-        ledger.forget(self.lease.key, &self.lease.receipt);
+        ledger.forget(self.lease.key);
         ledger.summary().begun -= 1;
     }
 

@@ -58,7 +58,7 @@ impl Leased {
     /// message is acknowledged without it: it exceeds 1 MiB or the namespace's quota, or the delivery
     /// [keeps none](Delivery::keeps_result). The message's status then has the reason in `result_dropped`.
     ///
-    /// Unlike other settlements, this one does not renew the leases of later deliveries.
+    /// With a result over 16 KiB, this settlement does not renew the leases of later deliveries.
     pub fn ack_with_result(mut self, result: impl IntoJobResult) -> Settling {
         let output = result.into_job_result().map(Output::Result);
         self.lease.settled = true;
@@ -149,13 +149,15 @@ impl Leased {
         note: impl Into<Option<&'a str>>,
     ) -> Result<ReportProgressResponse> {
         let (shared, fraction, note) = (&self.lease.shared, fraction.into(), note.into());
-        shared.report_progress(self.receipt(), fraction, note).await
+        shared
+            .report_progress(self.lease.key, self.receipt(), fraction, note)
+            .await
     }
 
     /// A token that is cancelled when somebody [cancels the message](crate::Client::cancel_message). Stop working on it then, and nack
     /// it: it is not retried. An ack still counts.
     pub fn cancel_requested(&self) -> CancellationToken {
-        self.lease.shared.cancel_requested(&self.lease.receipt)
+        self.lease.shared.cancel_requested(self.lease.key)
     }
 
     /// Extends the lease to last for `lease` from now (1 ms..12 h).
@@ -169,7 +171,7 @@ impl Leased {
     /// consumer ends, or when the lease runs out with no extension or renewal while no node is reachable.
     /// Settling the delivery does not cancel it.
     pub fn lease_lost(&self) -> CancellationToken {
-        self.lease.shared.lease_lost(&self.lease.receipt)
+        self.lease.shared.lease_lost(self.lease.key)
     }
 
     /// Separates the delivery, which a handler gets, from the lease, which the worker settles.
@@ -222,7 +224,7 @@ impl Drop for Lease {
     fn drop(&mut self) {
         if !self.settled {
             let mut state = self.shared.lock();
-            state.ledger.forget(self.key, &self.receipt);
+            state.ledger.forget(self.key);
             state.ledger.has_dropped = true;
         }
     }
@@ -266,16 +268,16 @@ mod tests {
         let mut consumer = Consumer::holding(1);
         let leased = consumer.next().await.unwrap().unwrap();
         let shared = consumer.shared().clone();
-        let receipt = leased.receipt().clone();
+        let key = leased.lease.key;
         for extension in [Duration::ZERO, Duration::MAX] {
             let error = leased.extend(extension).await.unwrap_err();
             assert_eq!(error.reason(), "INVALID_FIELD");
         }
-        assert!(shared.lock().ledger.leases().is_held(&receipt));
+        assert!(shared.lock().ledger.leases().is_held(key));
         let error = leased.nack_after(Duration::MAX).await.unwrap_err();
         assert_eq!(error.reason(), "INVALID_FIELD");
         let mut state = shared.lock();
         assert!(state.ledger.next_frame().is_empty());
-        assert!(!state.ledger.leases().is_held(&receipt), "it is let go of");
+        assert!(!state.ledger.leases().is_held(key), "it is let go of");
     }
 }

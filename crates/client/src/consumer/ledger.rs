@@ -21,13 +21,14 @@ use super::finished::Finished;
 use super::leases::Leases;
 use super::ranges::{self, RANGES_MAX};
 use super::summary::WorkSummary;
-use crate::data::convert;
 use crate::data::delivery::{Delivery, Receipt};
 use crate::data::failure_reason::FailureReason;
 use crate::data::settlement::{Settled, Settlement};
 use crate::error::Result;
 
-pub(super) type Key = u64;
+pub(super) use self::outputs::SMALL_OUTPUT_BYTES_MAX;
+
+pub(crate) type Key = u64;
 
 /// One settlement that is not answered yet.
 #[derive(Debug)]
@@ -38,6 +39,8 @@ pub(super) struct PendingSettlement {
     pub(super) reason: FailureReason,
     pub(super) asker: Asker,
     pub(super) asked: Instant,
+    /// A result or a traceback.
+    output: Option<Box<Output>>,
 }
 
 /// A unary call that settles, by receipt, deliveries that have no id on the current stream.
@@ -64,9 +67,6 @@ pub(super) enum Asker {
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     next_key: Key,
-    /// `delivery_id` on the current stream, by key.
-    on_stream: HashMap<Key, u64>,
-    keys: HashMap<u64, Key>,
     leases: Leases,
     /// The deliveries that the user has not taken yet, with their arrival times.
     buffer: VecDeque<(Key, Delivery, Instant)>,
@@ -82,9 +82,13 @@ pub(super) struct Ledger {
     /// The deliveries being settled by a transaction. The stream will report their leases as lost, which is expected.
     expected_ends: HashSet<Key>,
     /// The settlements with a result or a traceback that are not sent yet.
-    outputs: VecDeque<(PendingSettlement, Output)>,
+    outputs: VecDeque<PendingSettlement>,
+    /// Those of them that need a call.
+    outputs_by_receipt: VecDeque<PendingSettlement>,
+    /// The size of the outputs in `sent`.
+    output_bytes: usize,
     /// The deliveries that such a settlement is ending. They stay held until it is answered, whatever the stream reports meanwhile.
-    with_output: HashSet<Key>,
+    with_output: foldhash::HashSet<Key>,
     summary: WorkSummary,
     /// Delayed releases are sent without their delay, because the cluster is not fully upgraded from release 0.1.0.
     releases_at_once: bool,
@@ -102,6 +106,7 @@ impl PendingSettlement {
             reason: FailureReason::default(),
             asker,
             asked,
+            output: None,
         }
     }
 
@@ -113,25 +118,17 @@ impl PendingSettlement {
 
 impl Ledger {
     /// Adds a batch of deliveries; those already held only get their new delivery id. Returns the earliest end of their leases.
-    pub(super) fn deliver(
-        &mut self,
-        deliveries: Vec<v1::Delivery>,
-        now: Instant,
-    ) -> Option<Instant> {
-        let (mut first_end, mut cancelled) = (None, Vec::new());
+    pub(super) fn deliver(&mut self, deliveries: Vec<Delivery>, now: Instant) -> Option<Instant> {
+        let first_end = deliveries.iter().map(|one| one.lease_end).min();
+        let cancelled = deliveries.iter().filter(|one| one.was_cancelled());
+        let cancelled: Vec<u64> = cancelled.map(|one| one.delivery_id).collect();
         for delivery in deliveries {
-            let delivery_id = delivery.delivery_id;
-            if delivery.cancel_requested {
-                cancelled.push(delivery_id);
+            if !self
+                .leases
+                .resume(delivery.receipt(), delivery.delivery_id, delivery.lease_end)
+            {
+                self.new_lease(delivery, now);
             }
-            let end = now + convert::from_proto(delivery.lease_remaining).unwrap_or_default();
-            first_end = Some(first_end.map_or(end, |first: Instant| first.min(end)));
-            let key = match self.leases.renew(&delivery.receipt, end) {
-                Some(key) => key,
-                None => self.new_lease(delivery, now, end),
-            };
-            self.on_stream.insert(key, delivery_id);
-            self.keys.insert(delivery_id, key);
         }
         if !cancelled.is_empty() {
             self.cancel_requested(&cancelled);
@@ -141,21 +138,23 @@ impl Ledger {
 
     /// Buffers a new delivery. If its settlement was already confirmed, resends that settlement instead:
     /// the node redelivers a lease when the session moves to a new stream before the settlement commits.
-    fn new_lease(&mut self, delivery: v1::Delivery, now: Instant, end: Instant) -> Key {
+    fn new_lease(&mut self, delivery: Delivery, now: Instant) {
         self.next_key += 1;
-        let key = self.next_key;
-        self.leases.add(delivery.receipt.clone(), key, end);
-        match self.finished.of(&delivery.receipt) {
+        let (key, receipt) = (self.next_key, delivery.receipt());
+        self.leases.add(
+            key,
+            receipt.clone(),
+            delivery.delivery_id,
+            delivery.lease_end,
+        );
+        match self.finished.of(receipt.as_bytes()) {
             Some(settlement) => {
-                let receipt = Receipt::from_bytes(delivery.receipt);
-                let repeated = PendingSettlement::new(key, receipt, settlement, Asker::None);
+                let repeated =
+                    PendingSettlement::new(key, receipt.clone(), settlement, Asker::None);
                 self.settle_soon(repeated);
             }
-            None => self
-                .buffer
-                .push_back((key, Delivery::new(delivery, end), now)),
+            None => self.buffer.push_back((key, delivery, now)),
         }
-        key
     }
 
     #[cfg(test)]
@@ -194,9 +193,8 @@ impl Ledger {
     }
 
     /// Stops tracking and extending a delivery that the user dropped without settling.
-    pub(super) fn forget(&mut self, key: Key, receipt: &Receipt) {
-        self.leases.forget(receipt);
-        self.leave_stream(key);
+    pub(super) fn forget(&mut self, key: Key) {
+        self.leases.forget(key);
         if !self.expected_ends.is_empty() {
             self.expected_ends.remove(&key);
         }
@@ -206,7 +204,7 @@ impl Ledger {
     }
 
     pub(super) fn is_on_stream(&self, key: Key) -> bool {
-        self.on_stream.contains_key(&key)
+        self.leases.delivery_id(key).is_some()
     }
 
     pub(super) fn expect_end(&mut self, key: Key) {
@@ -215,27 +213,19 @@ impl Ledger {
 
     /// Counts the lost leases in `delivery_ids` whose loss is unexpected: those still held and not being settled by a transaction.
     pub(super) fn unexpected_ends(&self, delivery_ids: &[u64]) -> usize {
-        let keys = delivery_ids.iter().filter_map(|id| self.keys.get(id));
-        keys.filter(|key| !self.expected_ends.contains(key)).count()
-    }
-
-    fn leave_stream(&mut self, key: Key) {
-        if let Some(delivery_id) = self.on_stream.remove(&key) {
-            self.keys.remove(&delivery_id);
-        }
+        let keys = self.leases.keys_of(delivery_ids);
+        keys.difference(&self.expected_ends).count()
     }
 
     /// Records that leases ended on the server. Their deliveries are dropped if still buffered, so the user never sees them.
     pub(super) fn lost(&mut self, delivery_ids: &[u64], revoked: bool) {
-        let mut lost: HashSet<Key> = delivery_ids
-            .iter()
-            .filter_map(|id| self.keys.remove(id))
-            .collect();
-        for key in &lost {
-            self.on_stream.remove(key);
+        let lost = self.leases.keys_of(delivery_ids);
+        for &key in &lost {
+            match self.with_output.contains(&key) {
+                true => self.leases.leave_stream(key),
+                false => self.leases.lose(key, revoked),
+            }
         }
-        lost.retain(|key| !self.with_output.contains(key));
-        self.leases.lose_keys(&lost, revoked);
         self.buffer.retain(|(key, ..)| !lost.contains(key));
     }
 
@@ -243,38 +233,33 @@ impl Ledger {
     /// not enough: one job may take longer than a lease, and a node of release 0.1.0 does not renew.
     pub(super) fn extend_all(&mut self, lease: Duration) {
         let settling: HashSet<Key> = self.pending.iter().map(|entry| entry.key).collect();
-        let on_stream = &self.on_stream;
-        let held = self
-            .leases
-            .iter()
-            .filter(|(_, key)| on_stream.contains_key(key) && !settling.contains(key));
+        let held = self.leases.iter();
+        let held = held.filter(|(key, _)| self.is_on_stream(*key) && !settling.contains(key));
+        let extend = Settlement::Extend(lease);
         let pending: Vec<_> = held
-            .map(|(receipt, key)| {
-                let receipt = Receipt::from_bytes(receipt.clone());
-                PendingSettlement::new(key, receipt, Settlement::Extend(lease), Asker::None)
-            })
+            .map(|(key, receipt)| PendingSettlement::new(key, receipt.clone(), extend, Asker::None))
             .collect();
         self.pending.extend(pending);
     }
 
     /// Takes the pending settlements for the next frame, as ranges; empty if there is nothing to send on this stream.
     pub(super) fn next_frame(&mut self) -> Vec<v1::SettleRange> {
-        let mut frame = Vec::new();
-        let mut kept = VecDeque::new();
-        while let Some(entry) = self.pending.pop_front() {
-            match self.on_stream.get(&entry.key) {
-                Some(delivery_id) if frame.len() < RANGES_MAX => frame.push((*delivery_id, entry)),
-                _ => kept.push_back(entry),
+        let mut frame = Vec::with_capacity(self.pending.len().min(RANGES_MAX));
+        for _ in 0..self.pending.len() {
+            let Some(entry) = self.pending.pop_front() else {
+                break;
+            };
+            match self.leases.delivery_id(entry.key) {
+                Some(delivery_id) if frame.len() < RANGES_MAX => frame.push((delivery_id, entry)),
+                _ => self.pending.push_back(entry),
             }
         }
-        self.pending = kept;
         if frame.is_empty() {
             return Vec::new();
         }
-        for (delivery_id, entry) in &frame {
+        for (_, entry) in &frame {
             if !matches!(entry.settlement, Settlement::Extend(_)) {
-                self.on_stream.remove(&entry.key);
-                self.keys.remove(delivery_id);
+                self.leases.leave_stream(entry.key);
             }
         }
         let ranges = ranges::merge(
@@ -289,10 +274,13 @@ impl Ledger {
 
     /// Takes the pending settlements of deliveries that have no id on the current stream, to be sent by receipt in a unary call.
     pub(super) fn next_call(&mut self) -> Option<Call> {
+        if self.pending.is_empty() {
+            return None;
+        }
         let (stay, go): (VecDeque<_>, VecDeque<_>) = self
             .pending
             .drain(..)
-            .partition(|entry| self.on_stream.contains_key(&entry.key));
+            .partition(|entry| self.leases.delivery_id(entry.key).is_some());
         self.pending = stay;
         (!go.is_empty()).then(|| self.begin_call(go.into()))
     }
@@ -341,7 +329,10 @@ impl Ledger {
         self.stream_broke();
         self.buffer.clear();
         let called = self.calls.drain().flat_map(|(_, pending)| pending);
-        let outputs = self.outputs.drain(..).map(|(entry, _)| entry);
+        let outputs = self
+            .outputs
+            .drain(..)
+            .chain(self.outputs_by_receipt.drain(..));
         self.pending
             .drain(..)
             .chain(called)
@@ -373,7 +364,13 @@ impl Ledger {
             // Settling a delivery renews the leases of all later ones, so only the frame's earliest settled delivery needs recording.
             let mut first: Option<(Key, Instant)> = None;
             for (delivery_id, entry) in frame {
+                self.output_bytes -= entry.output_bytes();
                 let outcome = self.exceptions.outcome(self.first_frame, delivery_id);
+                if outcome.is_err() && entry.output.is_some() {
+                    // The call settles without the output if the cluster refuses it again.
+                    self.outputs_by_receipt.push_back(entry);
+                    continue;
+                }
                 if outcome.is_err() && is_delayed_release(entry.settlement) {
                     // The cluster refused the delayed release, so retry it as an immediate release, sent by receipt.
                     self.releases_at_once = true;
@@ -408,19 +405,16 @@ impl Ledger {
             Ok(SettleOutcome::LeaseLost | SettleOutcome::NotFound)
         );
         match entry.settlement {
-            Settlement::Extend(_) if is_over => {
-                if !self.with_output.contains(&entry.key) {
-                    self.leases.lose(&entry.receipt);
-                }
-                self.leave_stream(entry.key);
-            }
+            Settlement::Extend(_) if is_over => match self.with_output.contains(&entry.key) {
+                true => self.leases.leave_stream(entry.key),
+                false => self.leases.lose(entry.key, false),
+            },
             Settlement::Extend(lease) if outcome.is_ok() => {
-                let end = entry.asked + lease;
-                self.leases.renew(entry.receipt.as_bytes(), end);
+                self.leases.renew(entry.key, entry.asked + lease);
             }
             Settlement::Extend(_) => {}
             settlement => {
-                self.forget(entry.key, &entry.receipt);
+                self.forget(entry.key);
                 if outcome.is_ok() && !is_over {
                     self.finished.add(&entry.receipt, settlement);
                 }
@@ -446,11 +440,14 @@ impl Ledger {
     pub(super) fn stream_broke(&mut self) {
         let sent = std::mem::take(&mut self.sent);
         let unanswered = sent.into_iter().flatten().map(|(_, entry)| entry);
-        let later = std::mem::take(&mut self.pending);
-        self.pending = unanswered.chain(later).collect();
+        let (mut outputs, mut others): (VecDeque<_>, _) =
+            unanswered.partition(|entry| entry.output.is_some());
+        outputs.append(&mut self.outputs);
+        others.append(&mut self.pending);
+        (self.outputs, self.pending) = (outputs, others);
+        self.output_bytes = 0;
         self.exceptions.clear();
-        self.on_stream.clear();
-        self.keys.clear();
+        self.leases.stream_broke();
     }
 
     /// A new stream begins: its settlement frames are counted from 1. If the session was not resumed, its

@@ -33,6 +33,7 @@ pub use consumed_queue::ConsumedQueue;
 pub use health::ConsumerHealth;
 pub(crate) use job_lease::JobLease;
 pub use leased::{Leased, Settling};
+pub(crate) use ledger::Key;
 pub(crate) use prefetch::AdaptivePrefetch;
 pub(crate) use shared::Shared;
 pub use summary::WorkSummary;
@@ -169,15 +170,16 @@ impl Drop for Consumer {
 impl Consumer {
     /// A consumer that holds the given number of deliveries, and has no node.
     pub(crate) fn holding(deliveries: u64) -> Self {
-        use ticketrail_api::v1::Delivery;
-        let delivery = |delivery_id: u64| Delivery {
+        let delivery = |delivery_id: u64| ticketrail_api::v1::Delivery {
             delivery_id,
             receipt: delivery_id.to_string().into(),
             ..Default::default()
         };
         let shared = Arc::new(Shared::default());
-        let deliveries = (1..=deliveries).map(delivery).collect();
         let now = tokio::time::Instant::now();
+        let deliveries = (1..=deliveries)
+            .map(|id| Delivery::new(delivery(id), now))
+            .collect();
         shared.lock().ledger.deliver(deliveries, now);
         let (_, names) = tokio::sync::watch::channel("orders".to_owned());
         Self {
@@ -198,10 +200,11 @@ mod tests {
         let taken = consumer.next().await.unwrap().unwrap();
         consumer.stop();
         assert!(consumer.next().await.is_none());
+        let (_, taken) = taken.split();
         let mut state = consumer.shared().lock();
         let released = state.ledger.next_frame();
         let ids = (released[0].first_delivery_id, released[0].last_delivery_id);
         assert_eq!((released.len(), ids), (1, (2, 3)));
-        assert!(state.ledger.leases().is_held(taken.receipt()));
+        assert!(state.ledger.leases().is_held(taken.key()));
     }
 }

@@ -27,7 +27,7 @@ pub(super) fn merge(mut settlements: Vec<(u64, Settlement, &str)>) -> Vec<Settle
     ranges.into_iter().map(|(range, _)| range).collect()
 }
 
-fn range(delivery_id: u64, settlement: Settlement, reason: &str) -> SettleRange {
+pub(super) fn range(delivery_id: u64, settlement: Settlement, reason: &str) -> SettleRange {
     SettleRange {
         first_delivery_id: delivery_id,
         last_delivery_id: delivery_id,

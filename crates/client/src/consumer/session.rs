@@ -7,12 +7,12 @@ use ticketrail_api::v1::consume_request::Frame as Out;
 use tokio::sync::mpsc;
 use tokio::sync::mpsc::error::SendTimeoutError;
 use tokio::time::Instant;
-use tonic::Streaming;
 
 use super::leases::extend_after;
 use super::prefetch::Credit;
 use crate::error::{Error, Result};
 use crate::transport::pool::Pick;
+use crate::transport::stream::Inbound;
 
 /// How long a settlement may wait for its answer before another node is asked.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(5);
@@ -22,7 +22,7 @@ const LEAVE_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Session {
     pub(super) outbound: mpsc::Sender<v1::ConsumeRequest>,
-    pub(super) inbound: Streaming<v1::ConsumeResponse>,
+    pub(super) inbound: Inbound,
     pub(super) pick: Pick,
     /// The last credit sent to the node.
     credit: Credit,
@@ -37,6 +37,8 @@ pub(super) struct Session {
     stopped: Option<Stopped>,
     /// No more deliveries will arrive.
     pub(super) drained: bool,
+    /// Whether results and tracebacks may go on this stream.
+    pub(super) takes_outputs: bool,
 }
 
 /// What happens to a consumer's unsettled deliveries when it asks the node to stop delivering.
@@ -51,7 +53,7 @@ pub(super) enum Stopped {
 impl Session {
     pub(super) fn new(
         outbound: mpsc::Sender<v1::ConsumeRequest>,
-        inbound: Streaming<v1::ConsumeResponse>,
+        inbound: Inbound,
         pick: Pick,
         credit: Credit,
     ) -> Self {
@@ -66,6 +68,7 @@ impl Session {
             leaving_since: None,
             stopped: None,
             drained: false,
+            takes_outputs: false,
         }
     }
 

@@ -234,7 +234,7 @@ impl Shared {
         if let Some(adaptive) = &mut state.adaptive {
             adaptive.handled(entry.asked - begun);
         }
-        let is_held = state.ledger.leases().is_held(&entry.receipt);
+        let is_held = state.ledger.leases().is_held(entry.key);
         let is_sent = is_held || (may_be_late && !state.ended);
         let summary = state.ledger.summary();
         summary.panicked += u64::from(panicked);
@@ -252,8 +252,8 @@ impl Shared {
     }
 
     /// A token that is cancelled when the lease is lost.
-    pub(crate) fn lease_lost(&self, receipt: &Receipt) -> CancellationToken {
-        let (lost, earlier) = self.lock().ledger.leases().watch(receipt);
+    pub(crate) fn lease_lost(&self, key: Key) -> CancellationToken {
+        let (lost, earlier) = self.lock().ledger.leases().watch(key);
         if earlier {
             self.watched.notify_one();
         }
@@ -261,13 +261,14 @@ impl Shared {
     }
 
     /// A token that is cancelled when somebody cancels the message.
-    pub(crate) fn cancel_requested(&self, receipt: &Receipt) -> CancellationToken {
-        self.lock().ledger.leases().watch_cancellation(receipt)
+    pub(crate) fn cancel_requested(&self, key: Key) -> CancellationToken {
+        self.lock().ledger.leases().watch_cancellation(key)
     }
 
     /// Stores the progress of a delivery. The answer may tell of a cancellation before the stream does.
     pub(crate) async fn report_progress(
         &self,
+        key: Key,
         receipt: &Receipt,
         fraction: Option<f64>,
         note: Option<&str>,
@@ -276,7 +277,7 @@ impl Shared {
         let client = client.ok_or_else(|| Error::closed("consumer"))?;
         let answer = client.report_progress(receipt, fraction, note).await?;
         if answer.cancel_requested {
-            self.cancel_requested(receipt).cancel();
+            self.cancel_requested(key).cancel();
         }
         Ok(answer)
     }
@@ -363,7 +364,9 @@ mod tests {
                 receipt: delivery_id.to_string().into(),
                 ..Default::default()
             };
-            state.ledger.deliver(vec![delivery], now);
+            state
+                .ledger
+                .deliver(vec![crate::Delivery::new(delivery, now)], now);
             state.keep_order();
         };
         let mut adaptive = AdaptivePrefetch::new(1);

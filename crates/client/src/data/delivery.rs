@@ -1,6 +1,9 @@
 //! One message, leased to this client.
 
+mod frame;
+
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -8,6 +11,8 @@ use prost_types::Timestamp;
 use ticketrail_api::v1;
 use tokio::time::Instant;
 
+pub(crate) use self::frame::Received;
+use super::convert;
 use super::message::Message;
 
 /// The token of a lease: opaque, and valid on any node until the lease ends.
@@ -37,17 +42,28 @@ impl fmt::Debug for Receipt {
 pub struct Delivery {
     message: Message,
     receipt: Receipt,
-    lease_end: Instant,
-    rest: v1::Delivery,
+    /// The id on the stream by which it came.
+    pub(crate) delivery_id: u64,
+    message_id: u64,
+    offset: u64,
+    pub(crate) lease_end: Instant,
+    was_cancelled: bool,
+    /// The other fields, which neighbours in a batch mostly share.
+    rest: Arc<v1::Delivery>,
 }
 
 impl Delivery {
-    pub(crate) fn new(mut delivery: v1::Delivery, lease_end: Instant) -> Self {
+    /// Converts a delivery that arrived at `now`.
+    pub(crate) fn new(mut delivery: v1::Delivery, now: Instant) -> Self {
         Self {
             message: delivery.message.take().unwrap_or_default().into(),
             receipt: Receipt(std::mem::take(&mut delivery.receipt)),
-            lease_end,
-            rest: delivery,
+            delivery_id: delivery.delivery_id,
+            message_id: delivery.message_id,
+            offset: delivery.offset,
+            lease_end: lease_end(&delivery, now),
+            was_cancelled: delivery.cancel_requested,
+            rest: Arc::new(delivery),
         }
     }
 
@@ -105,12 +121,12 @@ impl Delivery {
 
     /// The message's id: unique in the cluster, and increasing within a namespace.
     pub fn message_id(&self) -> u64 {
-        self.rest.message_id
+        self.message_id
     }
 
     /// The message's place in its queue, from 0.
     pub fn offset(&self) -> u64 {
-        self.rest.offset
+        self.offset
     }
 
     /// How many times the message has been delivered, including this time. Above 1, a consumer has received it before.
@@ -178,11 +194,11 @@ impl Delivery {
     /// Whether the message had been [cancelled](crate::Client::cancel_message) when the program got this delivery.
     /// [`Job::cancel_requested`](crate::Job::cancel_requested) also tells of a later cancellation.
     pub fn was_cancelled(&self) -> bool {
-        self.rest.cancel_requested
+        self.was_cancelled
     }
 
     pub(crate) fn set_cancelled(&mut self) {
-        self.rest.cancel_requested = true;
+        self.was_cancelled = true;
     }
 
     /// Writes the `Debug` output of a type that wraps the delivery and is called `name`.
@@ -208,6 +224,10 @@ impl fmt::Debug for Delivery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.describe("Delivery", None, f)
     }
+}
+
+fn lease_end(delivery: &v1::Delivery, arrived: Instant) -> Instant {
+    arrived + convert::from_proto(delivery.lease_remaining).unwrap_or_default()
 }
 
 /// The death record that says why the message is a dead letter now.

@@ -8,11 +8,8 @@ use std::time::Duration;
 use ticketrail_api::v1;
 use ticketrail_api::v1::publish_stream_request::Frame as Out;
 use ticketrail_api::v1::publish_stream_response::Frame as In;
-use ticketrail_api::v1::publisher_service_client::PublisherServiceClient;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::Streaming;
 
 use super::claim::Claim;
 use super::retry_counts::Counters;
@@ -26,11 +23,11 @@ use crate::publish::Published;
 use crate::transport::outage::Outage;
 use crate::transport::pool::{Pick, StreamCount};
 use crate::transport::retry::{Backoff, Failover};
+use crate::transport::stream::{self, Inbound};
 
+const PATH: &str = "/ticketrail.v1.PublisherService/PublishStream";
 /// How many messages may be unconfirmed, whatever the server would allow.
 const UNCONFIRMED_MAX: usize = 1_024;
-/// How many frames are buffered between the driver and the connection.
-const FRAMES_MAX: usize = 4;
 /// The timeout for switching to a stream at the leader, when a stream to another node is already open.
 const LEADER_OPEN_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long sent messages may go without any frame from the server before another node is asked.
@@ -62,7 +59,7 @@ struct Session {
     /// The node's index among the endpoints.
     index: usize,
     outbound: mpsc::Sender<v1::PublishStreamRequest>,
-    inbound: Streaming<v1::PublishStreamResponse>,
+    inbound: Inbound,
     endpoint: String,
     /// The leader's `host:port`, if this stream's node is not the leader itself.
     leader_address: String,
@@ -267,9 +264,6 @@ impl Driver {
     }
 
     async fn open(&self, pick: Pick) -> Result<Session> {
-        let (outbound, frames) = mpsc::channel(FRAMES_MAX);
-        let request = pick.request(ReceiverStream::new(frames));
-        let (index, endpoint, channel) = (pick.index, pick.endpoint, pick.channel);
         let open = v1::PublishOpen {
             namespace: self.client.namespace.clone(),
             producer_id: self.opened.id.clone(),
@@ -278,17 +272,14 @@ impl Driver {
         let first = v1::PublishStreamRequest {
             frame: Some(Out::Open(open)),
         };
-        outbound
-            .try_send(first)
-            .expect("the channel is new and empty");
+        let (index, endpoint) = (pick.index, pick.endpoint.clone());
         let failed = |status| Error::from_status(&status, &endpoint);
-        let mut inbound = PublisherServiceClient::new(channel)
-            .max_decoding_message_size(DECODE_BYTES_MAX)
-            .publish_stream(request)
+        let opening = stream::open(&pick, PATH, first, DECODE_BYTES_MAX);
+        let (outbound, mut inbound) = opening.await.map_err(failed)?;
+        while let Some(response) = stream::next::<v1::PublishStreamResponse>(&mut inbound)
             .await
             .map_err(failed)?
-            .into_inner();
-        while let Some(response) = inbound.message().await.map_err(failed)? {
+        {
             if let Some(In::Opened(opened)) = response.frame {
                 let pool = &self.client.shared.pool;
                 pool.succeeded(index);
@@ -341,7 +332,7 @@ impl Driver {
             let wake = session.wake(now);
             tokio::select! {
                 biased;
-                frame = session.inbound.message() => match frame {
+                frame = stream::next(&mut session.inbound) => match frame {
                     Ok(Some(response)) => {
                         if let Some(end) = self.handle(session, response, backoff) {
                             return end;

@@ -7,5 +7,6 @@ pub(crate) mod outage;
 pub(crate) mod pool;
 pub(crate) mod retry;
 mod socket;
+pub(crate) mod stream;
 pub(crate) mod tls;
 mod user_agent;

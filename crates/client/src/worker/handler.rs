@@ -152,7 +152,7 @@ where
 
     /// Calls the handler, and settles the delivery by its result.
     async fn call(&self, delivery: Delivery, mut lease: JobLease, log: JobLog) -> Ended {
-        let job = Job::new(delivery, lease.shared().clone());
+        let job = Job::new(delivery, &lease);
         // The async block also covers a handler that panics before it returns its future.
         let called = async { (self.function)(job).await.map(O::success) };
         let called = AssertUnwindSafe(called).catch_unwind();

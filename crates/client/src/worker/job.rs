@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ticketrail_api::v1::ReportProgressResponse;
 use tokio_util::sync::CancellationToken;
 
-use crate::consumer::Shared;
+use crate::consumer::{JobLease, Key, Shared};
 use crate::data::delivery::Delivery;
 use crate::error::Result;
 
@@ -16,12 +16,17 @@ use crate::error::Result;
 /// It is settled by what the handler returns; see [`Worker`](crate::Worker). Its `Debug` shows neither the body nor the headers.
 pub struct Job {
     delivery: Delivery,
+    key: Key,
     shared: Arc<Shared>,
 }
 
 impl Job {
-    pub(super) fn new(delivery: Delivery, shared: Arc<Shared>) -> Self {
-        Self { delivery, shared }
+    pub(super) fn new(delivery: Delivery, lease: &JobLease) -> Self {
+        Self {
+            delivery,
+            key: lease.key(),
+            shared: lease.shared().clone(),
+        }
     }
 
     /// A token that is cancelled when the lease is lost: stop then, since another consumer may receive the message. What the
@@ -48,13 +53,13 @@ impl Job {
     /// # }
     /// ```
     pub fn lease_lost(&self) -> CancellationToken {
-        self.shared.lease_lost(self.delivery.receipt())
+        self.shared.lease_lost(self.key)
     }
 
     /// A token that is cancelled when somebody [cancels the message](crate::Client::cancel_message). Check it with `is_cancelled()`, or
     /// await `cancelled()`. Stop then, and return any error: the message is deleted instead of retried. `Ok` still counts as done.
     pub fn cancel_requested(&self) -> CancellationToken {
-        self.shared.cancel_requested(self.delivery.receipt())
+        self.shared.cancel_requested(self.key)
     }
 
     /// Stores how far the work has come: the finished `fraction` (0 to 1), and a `note` of up to 4 KiB. `None` keeps the previous
@@ -87,7 +92,9 @@ impl Job {
         note: impl Into<Option<&'a str>>,
     ) -> Result<ReportProgressResponse> {
         let (shared, fraction, note) = (&self.shared, fraction.into(), note.into());
-        shared.report_progress(self.receipt(), fraction, note).await
+        shared
+            .report_progress(self.key, self.receipt(), fraction, note)
+            .await
     }
 }
 

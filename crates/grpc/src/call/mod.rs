@@ -4,8 +4,8 @@ mod counted;
 mod kind;
 mod metrics;
 mod need;
+mod server;
 pub(crate) mod stream;
-mod unary;
 mod unread;
 
 use std::sync::Arc;
@@ -36,7 +36,7 @@ use crate::limits;
 
 pub(crate) use counted::MessageShares;
 pub(crate) use metrics::methods;
-pub(crate) use unary::UnaryServer;
+pub(crate) use server::{Opened, Server, method, opened};
 
 const OURS: &str = "/ticketrail.v1.";
 const PUBLISHER: &str = "/ticketrail.v1.PublisherService/";
@@ -371,16 +371,19 @@ fn with_details(response: Response<Body>) -> Response<Body> {
     problem_of(code, text).into_status().into_http()
 }
 
+/// The error for a request that does not decode.
+pub(crate) fn malformed() -> Problem {
+    let must = "a gRPC message of the method's type; generate the client from the published protos";
+    Problem::invalid_field("request", must)
+}
+
 /// Converts a status created by tonic into a problem.
 fn problem_of(code: Code, text: &str) -> Problem {
     match code {
         Code::OutOfRange => {
             Problem::invalid_field("request", "smaller; see the limits of messages and batches")
         }
-        Code::Internal | Code::InvalidArgument => Problem::invalid_field(
-            "request",
-            "a gRPC message of the method's type; generate the client from the published protos",
-        ),
+        Code::Internal | Code::InvalidArgument => malformed(),
         Code::Unimplemented => Problem::new(
             Reason::NotYet,
             "this release has no such method; check the name, or upgrade",

@@ -3,8 +3,10 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, Stream, StreamExt, stream};
+use prost::Message;
 use ticketrail_broker::{AuthorizedBroker, Bound, Buffered, Holder, Holding, WhenWoken};
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::{Problem, Reason};
@@ -13,7 +15,7 @@ use tokio::time::Instant;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
 
-use super::problem_of;
+use super::{malformed, problem_of};
 use crate::limits;
 
 /// The answers of a stream.
@@ -222,13 +224,23 @@ pub(crate) fn first_frame_missing() -> Problem {
 }
 
 /// Waits for the client's first frame, for at most `OPEN_WAIT_MAX`.
-pub(crate) async fn first_frame<T>(frames: &mut Streaming<T>) -> Result<T, Problem> {
+pub(crate) async fn first_frame<T: Message + Default>(
+    frames: &mut Streaming<Bytes>,
+) -> Result<T, Problem> {
     let first = tokio::time::timeout(limits::OPEN_WAIT_MAX, next_frame(frames)).await;
     first.unwrap_or(Ok(None))?.ok_or_else(first_frame_missing)
 }
 
 /// The client's next frame, or `None` if the client has closed its side of the stream. Cancel safe.
-pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>, Problem> {
+pub(crate) async fn next_frame<T: Message + Default>(
+    frames: &mut Streaming<Bytes>,
+) -> Result<Option<T>, Problem> {
+    let frame = next_encoded(frames).await?.map(T::decode);
+    frame.transpose().map_err(|_| malformed())
+}
+
+/// Like [`next_frame`], without decoding it.
+pub(crate) async fn next_encoded(frames: &mut Streaming<Bytes>) -> Result<Option<Bytes>, Problem> {
     frames
         .message()
         .await
@@ -236,7 +248,9 @@ pub(crate) async fn next_frame<T>(frames: &mut Streaming<T>) -> Result<Option<T>
 }
 
 /// Returns a frame that has already arrived, without waiting.
-pub(crate) fn frame_at_hand<T>(frames: &mut Streaming<T>) -> Option<Result<Option<T>, Problem>> {
+pub(crate) fn frame_at_hand<T: Message + Default>(
+    frames: &mut Streaming<Bytes>,
+) -> Option<Result<Option<T>, Problem>> {
     next_frame(frames).now_or_never()
 }
 

@@ -3,15 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_broker::{AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, Step};
+use bytes::Bytes;
+use prost::EncodeError;
+use ticketrail_broker::{
+    AuthorizedBroker, ClientInfo, Consumer, ConsumerEnd, ConsumerEvent, EncodedDeliveries, Step,
+};
 use ticketrail_core::limits as core;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::public::duration_to_proto;
+use ticketrail_proto::unary::Encode;
 use ticketrail_proto::v1::consume_request::Frame as Request;
 use ticketrail_proto::v1::consume_response::Frame as Response;
 use ticketrail_proto::{public, v1};
 use tonic::Streaming;
+use tonic::codec::EncodeBuf;
 
 use crate::call::MessageShares;
 use crate::call::stream::{
@@ -19,20 +25,40 @@ use crate::call::stream::{
 };
 use crate::convert::{self, Checked};
 
-type Out = Outbox<v1::ConsumeResponse>;
+type Out = Outbox<Frame>;
+
+/// A frame to the client.
+pub(super) enum Frame {
+    Deliveries(EncodedDeliveries),
+    Other(v1::ConsumeResponse),
+}
+
+impl Encode for Frame {
+    fn encode_into(&self, buffer: &mut EncodeBuf<'_>) -> Result<(), EncodeError> {
+        match self {
+            Self::Deliveries(deliveries) => {
+                buffer.reserve(deliveries.encoded_len());
+                deliveries.write(buffer);
+                Ok(())
+            }
+            Self::Other(response) => response.encode_into(buffer),
+        }
+    }
+}
 
 /// Serves one stream until it ends.
 pub(super) async fn serve(
     gateway: Arc<Gateway>,
     broker: AuthorizedBroker,
     client: ClientInfo,
-    mut frames: Streaming<v1::ConsumeRequest>,
+    mut frames: Streaming<Bytes>,
     shares: MessageShares,
     slots: Slots,
     mut outbox: Out,
 ) {
     let open = async {
-        let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
+        let first: v1::ConsumeRequest = first_frame(&mut frames).await?;
+        let Some(Request::Open(open)) = first.frame else {
             return Err(first_frame_missing());
         };
         slots.reassign(&broker, &open.namespace)?;
@@ -58,6 +84,7 @@ pub(super) async fn serve(
         prefetch: opened.prefetch,
         resumed: opened.resumed,
         queue: opened.queue,
+        takes_outputs: true,
     })));
     let mut stream = Stream {
         consumer: opened.consumer,
@@ -78,14 +105,14 @@ pub(super) async fn serve(
     }
 }
 
-fn frame(frame: Response) -> v1::ConsumeResponse {
-    v1::ConsumeResponse { frame: Some(frame) }
+fn frame(frame: Response) -> Frame {
+    Frame::Other(v1::ConsumeResponse { frame: Some(frame) })
 }
 
 struct Stream {
     consumer: Consumer,
     gateway: Arc<Gateway>,
-    frames: Streaming<v1::ConsumeRequest>,
+    frames: Streaming<Bytes>,
     shares: MessageShares,
 }
 
@@ -106,14 +133,15 @@ impl Stream {
 
     fn write(&mut self, event: ConsumerEvent, outbox: &mut Out) -> Checked<()> {
         let response = match event {
-            ConsumerEvent::Deliveries(deliveries) => {
-                Response::Deliveries(v1::ConsumeDeliveries { deliveries })
+            ConsumerEvent::Deliveries(batch) => {
+                outbox.push(Frame::Deliveries(batch.encode()));
+                return Ok(());
             }
             ConsumerEvent::Settled(answer) => {
                 let settled = convert::settled(answer);
-                let last = outbox.last_mut().and_then(|last| last.frame.as_mut());
                 // Merge this answer into the previous one, if that is not written yet.
-                if let Some(Response::Settled(waiting)) = last
+                if let Some(Frame::Other(last)) = outbox.last_mut()
+                    && let Some(Response::Settled(waiting)) = &mut last.frame
                     && waiting.exceptions.len() < core::SETTLE_RANGES_MAX
                     && waiting.fates.len() + settled.fates.len() <= core::SETTLE_FATES_MAX
                 {
@@ -161,30 +189,33 @@ impl Stream {
 
     /// Handles a client frame (`None`: end of input), batching settlements that have already arrived. Returns whether the input is still open.
     fn take(&mut self, first: Option<v1::ConsumeRequest>) -> Checked<bool> {
-        let mut next = Some(first);
-        while let Some(Some(request)) = &next
-            && let Some(Request::Settlement(settlement)) = &request.frame
-        {
-            let (ranges, items) = (&settlement.ranges, &settlement.items);
-            next = match self.consumer.settle(ranges, items, self.shares.next()) {
-                true => frame_at_hand(&mut self.frames).transpose()?,
-                false => None,
-            };
-        }
-        self.consumer.flush();
-        match next {
-            None => Ok(true),
-            Some(Some(request)) => self.control(request.frame).map(|()| true),
-            Some(None) => {
+        let mut next = first;
+        loop {
+            let Some(request) = next else {
+                self.consumer.flush();
                 self.consumer.close();
-                Ok(false)
+                return Ok(false);
+            };
+            let (consumer, share) = (&mut self.consumer, self.shares.next());
+            let has_room = match request.frame {
+                Some(Request::Settlement(it)) => consumer.settle(&it.ranges, &it.items, share),
+                Some(Request::Outputs(it)) => consumer.settle_with_outputs(it.outputs, share),
+                other => {
+                    consumer.flush();
+                    return self.control(other).map(|()| true);
+                }
+            };
+            match has_room.then(|| frame_at_hand(&mut self.frames)).flatten() {
+                Some(frame) => next = frame?,
+                None => break,
             }
         }
+        self.consumer.flush();
+        Ok(true)
     }
 
     /// Takes a frame other than a settlement.
     fn control(&mut self, request: Option<Request>) -> Checked<()> {
-        drop(self.shares.next());
         match request {
             Some(Request::Credit(credit)) => self
                 .consumer
@@ -195,8 +226,8 @@ impl Stream {
                 Ok(())
             }
             Some(Request::Open(_)) => Err(first_frame_missing()),
-            Some(Request::Settlement(_)) | None => {
-                let must = "one of `credit`, `settlement` and `drain`";
+            Some(Request::Settlement(_) | Request::Outputs(_)) | None => {
+                let must = "one of `credit`, `settlement`, `outputs` and `drain`";
                 Err(Problem::invalid_field("frame", must))
             }
         }

@@ -1,14 +1,18 @@
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ticketrail_broker::{Bound, ClientInfo, ReceiveRequest};
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::v1::consumer_service_server::ConsumerService;
+use ticketrail_proto::unary::{Method, Methods, Unary};
 use ticketrail_proto::{public, v1};
-use tonic::{Request, Response, Status, Streaming};
+use tonic::server::NamedService;
+use tonic::{Request, Response, Streaming};
 
 use super::{Answer, consume_stream, consumer_list};
-use crate::call::stream::{Frames, Outbox, Slots};
-use crate::call::{AnswerShare, MessageShares, admitted, connection_of};
+use crate::call::stream::{Outbox, Slots};
+use crate::call::{
+    AnswerShare, MessageShares, Opened, Server, admitted, connection_of, method, opened,
+};
 
 /// `ticketrail.v1.ConsumerService`.
 pub(crate) struct Consumer(pub(crate) Arc<Gateway>);
@@ -18,14 +22,31 @@ fn client_info<T>(request: &Request<T>) -> ClientInfo {
     info.unwrap_or_default()
 }
 
-#[tonic::async_trait]
-impl ConsumerService for Consumer {
-    type ConsumeStream = Frames<v1::ConsumeResponse>;
+impl NamedService for Consumer {
+    const NAME: &'static str = v1::consumer_service_server::SERVICE_NAME;
+}
 
-    async fn consume(
-        &self,
-        request: Request<Streaming<v1::ConsumeRequest>>,
-    ) -> Answer<Self::ConsumeStream> {
+impl Methods for Consumer {
+    type Service = Self;
+
+    fn method(path: &str) -> Option<Method<Self>> {
+        match path {
+            v1::ReceiveRequest::PATH => method!(receive),
+            v1::SettleRequest::PATH => method!(settle),
+            v1::PeekRequest::PATH => method!(peek_page),
+            v1::ListConsumersRequest::PATH => method!(list_consumers),
+            _ => None,
+        }
+    }
+}
+
+impl Consumer {
+    pub(crate) fn server(gateway: &Arc<Gateway>, request_bytes_max: usize) -> Server<Self> {
+        let path = "/ticketrail.v1.ConsumerService/Consume";
+        Server::new(Self(gateway.clone()), request_bytes_max).with_stream(path, Self::consume)
+    }
+
+    fn consume(&self, request: Request<Streaming<Bytes>>) -> Opened {
         let (client, shares) = (client_info(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
         let slots = Slots::take(&self.0, &broker, &[Bound::Consumers, Bound::GrpcConsumers])?;
@@ -33,7 +54,7 @@ impl ConsumerService for Consumer {
         let gateway = self.0.clone();
         let serve = consume_stream::serve(gateway, broker, client, request, shares, slots, outbox);
         self.0.streams.spawn(serve);
-        Ok(Response::new(frames))
+        opened(frames)
     }
 
     async fn receive(&self, request: Request<v1::ReceiveRequest>) -> Answer<v1::ReceiveResponse> {
@@ -54,10 +75,6 @@ impl ConsumerService for Consumer {
     async fn settle(&self, request: Request<v1::SettleRequest>) -> Answer<v1::SettleResponse> {
         let (request, deadline, broker) = admitted(&self.0, request)?;
         Ok(Response::new(broker.settle(&request, deadline).await?))
-    }
-
-    async fn peek(&self, request: Request<v1::PeekRequest>) -> Answer<v1::PeekResponse> {
-        self.peek_page(request).await.map_err(Status::from)
     }
 
     async fn list_consumers(

@@ -3,8 +3,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ticketrail_broker::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
-use ticketrail_broker::{AuthorizedBroker, Published, Publisher, PublisherEvent, Step, Trace};
+use ticketrail_broker::{
+    AuthorizedBroker, EncodedItems, Published, Publisher, PublisherEvent, Step, Trace,
+};
 use ticketrail_core::Rejection;
 use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
@@ -13,8 +16,8 @@ use ticketrail_proto::v1::publish_stream_request::Frame as Request;
 use ticketrail_proto::v1::publish_stream_response::Frame as Response;
 use tonic::Streaming;
 
-use crate::call::MessageShares;
-use crate::call::stream::{Gone, Outbox, Slots, first_frame, first_frame_missing, next_frame};
+use crate::call::stream::{Gone, Outbox, Slots, first_frame, first_frame_missing, next_encoded};
+use crate::call::{MessageShares, malformed};
 use crate::convert::{self, Checked};
 use crate::limits;
 
@@ -23,13 +26,14 @@ pub(super) async fn serve(
     gateway: Arc<Gateway>,
     broker: AuthorizedBroker,
     trace: Trace,
-    mut frames: Streaming<v1::PublishStreamRequest>,
+    mut frames: Streaming<Bytes>,
     shares: MessageShares,
     slots: Slots,
     mut outbox: Outbox<v1::PublishStreamResponse>,
 ) {
     let open = async {
-        let Some(Request::Open(open)) = first_frame(&mut frames).await?.frame else {
+        let first: v1::PublishStreamRequest = first_frame(&mut frames).await?;
+        let Some(Request::Open(open)) = first.frame else {
             return Err(first_frame_missing());
         };
         slots.reassign(&broker, &open.namespace)?;
@@ -80,14 +84,14 @@ struct Stream {
 impl Stream {
     async fn run(
         mut self,
-        mut frames: Streaming<v1::PublishStreamRequest>,
+        mut frames: Streaming<Bytes>,
         outbox: &mut Outbox<v1::PublishStreamResponse>,
     ) -> Result<Checked<()>, Gone> {
         loop {
-            let (buffered, read) = (outbox.hand_over(), next_frame(&mut frames));
+            let (buffered, read) = (outbox.hand_over(), next_encoded(&mut frames));
             match self.publisher.step(buffered, outbox.advance(), read).await {
                 Step::Wrote(wrote) => wrote?,
-                Step::Read(Ok(Some(request))) => self.take(request.frame).await,
+                Step::Read(Ok(Some(request))) => self.take(&request).await,
                 Step::Read(end) => self.publisher.close(end.map(drop)),
                 Step::Event(event) => outbox.push(frame(match event {
                     PublisherEvent::Decided(sequences, published) => {
@@ -105,16 +109,21 @@ impl Stream {
         }
     }
 
-    async fn take(&mut self, request: Option<Request>) {
+    async fn take(&mut self, request: &Bytes) {
         let share = self.shares.next();
-        let Some(Request::Batch(batch)) = request else {
-            return self.publisher.close(Err(match request {
-                Some(_) => first_frame_missing(),
-                None => Problem::invalid_field("frame", "`batch`"),
-            }));
+        let problem = match EncodedItems::of_frame(request) {
+            Ok((Some(Request::Batch(batch)), items)) => {
+                let sent =
+                    self.publisher
+                        .send_encoded(batch.first_sequence, items, &self.trace, share);
+                sent.await;
+                return;
+            }
+            Ok((Some(Request::Open(_)), _)) => first_frame_missing(),
+            Ok((None, _)) => Problem::invalid_field("frame", "`batch`"),
+            Err(_) => malformed(),
         };
-        let (first, items) = (batch.first_sequence, batch.items);
-        self.publisher.send(first, items, &self.trace, share).await;
+        self.publisher.close(Err(problem));
     }
 
     /// Puts a confirm into one frame with any others that are ready.

@@ -1,30 +1,59 @@
 use std::sync::Arc;
 
+use bytes::Bytes;
 use ticketrail_broker::limits::PAGE_DEFAULT;
-use ticketrail_broker::{Bound, Namespace, PageSize, PublishBatch};
+use ticketrail_broker::{Bound, EncodedItems, Namespace, PageSize, PublishBatch};
 use ticketrail_core::MessageId;
 use ticketrail_gateway::Gateway;
-use ticketrail_proto::v1::publisher_service_server::PublisherService;
+use ticketrail_proto::unary::{Method, Methods, Unary};
 use ticketrail_proto::{public, v1};
+use tonic::server::NamedService;
 use tonic::{Request, Response, Streaming};
 
 use super::{Answer, publish_stream};
-use crate::call::stream::{Frames, Outbox, Slots};
-use crate::call::{MessageShares, admitted};
-use crate::convert;
+use crate::call::stream::{Outbox, Slots};
+use crate::call::{MessageShares, Opened, Server, admitted, malformed, method, opened};
+use crate::convert::{self, Checked};
 
 /// `ticketrail.v1.PublisherService`.
 pub(crate) struct Publisher(pub(crate) Arc<Gateway>);
 
-#[tonic::async_trait]
-impl PublisherService for Publisher {
-    async fn publish(&self, request: Request<v1::PublishRequest>) -> Answer<v1::PublishResponse> {
+impl NamedService for Publisher {
+    const NAME: &'static str = v1::publisher_service_server::SERVICE_NAME;
+}
+
+impl Methods for Publisher {
+    type Service = Self;
+
+    fn method(path: &str) -> Option<Method<Self>> {
+        match path {
+            v1::PublishRequest::PATH => method!(publish, with_items),
+            v1::OpenProducerRequest::PATH => method!(open_producer),
+            v1::ListProducersRequest::PATH => method!(list_producers),
+            v1::DeleteProducerRequest::PATH => method!(delete_producer),
+            v1::CancelDelayedRequest::PATH => method!(cancel_delayed),
+            _ => None,
+        }
+    }
+}
+
+impl Publisher {
+    pub(crate) fn server(gateway: &Arc<Gateway>, request_bytes_max: usize) -> Server<Self> {
+        let path = "/ticketrail.v1.PublisherService/PublishStream";
+        Server::new(Self(gateway.clone()), request_bytes_max)
+            .with_stream(path, Self::publish_stream)
+    }
+
+    async fn publish(
+        &self,
+        request: Request<(v1::PublishRequest, EncodedItems)>,
+    ) -> Answer<v1::PublishResponse> {
         let trace = convert::trace(&request);
-        let (request, deadline, broker) = admitted(&self.0, request)?;
-        let namespace = Namespace::new(&request.namespace)?;
-        let (count, limits) = (request.items.len(), &self.0.limits);
+        let ((request, items), deadline, broker) = admitted(&self.0, request)?;
+        let (namespace, limits) = (Namespace::new(&request.namespace)?, &self.0.limits);
         let (producer, id) = (request.producer.as_ref(), &request.request_id);
-        let items = limits.messages(request.items, &trace);
+        let items = items.check(limits, &trace)?.into_iter();
+        let count = items.len();
         let batch = PublishBatch::in_namespace(namespace, producer, id, items, limits)?;
         let published = broker.publish(batch, deadline).await?;
         Ok(Response::new(v1::PublishResponse {
@@ -35,12 +64,7 @@ impl PublisherService for Publisher {
         }))
     }
 
-    type PublishStreamStream = Frames<v1::PublishStreamResponse>;
-
-    async fn publish_stream(
-        &self,
-        request: Request<Streaming<v1::PublishStreamRequest>>,
-    ) -> Answer<Self::PublishStreamStream> {
+    fn publish_stream(&self, request: Request<Streaming<Bytes>>) -> Opened {
         let (trace, shares) = (convert::trace(&request), MessageShares::of(&request));
         let (request, _, broker) = admitted(&self.0, request)?;
         let slots = Slots::take(&self.0, &broker, &[Bound::PublishStreams])?;
@@ -48,7 +72,7 @@ impl PublisherService for Publisher {
         let gateway = self.0.clone();
         let serve = publish_stream::serve(gateway, broker, trace, request, shares, slots, outbox);
         self.0.streams.spawn(serve);
-        Ok(Response::new(frames))
+        opened(frames)
     }
 
     async fn open_producer(
@@ -116,6 +140,10 @@ impl PublisherService for Publisher {
             position: committed.position.map(public::commit_position),
         }))
     }
+}
+
+fn with_items(request: Bytes) -> Checked<(v1::PublishRequest, EncodedItems)> {
+    EncodedItems::of_request(&request).map_err(|_| malformed())
 }
 
 /// The first `size` items, and the token of the page after them.

@@ -48,6 +48,8 @@ impl SledCheckpoint {
         let config = sled::Config::new()
             .path(folder)
             .cache_capacity_bytes(CACHE_BYTES)
+            // Much of a checkpoint is digests, which do not compress. The default of 3 takes long to find that out.
+            .zstd_compression_level(1)
             .flush_every_ms(None);
         let db = open_when_free(&config)?;
         let checkpoint = Self {

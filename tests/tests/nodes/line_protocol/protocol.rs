@@ -148,8 +148,8 @@ impl Session {
                 event = consumer.next() => event,
             };
             match event {
-                ConsumerEvent::Deliveries(deliveries) => {
-                    for delivery in deliveries {
+                ConsumerEvent::Deliveries(batch) => {
+                    for delivery in batch.decode()? {
                         let body = delivery.message.unwrap_or_default().body;
                         let line =
                             format!("MESSAGE {} {}", delivery.delivery_id, body.escape_ascii());

@@ -467,6 +467,7 @@ class ConsumeRequest(google.protobuf.message.Message):
     CREDIT_FIELD_NUMBER: builtins.int
     SETTLEMENT_FIELD_NUMBER: builtins.int
     DRAIN_FIELD_NUMBER: builtins.int
+    OUTPUTS_FIELD_NUMBER: builtins.int
     @property
     def open(self) -> global___ConsumeOpen:
         """The first frame, and only the first."""
@@ -483,6 +484,10 @@ class ConsumeRequest(google.protobuf.message.Message):
     def drain(self) -> global___ConsumeDrain:
         """Stops the deliveries, before a clean end."""
 
+    @property
+    def outputs(self) -> global___ConsumeOutputs:
+        """Ends leases, and stores results or tracebacks. Only if `opened.takes_outputs` is set."""
+
     def __init__(
         self,
         *,
@@ -490,10 +495,11 @@ class ConsumeRequest(google.protobuf.message.Message):
         credit: global___ConsumeCredit | None = ...,
         settlement: global___ConsumeSettlement | None = ...,
         drain: global___ConsumeDrain | None = ...,
+        outputs: global___ConsumeOutputs | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["credit", b"credit", "drain", b"drain", "frame", b"frame", "open", b"open", "settlement", b"settlement"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["credit", b"credit", "drain", b"drain", "frame", b"frame", "open", b"open", "settlement", b"settlement"]) -> None: ...
-    def WhichOneof(self, oneof_group: typing.Literal["frame", b"frame"]) -> typing.Literal["open", "credit", "settlement", "drain"] | None: ...
+    def HasField(self, field_name: typing.Literal["credit", b"credit", "drain", b"drain", "frame", b"frame", "open", b"open", "outputs", b"outputs", "settlement", b"settlement"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["credit", b"credit", "drain", b"drain", "frame", b"frame", "open", b"open", "outputs", b"outputs", "settlement", b"settlement"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["frame", b"frame"]) -> typing.Literal["open", "credit", "settlement", "drain", "outputs"] | None: ...
 
 global___ConsumeRequest = ConsumeRequest
 
@@ -663,6 +669,64 @@ class ConsumeSettlement(google.protobuf.message.Message):
 global___ConsumeSettlement = ConsumeSettlement
 
 @typing.final
+class ConsumeOutputs(google.protobuf.message.Message):
+    """Settles deliveries with their outputs, as StatusService.SettleWithOutput does. It is a settlement frame, and is numbered and answered
+    like a ConsumeSettlement. The node reads no further frame while 512 KiB of outputs wait for their commit.
+
+    An output that cannot be stored is answered with INVALID, and its lease continues. Its `refusal` has the error of SettleWithOutput,
+    such as QUEUE_FULL. Since release 0.5.0.
+    """
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    OUTPUTS_FIELD_NUMBER: builtins.int
+    @property
+    def outputs(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ConsumeOutput]:
+        """1..1,000 outputs."""
+
+    def __init__(
+        self,
+        *,
+        outputs: collections.abc.Iterable[global___ConsumeOutput] | None = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["outputs", b"outputs"]) -> None: ...
+
+global___ConsumeOutputs = ConsumeOutputs
+
+@typing.final
+class ConsumeOutput(google.protobuf.message.Message):
+    """One settlement with its output."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SETTLEMENT_FIELD_NUMBER: builtins.int
+    RESULT_FIELD_NUMBER: builtins.int
+    CONTENT_TYPE_FIELD_NUMBER: builtins.int
+    TRACEBACK_FIELD_NUMBER: builtins.int
+    result: builtins.bytes
+    """With ACK, the body of the result: up to 16 KiB. Send a larger one with SettleWithOutput."""
+    content_type: builtins.str
+    """With ACK, the media type of the result: up to 255 bytes."""
+    traceback: builtins.str
+    """With NACK and REJECT, the traceback. Of a text over 16 KiB, the server keeps the first and the last 8 KiB."""
+    @property
+    def settlement(self) -> global___SettleRange:
+        """An ACK, a NACK or a REJECT of one delivery. Required."""
+
+    def __init__(
+        self,
+        *,
+        settlement: global___SettleRange | None = ...,
+        result: builtins.bytes = ...,
+        content_type: builtins.str = ...,
+        traceback: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["settlement", b"settlement"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["content_type", b"content_type", "result", b"result", "settlement", b"settlement", "traceback", b"traceback"]) -> None: ...
+
+global___ConsumeOutput = ConsumeOutput
+
+@typing.final
 class SettleRange(google.protobuf.message.Message):
     """Consecutive deliveries that are settled in the same way."""
 
@@ -813,6 +877,7 @@ class ConsumeOpened(google.protobuf.message.Message):
     PREFETCH_FIELD_NUMBER: builtins.int
     RESUMED_FIELD_NUMBER: builtins.int
     QUEUE_FIELD_NUMBER: builtins.int
+    TAKES_OUTPUTS_FIELD_NUMBER: builtins.int
     session_id: builtins.bytes
     """16 bytes. If the subscription breaks, pass them in ConsumeOpen to take over the session's
     leases.
@@ -823,6 +888,8 @@ class ConsumeOpened(google.protobuf.message.Message):
     """True if an existing session was taken over. Its deliveries follow."""
     queue: builtins.str
     """The name of the queue."""
+    takes_outputs: builtins.bool
+    """The node accepts `outputs` frames. Since release 0.5.0."""
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
         """The lease duration in effect."""
@@ -840,9 +907,10 @@ class ConsumeOpened(google.protobuf.message.Message):
         prefetch: builtins.int = ...,
         resumed: builtins.bool = ...,
         queue: builtins.str = ...,
+        takes_outputs: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["lease_duration", b"lease_duration", "session_grace", b"session_grace"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["lease_duration", b"lease_duration", "prefetch", b"prefetch", "queue", b"queue", "resumed", b"resumed", "session_grace", b"session_grace", "session_id", b"session_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["lease_duration", b"lease_duration", "prefetch", b"prefetch", "queue", b"queue", "resumed", b"resumed", "session_grace", b"session_grace", "session_id", b"session_id", "takes_outputs", b"takes_outputs"]) -> None: ...
 
 global___ConsumeOpened = ConsumeOpened
 

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::limits as core;
 use ticketrail_core::outcome::SettleException;
-use ticketrail_core::{Fate, Offset, SettleFate};
+use ticketrail_core::{Fate, Offset, SettleFate, SettleStatus};
+use ticketrail_proto::error::Problem;
 
 use super::frames::{Exception, Named};
 use crate::consuming::reasons::FailureReasons;
@@ -23,6 +24,24 @@ pub(crate) struct Gathered {
     pub(crate) messages: u64,
     pub(super) redelivered: bool,
     pub(super) batch: Batch,
+    pub(super) outputs: Outputs,
+}
+
+/// Settlements with a result or a traceback. They are not gathered with others, so that all keep their order.
+#[derive(Debug, Default)]
+pub(crate) struct Outputs {
+    pub(crate) each: Vec<GatheredOutput>,
+    /// The size of all outputs.
+    pub(crate) bytes: usize,
+    /// It has a part for each output.
+    pub(crate) batch: Batch,
+}
+
+/// One lease, and the encoded output that ends it.
+#[derive(Debug)]
+pub(crate) struct GatheredOutput {
+    pub(crate) range: SettleRange,
+    pub(crate) stored: Bytes,
 }
 
 /// What is needed to answer the settlements of one command.
@@ -62,9 +81,20 @@ impl Gathered {
     pub(crate) fn is_full(&self) -> bool {
         self.settlements >= limits::SETTLEMENTS_TOGETHER_MAX
             || self.ranges.len() >= core::SETTLE_RANGES_MAX
+            || self.outputs.each.len() >= limits::SETTLE_ITEMS_MAX
+            || self.outputs.bytes >= limits::OUTPUTS_WAITING_BYTES_MAX
             // Limit the errors found so far too, since the answer lists every one.
             || self.batch.known.len() >= core::SETTLE_RANGES_MAX
             || self.messages >= limits::SETTLEMENT_MESSAGES_MAX
+    }
+
+    /// Whether a settlement with outputs, or one without, may follow those that are gathered.
+    pub(crate) fn takes(&self, has_outputs: bool) -> bool {
+        let is_same_kind = match has_outputs {
+            true => self.ranges.is_empty(),
+            false => self.outputs.each.is_empty(),
+        };
+        is_same_kind && !self.is_full()
     }
 
     /// Whether the current settlement exceeds its limits. The argument is the (ranges, messages) count from before it was added.
@@ -83,6 +113,15 @@ impl Gathered {
         mem::take(&mut self.reasons)
     }
 
+    /// Takes the outputs, if there are any. Their answer then completes the settlements.
+    pub(crate) fn take_outputs(&mut self) -> Option<Outputs> {
+        if self.outputs.each.is_empty() {
+            return None;
+        }
+        self.outputs.batch.through = mem::take(&mut self.batch.through);
+        Some(mem::take(&mut self.outputs))
+    }
+
     /// Splits the settlements into commands of the permitted size; none if nothing was gathered. A command without ranges
     /// need not go to the log.
     pub(crate) fn into_commands(self) -> Vec<(Batch, Vec<SettleRange>)> {
@@ -97,7 +136,7 @@ impl Gathered {
             };
             commands.push((first, mem::replace(&mut ranges, rest)));
         }
-        if self.settlements > 0 {
+        if batch.through > 0 || !ranges.is_empty() || !batch.known.is_empty() {
             commands.push((batch, ranges));
         }
         commands
@@ -105,6 +144,19 @@ impl Gathered {
 }
 
 impl Batch {
+    /// Records that the log has refused the output with this index.
+    pub(crate) fn refuse_part(&mut self, index: u32, problem: Problem) {
+        let part = &self.parts[index as usize];
+        let named = part.names(Offset(part.first_offset), 1).into_iter();
+        let is_told = self.known.len() < limits::SETTLEMENT_PROBLEMS_TOLD_MAX;
+        self.known.extend(named.map(|named| Exception {
+            settlement: part.settlement,
+            named,
+            status: SettleStatus::Invalid,
+            problem: is_told.then(|| problem.clone()),
+        }));
+    }
+
     pub(super) fn refused(&self, exception: &SettleException) -> Vec<Exception> {
         let Some(part) = self.parts.get(exception.range as usize) else {
             return Vec::new();

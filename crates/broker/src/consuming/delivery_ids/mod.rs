@@ -10,5 +10,5 @@ mod settlements;
 
 pub use frames::{Answer, Exception, Named};
 pub(crate) use frames::{DeliveryRange, ReceiptItem};
-pub(crate) use gathered::{Batch, Gathered};
+pub(crate) use gathered::{Batch, Gathered, GatheredOutput, Outputs};
 pub(crate) use settlements::Settlements;

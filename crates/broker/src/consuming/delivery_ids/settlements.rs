@@ -1,12 +1,15 @@
 //! Translates a stream's settlements from delivery ids and receipts to ranges of leases, and their results back.
 //! Invalid parts are reported in the same answer as the results of the valid ones.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 use ticketrail_core::command::{SettleKind, SettleRange};
 use ticketrail_core::{QueueId, SettleStatus, limits as core};
 use ticketrail_proto::error::{Problem, Reason};
 
 use super::frames::{Answer, DeliveryRange, Exception, Named, ReceiptItem, Wrong};
-use super::gathered::{Batch, Gathered, Part, PartNamed};
+use super::gathered::{Batch, Gathered, GatheredOutput, Part, PartNamed};
 use super::held::{DeliveryRun, Held};
 use crate::consuming::settle::Settled;
 use crate::input::limits;
@@ -42,9 +45,7 @@ impl Settlements {
         field: &str,
         gathered: &mut Gathered,
     ) {
-        self.came += 1;
-        gathered.settlements += 1;
-        gathered.batch.through = self.came;
+        self.begin(gathered);
         if let Some(problem) = wrong_size(ranges.len(), items.len(), field) {
             return self.refuse((Named::Ids(0, 0), problem), gathered);
         }
@@ -68,6 +69,96 @@ impl Settlements {
                 Err(wrong) => self.refuse(wrong, gathered),
             }
         }
+    }
+
+    /// Like [`Self::gather`], for a settlement with outputs: (delivery id, kind, failure reason, bytes to store). Their deliveries
+    /// count as unsettled until [`Self::stored`], since the log may refuse an output.
+    pub(crate) fn gather_outputs(
+        &mut self,
+        outputs: impl ExactSizeIterator<Item = Result<(u64, SettleKind, String, Bytes), Wrong>>,
+        gathered: &mut Gathered,
+    ) {
+        self.begin(gathered);
+        if !(1..=limits::SETTLE_ITEMS_MAX).contains(&outputs.len()) {
+            let must = format!(
+                "1..{} outputs, it has {}",
+                limits::SETTLE_ITEMS_MAX,
+                outputs.len()
+            );
+            return self.refuse(
+                (
+                    Named::Ids(0, 0),
+                    Problem::invalid_field("outputs.outputs", must),
+                ),
+                gathered,
+            );
+        }
+        for (place, output) in outputs.enumerate() {
+            let added = output.and_then(|(id, kind, reason, stored)| {
+                let range = DeliveryRange {
+                    first_delivery_id: id,
+                    last_delivery_id: id,
+                    kind,
+                    reason: &reason,
+                };
+                self.add_output(&range, stored, gathered)
+                    .map_err(|problem| {
+                        (
+                            Named::Ids(id, id),
+                            problem.inside(&format!("outputs.outputs[{place}].settlement")),
+                        )
+                    })
+            });
+            if let Err(wrong) = added {
+                self.refuse(wrong, gathered);
+            }
+        }
+    }
+
+    fn add_output(
+        &mut self,
+        range: &DeliveryRange<'_>,
+        stored: Bytes,
+        gathered: &mut Gathered,
+    ) -> Result<(), Problem> {
+        let id = range.first_delivery_id;
+        let runs = self.held.leases(id, id, false);
+        let runs = runs.ok_or_else(|| unknown_delivery(range, self.held.next_id()))?;
+        forgotten(range, &runs, self.came, &mut gathered.batch.known);
+        if let Some(run) = runs.first() {
+            gathered.redelivered |= run.redelivered;
+            let (range, part) = self.range_of(
+                run,
+                range.kind,
+                gathered.reasons.add(range.reason),
+                PartNamed::FirstId(id),
+            );
+            gathered.outputs.batch.parts.push(part);
+            gathered.outputs.bytes += stored.len();
+            gathered.outputs.each.push(GatheredOutput { range, stored });
+        }
+        Ok(())
+    }
+
+    /// Records that the deliveries of these outputs are settled, except those that the log has refused.
+    pub(crate) fn stored(&mut self, batch: &Batch) {
+        let refused = BTreeSet::from_iter(batch.known.iter().filter_map(|it| match it.named {
+            Named::Ids(id, _) => Some(id),
+            Named::Receipt(_) => None,
+        }));
+        for part in &batch.parts {
+            if let PartNamed::FirstId(id) = part.named
+                && !refused.contains(&id)
+            {
+                self.held.leases(id, id, true);
+            }
+        }
+    }
+
+    fn begin(&mut self, gathered: &mut Gathered) {
+        self.came += 1;
+        gathered.settlements += 1;
+        gathered.batch.through = self.came;
     }
 
     /// Records an invalid part of a settlement, to be reported in the answer.
@@ -110,21 +201,34 @@ impl Settlements {
         named: PartNamed,
         gathered: &mut Gathered,
     ) {
-        gathered.batch.parts.push(Part {
-            settlement: self.came,
-            first_offset: run.first_offset.0,
-            named,
-        });
+        let (range, part) = self.range_of(run, kind, reason, named);
+        gathered.batch.parts.push(part);
+        gathered.ranges.push(range);
         gathered.messages += run.count;
         gathered.redelivered |= run.redelivered;
-        gathered.ranges.push(SettleRange {
+    }
+
+    fn range_of(
+        &self,
+        run: &DeliveryRun,
+        kind: SettleKind,
+        reason: Option<u16>,
+        named: PartNamed,
+    ) -> (SettleRange, Part) {
+        let range = SettleRange {
             queue: self.queue,
             first_offset: run.first_offset,
             count: u32::try_from(run.count).unwrap_or(u32::MAX),
             first_fence: run.first_fence,
             kind,
             reason,
-        });
+        };
+        let part = Part {
+            settlement: self.came,
+            first_offset: run.first_offset.0,
+            named,
+        };
+        (range, part)
     }
 
     /// Adds a delivery that is settled by receipt. Extends the previous range if the leases are consecutive.

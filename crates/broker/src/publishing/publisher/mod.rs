@@ -32,7 +32,9 @@ use crate::broker::AuthorizedBroker;
 use crate::broker::reports::PendingPublish;
 use crate::input::batch::{BatchPart, MessageLimits};
 use crate::input::check;
+use crate::input::encoded_items::EncodedItems;
 use crate::input::limits::{STREAM_CREDIT_BYTES, STREAM_CREDIT_MESSAGES};
+use crate::input::message::NewMessage;
 use crate::input::trace::Trace;
 use crate::overload::MessageShare;
 use crate::runtime::host::{Buffered, Host, Signals, Step};
@@ -197,10 +199,38 @@ impl Publisher {
         trace: &Trace,
         share: Option<MessageShare>,
     ) -> bool {
+        let mut options = options.into_iter();
+        let messages = self.limits.messages(items, trace);
+        let parts = self.parts(messages.map(|message| match options.next() {
+            Some(options) => Ok(message?.with_options(options)),
+            None => message,
+        }));
+        self.send_parts(first_sequence, parts, share).await
+    }
+
+    /// Like [`Self::send`], for the items of a gRPC frame.
+    pub async fn send_encoded(
+        &mut self,
+        first_sequence: u64,
+        items: EncodedItems,
+        trace: &Trace,
+        share: Option<MessageShare>,
+    ) -> bool {
+        let messages = items.check(&self.limits, trace);
+        let parts = messages.and_then(|messages| self.parts(messages.into_iter()));
+        self.send_parts(first_sequence, parts, share).await
+    }
+
+    async fn send_parts(
+        &mut self,
+        first_sequence: u64,
+        parts: Result<Vec<BatchPart>, Problem>,
+        share: Option<MessageShare>,
+    ) -> bool {
         if !self.is_open() {
             return false;
         }
-        let parts = match self.parts(items, options, trace) {
+        let parts = match parts {
             Ok(parts) => self.rights.split_off_refused(parts).await,
             Err(problem) => Err(problem.inside("batch")),
         };
@@ -286,19 +316,10 @@ impl Publisher {
     /// Splits a batch into parts; each invalid message is a part of its own.
     fn parts(
         &self,
-        items: Vec<v1::PublishItem>,
-        options: Vec<RunOptions>,
-        trace: &Trace,
+        messages: impl ExactSizeIterator<Item = Result<NewMessage, Problem>>,
     ) -> Result<Vec<BatchPart>, Problem> {
-        let mut options = options.into_iter();
-        let messages = self.limits.messages(items, trace).map(|message| {
-            let message = match options.next() {
-                Some(options) => message?.with_options(options),
-                None => message?,
-            };
-            self.pipeline.understood(message)
-        });
-        self.limits.parts(messages)
+        let understood = messages.map(|message| self.pipeline.understood(message?));
+        self.limits.parts(understood)
     }
 
     fn submit(

@@ -5,10 +5,7 @@ use ticketrail_api::Reason;
 use ticketrail_api::v1;
 use ticketrail_api::v1::consume_request::Frame as Out;
 use ticketrail_api::v1::consume_response::Frame as In;
-use ticketrail_api::v1::consumer_service_client::ConsumerServiceClient;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
 
 use super::{Driver, End};
@@ -19,9 +16,9 @@ use crate::consumer::session::Session;
 use crate::data::convert;
 use crate::error::{Error, Result};
 use crate::transport::pool::Pick;
+use crate::transport::stream;
 
-/// How many frames are buffered between the driver and the connection.
-const FRAMES_MAX: usize = 4;
+const PATH: &str = "/ticketrail.v1.ConsumerService/Consume";
 
 impl Driver {
     pub(super) fn open_failed(&mut self, pick: &Pick, error: Error) -> End {
@@ -86,7 +83,6 @@ impl Driver {
     }
 
     pub(super) async fn open(&self, pick: Pick) -> Result<(Session, v1::ConsumeOpened)> {
-        let (outbound, frames) = mpsc::channel(FRAMES_MAX);
         let queue = match self.session_id.is_empty() {
             true => self.options.queue.clone(),
             // Resuming a session needs the actual name of its queue, which the cluster may have generated.
@@ -110,17 +106,13 @@ impl Driver {
         let first = v1::ConsumeRequest {
             frame: Some(Out::Open(open)),
         };
-        outbound
-            .try_send(first)
-            .expect("the channel is new and empty");
         let failed = |status| Error::from_status(&status, &pick.endpoint);
-        let mut inbound = ConsumerServiceClient::new(pick.channel.clone())
-            .max_decoding_message_size(DECODE_BYTES_MAX)
-            .consume(pick.request(ReceiverStream::new(frames)))
+        let opening = stream::open(&pick, PATH, first, DECODE_BYTES_MAX);
+        let (outbound, mut inbound) = opening.await.map_err(failed)?;
+        while let Some(response) = stream::next::<v1::ConsumeResponse>(&mut inbound)
             .await
             .map_err(failed)?
-            .into_inner();
-        while let Some(response) = inbound.message().await.map_err(failed)? {
+        {
             if let Some(In::Opened(opened)) = response.frame {
                 if self.options.exclusive && opened.queue.is_empty() {
                     return Err(exclusive_unsupported(&pick));
@@ -137,6 +129,7 @@ impl Driver {
         self.note_queue(&opened);
         self.note_stream();
         self.has_tried = true;
+        session.takes_outputs = opened.takes_outputs;
         self.session_id = opened.session_id;
         self.lease = convert::from_proto(opened.lease_duration).unwrap_or_default();
         session.next_extension = Instant::now() + extend_after(self.lease);

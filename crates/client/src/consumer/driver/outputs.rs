@@ -1,4 +1,4 @@
-//! Sends the settlements that carry a result or a traceback. Many calls are in flight at once, so they share the cluster's commits.
+//! Sends the results and tracebacks that cannot go on the stream. Many calls are in flight at once, so they share the cluster's commits.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tokio::sync::Semaphore;
 use super::{Driver, SETTLE_PAUSE};
 use crate::client::Client;
 use crate::consumer::Shared;
-use crate::consumer::ledger::Call;
+use crate::consumer::ledger::{Call, SMALL_OUTPUT_BYTES_MAX};
 use crate::data::settlement::{Settled, settle_item};
 use crate::error::{Error, Result};
 
@@ -17,16 +17,16 @@ use crate::error::{Error, Result};
 pub(super) const OUTPUT_CALLS_MAX: usize = 128;
 /// A result counts as one more call for each this many bytes. Otherwise large ones would all time out together on a slow line.
 const BYTES_PER_TURN: usize = 32 << 10;
-/// A cluster that is short of memory or disk space refuses larger results.
-const SMALL_RESULT_BYTES_MAX: usize = 16 << 10;
 
 impl Driver {
-    /// Starts a call for each settlement with an output.
-    pub(super) fn call_with_outputs(&mut self) {
+    /// Starts a call for each settlement with an output that needs one. Returns whether there were any.
+    pub(super) fn call_with_outputs(&mut self, has_stream: bool) -> bool {
+        let mut has_called = false;
         loop {
-            let Some((call, output)) = self.shared.lock().ledger.next_output() else {
-                return;
+            let Some((call, output)) = self.shared.lock().ledger.next_output(has_stream) else {
+                return has_called;
             };
+            has_called = true;
             let (client, shared) = (self.options.client.clone(), self.shared.clone());
             let turns = self.output_turns.clone();
             self.by_receipt
@@ -46,7 +46,7 @@ async fn settle(
     let needed = (1 + result_bytes(&output) / BYTES_PER_TURN).min(OUTPUT_CALLS_MAX);
     let _turns = turns.acquire_many(needed as u32).await;
     let (is_last, began) = (shared.lock().closing, tokio::time::Instant::now());
-    let result = with_or_without(&client, &shared, &call, output.clone()).await;
+    let result = with_or_without(&client, &shared, &call, output).await;
     let again = !is_last && result.as_ref().is_err_and(Error::is_transient);
     if again {
         tokio::time::sleep(SETTLE_PAUSE).await;
@@ -56,7 +56,7 @@ async fn settle(
         adaptive.answered(began.elapsed());
     }
     match again {
-        true => state.ledger.output_again(call.number, output),
+        true => state.ledger.output_again(call.number),
         false => state.ledger.called(call.number, result),
     }
     drop(state);
@@ -79,7 +79,7 @@ async fn with_or_without(
     let (receipt, settlement, reason) = &call.items[0];
     let item = settle_item(receipt, *settlement, reason);
     // A shortage may end only when the queues are emptied, so the ack must not wait for that.
-    let is_large = result_bytes(&output) > SMALL_RESULT_BYTES_MAX;
+    let is_large = result_bytes(&output) > SMALL_OUTPUT_BYTES_MAX;
     let lacks_room =
         |error: &Error| error.is(Reason::QueueFull) || is_large && error.is(Reason::Overloaded);
     match client.settle_with_output(item.clone(), output).await {

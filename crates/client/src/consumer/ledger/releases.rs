@@ -39,9 +39,10 @@ impl Ledger {
     ///
     /// One with an ordering key is only marked. Its release also ends the later leases of its key, so a worker does that in the key's turn.
     pub(in crate::consumer) fn cancel_requested(&mut self, delivery_ids: &[u64]) {
-        let keys = delivery_ids.iter().filter_map(|id| self.keys.get(id));
-        let cancelled: HashSet<Key> = keys.copied().collect();
-        self.leases.cancel_keys(&cancelled);
+        let cancelled = self.leases.keys_of(delivery_ids);
+        for &key in &cancelled {
+            self.leases.watch_cancellation(key).cancel();
+        }
         for (key, mut delivery, arrived) in std::mem::take(&mut self.buffer) {
             if cancelled.contains(&key) {
                 delivery.set_cancelled();
@@ -55,8 +56,8 @@ impl Ledger {
 
     /// Releases the message of an interrupted handler, and cancels its `lease_lost` token to stop any work that outlives the handler.
     pub(in crate::consumer) fn interrupt(&mut self, key: Key, receipt: Receipt) {
-        if self.leases.is_held(&receipt) {
-            self.leases.notify_lost(&receipt);
+        if self.leases.is_held(key) {
+            self.leases.notify_lost(key);
             self.release(key, receipt, Asker::Drain);
         } else {
             self.summary.lost += 1;
@@ -68,13 +69,14 @@ impl Ledger {
         let sent = self.sent.iter().flatten().map(|(_, entry)| entry);
         let asked = sent
             .chain(&self.pending)
-            .chain(self.outputs.iter().map(|(entry, _)| entry))
+            .chain(&self.outputs)
+            .chain(&self.outputs_by_receipt)
             .chain(self.calls.values().flatten());
         let ending = asked.filter(|entry| !matches!(entry.settlement, Settlement::Extend(_)));
         let ending: HashSet<Key> = ending.map(|entry| entry.key).collect();
-        let unsettled = self.leases.iter().filter(|(_, key)| !ending.contains(key));
+        let unsettled = self.leases.iter().filter(|(key, _)| !ending.contains(key));
         let unsettled: Vec<_> = unsettled
-            .map(|(receipt, key)| (key, Receipt::from_bytes(receipt.clone())))
+            .map(|(key, receipt)| (key, receipt.clone()))
             .collect();
         for (key, receipt) in unsettled {
             self.interrupt(key, receipt);

@@ -1,4 +1,5 @@
 use super::*;
+use crate::data::convert;
 use bytes::Bytes;
 use std::time::Duration;
 
@@ -20,9 +21,14 @@ fn opened(deliveries: &[(u64, &str)]) -> Ledger {
 fn give(ledger: &mut Ledger, deliveries: &[(u64, &str)]) {
     let deliveries = deliveries
         .iter()
-        .map(|(id, receipt)| delivery(*id, receipt))
-        .collect();
-    ledger.deliver(deliveries, Instant::now());
+        .map(|(id, receipt)| delivery(*id, receipt));
+    deliver(ledger, deliveries);
+}
+
+fn deliver(ledger: &mut Ledger, deliveries: impl IntoIterator<Item = v1::Delivery>) {
+    let now = Instant::now();
+    let deliveries = deliveries.into_iter().map(|one| Delivery::new(one, now));
+    ledger.deliver(deliveries.collect(), now);
 }
 
 fn ack(ledger: &mut Ledger, taken: &(Key, Delivery)) -> oneshot::Receiver<Result<SettleOutcome>> {
@@ -242,10 +248,10 @@ async fn a_slow_worker_without_extensions_keeps_what_it_has_not_begun() {
             ..delivery(id, receipt)
         }
     });
-    ledger.deliver(deliveries.collect(), Instant::now());
+    deliver(&mut ledger, deliveries);
     for frame_number in 1..=3 {
         let taken = ledger.take().unwrap();
-        let (lost, _) = ledger.leases().watch(taken.1.receipt());
+        let (lost, _) = ledger.leases().watch(taken.0);
         tokio::time::advance(LEASE - Duration::from_secs(2)).await;
         ledger.leases().overdue(Instant::now());
         assert!(!lost.is_cancelled(), "message {frame_number}");
@@ -317,7 +323,7 @@ fn a_key_that_is_freed_during_the_search_begins_with_its_first_message() {
     };
     let mut ledger = opened(&[]);
     let deliveries = [(1, "busy"), (2, "freed"), (3, "freed")].map(keyed);
-    ledger.deliver(deliveries.into(), Instant::now());
+    deliver(&mut ledger, deliveries);
     let looks = std::cell::Cell::new(0);
     let (_, taken) = ledger
         .take_where(|_| looks.replace(looks.get() + 1) >= 2)

@@ -1,8 +1,10 @@
 use bytes::Bytes;
 use futures::StreamExt;
+use ticketrail_api::unary::{AnyCodec, Outgoing};
 use tokio::sync::oneshot;
-use tonic::codec::{Codec, EncodeBody};
-use tonic_prost::ProstCodec;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Streaming;
+use tonic::codec::EncodeBody;
 
 use super::*;
 use crate::client::ClientOptions;
@@ -30,21 +32,20 @@ fn queue_is_full() -> v1::PublishStreamResponse {
 
 /// A stream to a node whose queue is full. It refuses the first frame at once, and each other one after `delay`.
 fn session_with_full_queue(client: &Client, delay: Duration) -> Session {
-    let (outbound, frames) = mpsc::channel(FRAMES_MAX);
+    let (outbound, frames) = mpsc::channel(4);
     let frames = ReceiverStream::new(frames).enumerate();
     let answers = frames.then(move |(number, _)| async move {
         if number > 0 {
             tokio::time::sleep(delay).await;
         }
-        Ok(queue_is_full())
+        Ok(Arc::new(queue_is_full()) as Outgoing)
     });
-    let mut codec = ProstCodec::<v1::PublishStreamResponse, _>::default();
-    let body = EncodeBody::new_client(codec.encoder(), answers, None, None);
+    let body = EncodeBody::new_client(AnyCodec, answers, None, None);
     Session {
         index: 0,
         last_sequence: 0,
         outbound,
-        inbound: Streaming::new_request(codec.decoder(), body, None, None),
+        inbound: Streaming::new_request(AnyCodec, body, None, None),
         endpoint: "node".into(),
         leader_address: String::new(),
         credit_messages: UNCONFIRMED_MAX,

@@ -229,6 +229,27 @@ fn consuming() {
 }
 
 #[test]
+fn settling_with_outputs_on_a_stream() {
+    let output = ConsumeOutput {
+        settlement: Some(SettleRange {
+            first_delivery_id: 3,
+            kind: SettleKind::Ack.into(),
+            ..Default::default()
+        }),
+        result: Bytes::from_static(b"42"),
+        content_type: "text/plain".to_owned(),
+        traceback: "line 7".to_owned(),
+    };
+    let outputs = vec![output];
+    golden(
+        "v1/consume_outputs",
+        &ConsumeRequest {
+            frame: Some(consume_request::Frame::Outputs(ConsumeOutputs { outputs })),
+        },
+    );
+}
+
+#[test]
 fn settling_by_receipts_on_a_stream() {
     let settlement = ConsumeSettlement {
         ranges: Vec::new(),

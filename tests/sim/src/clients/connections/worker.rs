@@ -164,7 +164,8 @@ impl Connection {
             let next_at = Instant::now() + self.gap();
             while let Ok(event) = timeout_at(next_at, consumer.next()).await {
                 match event {
-                    ConsumerEvent::Deliveries(deliveries) => {
+                    ConsumerEvent::Deliveries(batch) => {
+                        let deliveries = batch.decode().expect("stored messages decode");
                         self.check(&deliveries, allowed);
                         allowed = allowed.saturating_sub(deliveries.len());
                         held.extend(deliveries.iter().map(|one| one.delivery_id));
