@@ -114,13 +114,13 @@ def test_a_result_over_the_quota_is_logged(cluster, endpoints, new_name, caplog)
 
 def test_handlers_go_on_while_results_are_stored(cluster, kept, monkeypatch):
     ids = cluster.publish(kept, *numbers(5)).message_ids
-    seen, may_store, settle = [], threading.Event(), Outputs.settle
+    seen, may_store, settle, large = [], threading.Event(), Outputs.settle, bytes(20_000)
     monkeypatch.setattr(Outputs, "settle", lambda *given: may_store.wait(PATIENCE_S) and settle(*given))
-    with cluster.work(kept, lambda message: seen.append(message.id) or message.ack(message.id), prefetch=5):
+    with cluster.work(kept, lambda message: seen.append(message.id) or message.ack(large), prefetch=5):
         until(lambda: len(seen) == 5)
         assert cluster.stats(kept).acknowledged == 0
         may_store.set()
-    assert tuple(cluster.status(kept, id).result for id in ids) == ids
+    assert [cluster.status(kept, id).result for id in ids] == [large] * 5
 
 
 @pytest.mark.parametrize("keeps", [None, 600])
@@ -196,7 +196,7 @@ def test_results_and_waits_outlast_broken_connections(cluster, endpoints, kept):
 
 def test_a_result_that_waits_keeps_its_lease_on_the_next_stream(cluster, endpoints, new_queue, monkeypatch):
     queue, go_on, waiting = new_queue(keep_results=600), threading.Event(), threading.Event()
-    id, settle = cluster.publish(queue, "7").message_id, Outputs.settle
+    id, settle, large = cluster.publish(queue, "7").message_id, Outputs.settle, bytes(20_000)
     monkeypatch.setattr(Outputs, "settle", lambda *all: (waiting.set(), go_on.wait(PATIENCE_S), settle(*all)))
     extended, frames = threading.Event(), Leases.frames
 
@@ -207,12 +207,12 @@ def test_a_result_that_waits_keeps_its_lease_on_the_next_stream(cluster, endpoin
         return sent
 
     monkeypatch.setattr(Leases, "frames", watched)
-    with Relay(endpoints) as relay, Cluster(relay.endpoint) as own, own.work(queue, lambda message: "tea"):
+    with Relay(endpoints) as relay, Cluster(relay.endpoint) as own, own.work(queue, lambda message: large):
         assert waiting.wait(PATIENCE_S)
         relay.cut()
         is_extended = extended.wait(PATIENCE_S / 3)
         go_on.set()
-        assert (is_extended, cluster.wait_for(queue, id).result) == (True, "tea")
+        assert (is_extended, cluster.wait_for(queue, id).result) == (True, large)
 
 
 @pytest.mark.parametrize("code", [grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.DEADLINE_EXCEEDED])

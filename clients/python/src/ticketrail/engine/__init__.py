@@ -9,5 +9,5 @@ loses no lease.
 * `leases`: the messages that a consumer holds. `job` is one of them, and `prefetch` decides how many there are.
 * `key_order`: the leases of a worker that holds several messages of one key.
 * `runner`: calls the handlers, in `threads` or in `tasks`. `failures` logs what fails.
-* `outputs`: sends progress, results and tracebacks, beside the stream.
+* `output_frames`: sends small results and tracebacks on the stream. `outputs` sends the others, and progress, in calls.
 """

@@ -84,7 +84,7 @@ class Consumer:
         self.failures = FailureLog(self.title)
         self.runner = runner_type(self.leases, self.failures, assignment.handler, cluster._line.encoder)
         self.outputs = Outputs(cluster._line, self.leases, self.failures)
-        self.leases.store = self.outputs.begin
+        self.leases.output_frames.call = self.outputs.begin
         self.outage = Outage(self.title, cluster._line.waits)
         self.opening = consuming.ConsumeOpen(
             queue=self.queue, group=self.group, consumer_name=name, exclusive=bool(self.exclusive)
@@ -190,6 +190,7 @@ class Consumer:
         if self.exclusive and self.is_named_by_cluster:
             self.queue = self.leases.queue = self.opening.queue = self.exclusive._name = opened.queue
         self.cluster._line.login.note_accepted()
+        self.leases.output_frames.are_taken = opened.takes_outputs
         self.leases.open_stream(opened.resumed)
         stream.lease_s = opened.lease_duration.ToMilliseconds() / 1_000
         self.leases.ring()
@@ -219,10 +220,15 @@ class Consumer:
             self.on_error(self.title, error_of(error))  # the stream ends in order, which frees the name at once
 
     def read_settled(self, settled: consuming.ConsumeSettled) -> None:
-        self.failures.write_answered(settled, self.leases.confirmed_by(settled))
+        outputs = self.leases.output_frames
+        with self.leases.lock:
+            exceptions = [one for one in settled.exceptions if not outputs.call_instead(one)]
+            stored = outputs.take_stored(settled.through_settlement)
+        self.failures.write_answered(settled, [*self.leases.confirmed_by(settled), list(stored.values())])
+        self.leases.confirm_outputs(stored)
         for job in self.leases.confirm(settled):
             self.failures.write_late(job)
-        for exception in settled.exceptions:
+        for exception in exceptions:
             if exception.HasField("refusal"):
                 log.error("a settlement in %s was refused: %s", self.title, exception.refusal.message)
 

@@ -74,7 +74,7 @@ class KeyedLeases(Leases):
                 self.asked[key] = (self.asked[key][0], False)
 
     def begin_storing(self, jobs: list[Job]) -> list[Job]:
-        """Calls may overtake each other and the stream, so a key's settlements take turns.
+        """Calls may overtake each other and the stream, and any output may need one. So a key's settlements take turns.
 
         Otherwise a crash could redeliver a message whose successor is acknowledged.
         """

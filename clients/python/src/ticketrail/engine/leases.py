@@ -3,11 +3,12 @@
 import contextlib
 import threading
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from queue import SimpleQueue
 from time import monotonic
 
 from ticketrail.engine.job import ACK, RELEASE, Job, MessageKey, Settlement, settling_frames
+from ticketrail.engine.output_frames import OutputFrames
 from ticketrail.engine.prefetch import Prefetch
 from ticketrail.greenlets import new_queue
 from ticketrail.v1 import consumer_service_pb2 as consuming
@@ -19,7 +20,8 @@ WAIT_MAX_S = 1.0  # a message waits no longer behind slow handlers: another proc
 class Leases:
     """A job goes from `waiting` through `running` and `finished` to `unconfirmed`.
 
-    One with an `output` leaves `finished` for `storing` when its frame would be sent, and returns without the output.
+    One with an `output` leaves `finished` for `storing` when its frame would be sent. If a frame stores the output,
+    the job ends there. After a call it returns to `finished`, without the output.
 
     `take` and `finish` are called for each message, by all handlers, and take no lock: threads that queue for a lock
     and for the GIL switch at every message. Whoever removes a job from `waiting` or `running` (atomically) owns it.
@@ -30,13 +32,13 @@ class Leases:
         self.waiting: deque[Job] = deque()
         self.running: set[Job] = set()
         self.finished: deque[Job] = deque()
-        self.store: Callable[[Job], None] = self.note_stored  # the consumer sets it
         self.is_stopping = False
         self.bell: SimpleQueue[None] = new_queue()  # wakes the writer of the current stream
         self.is_rung = False
 
         self.lock = threading.RLock()  # for what follows, and for `prefetch`
         self.storing: set[Job] = set()
+        self.output_frames = OutputFrames(self.note_stored)  # the consumer sets its `call`
         # A job that waits, runs or is finished is in one of these two.
         self.held: dict[int, Job] = {}  # by its id on the current stream
         self.orphans: dict[MessageKey, Job] = {}  # begun, and its stream or its lease has ended since
@@ -229,26 +231,31 @@ class Leases:
         frames = list(settling_frames(jobs))
         if jobs:
             self.unconfirmed.append((self.frame_count + len(frames), jobs))
-        if jobs and not self.overtakers_max:  # `give_back` counts on a credit of one
-            times = [job.ended_at - job.began_at for job in jobs if job.began_at]
-            self.prefetch.note_handled(len(times), sum(times))
+            self.note_handled(jobs)
         if extension:
             # A job that had finished when its stream ended is neither held nor an orphan, but may wait for a call.
             known = dict.fromkeys((*self.held.values(), *self.orphans.values(), *self.storing, *list(self.finished)))
             leased = [job for job in known if not job.message.lease_lost]
             frames += settling_frames(leased, extension)
+        if not must_wait:
+            frames += self.output_frames.frames(self.frame_count + len(frames))
         self.frame_count += len(frames)
         if self.needs_barrier and extension:
             self.needs_barrier, self.barrier = False, self.frame_count if frames else 0
             self.ring()  # without a frame no answer will wake the writer
         return frames
 
+    def note_handled(self, jobs: Iterable[Job]) -> None:
+        if not self.overtakers_max:  # `give_back` counts on a credit of one
+            times = [job.ended_at - job.began_at for job in jobs if job.began_at]
+            self.prefetch.note_handled(len(times), sum(times))
+
     def begin_storing(self, jobs: list[Job]) -> list[Job]:
-        """Takes finished jobs, and returns those that a frame can settle now."""
+        """Takes finished jobs, and returns those without an output that a frame can settle now."""
         plain = [job for job in jobs if job.output is None]
         for job in [job for job in jobs if job.output is not None]:
             self.storing.add(job)
-            self.store(job)
+            self.output_frames.add(job)
         return plain
 
     def note_stored(self, job: Job) -> None:
@@ -258,6 +265,20 @@ class Leases:
             job.output = None
             self.finished.appendleft(job)
         if not self.is_rung:
+            self.ring()
+
+    def confirm_outputs(self, stored: dict[int, Job]) -> None:
+        """Frames have settled these jobs under these ids."""
+        with self.lock:
+            for id, job in stored.items():
+                if job.id == id:
+                    self.storing.remove(job)
+                    del self.held[id]
+                else:  # its lease was reported lost meanwhile, and it may have taken over another delivery
+                    job.settlement = RELEASE
+                    self.note_stored(job)
+            self.note_handled(job for id, job in stored.items() if job.id == id)
+        if stored and not self.is_rung:  # other outputs, the next job of a key or the stream's end may have waited
             self.ring()
 
     def forget_orphan(self, job: Job) -> None:
@@ -311,6 +332,7 @@ class Leases:
         for job in finished:
             job.id = 0
             self.forget_orphan(job)
+        self.output_frames.end_stream()
         self.frame_count = self.barrier = 0
         self.needs_barrier = False  # a stream opens with the smallest credit
         self.bell.put(None)

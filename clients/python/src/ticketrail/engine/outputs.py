@@ -1,4 +1,4 @@
-"""Sends progress, results and tracebacks. A stream carries none of them, so each takes a call of its own."""
+"""Sends progress, and the results and tracebacks that `output_frames` leaves to it. Each takes a call of its own."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ticketrail.drivers import run
 from ticketrail.engine.failures import FailureLog
 from ticketrail.engine.job import RELEASE, Job
 from ticketrail.engine.leases import Leases
+from ticketrail.engine.output_frames import SMALL_OUTPUT_BYTES_MAX
 from ticketrail.errors import Error, Unavailable, failure_reason
 from ticketrail.greenlets import new_queue
 from ticketrail.outputs import Report
@@ -29,7 +30,6 @@ REPORTING_CALLS_MAX = 8
 REPORTED_EVERY_S = 0.5  # for each message
 CALL_WITHIN_S = 10  # then it is checked whether the worker has ended
 SLOW_CALL_WITHIN_S = 600
-ALWAYS_TAKEN_BYTES_MAX = 16 << 10  # a cluster that is short of memory or disk space refuses larger results
 TOLD_EVERY_S = 30
 # The node's own sentences say that the message is not settled.
 WHY_DROPPED = {
@@ -160,7 +160,7 @@ class Outputs:
                 break
             except Error as error:
                 # A shortage that lasts may end only when the queues are emptied, so the ack must not wait for it.
-                is_refused = error.reason == "OVERLOADED" and len(request.result.body) > ALWAYS_TAKEN_BYTES_MAX
+                is_refused = error.reason == "OVERLOADED" and len(request.result.body) > SMALL_OUTPUT_BYTES_MAX
                 if self.is_closed or not isinstance(error, Unavailable) or (is_refused and was_refused):
                     raise
                 was_refused = is_refused
