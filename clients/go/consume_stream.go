@@ -30,9 +30,10 @@ type stream struct {
 	prefetch uint32
 	// The lease duration in force.
 	lease time.Duration
-	// The number of settlement frames that are answered, and the results in each of the others. A frame of extensions has none.
+	// The number of settlement frames that are answered, and the results in each of the others. A frame of extensions or outputs has none.
 	answered   uint64
 	unanswered [][]*job
+	outputs    outputFrames
 	// When the node last spoke, or began to owe an answer.
 	heardAt    time.Time
 	extendedAt time.Time
@@ -60,19 +61,29 @@ func openStream(cluster *Cluster, open *pb.ConsumeOpen) *stream {
 
 // settlements makes the frames for these items. The jobs are confirmed with the last one.
 func (s *stream) settlements(items []*pb.SettleItem, jobs []*job) (frames []*pb.ConsumeRequest) {
-	if !s.owesAnswer() {
-		s.heardAt = time.Now()
-	}
 	for len(items) > 0 {
 		part := items[:clamp(len(items), 1, settleItemsMax)]
 		items = items[len(part):]
 		frames = append(frames, &pb.ConsumeRequest{Frame: &pb.ConsumeRequest_Settlement{Settlement: &pb.ConsumeSettlement{Items: part}}})
-		s.unanswered = append(s.unanswered, nil)
+		s.expectAnswer()
 	}
 	if len(frames) > 0 {
 		s.unanswered[len(s.unanswered)-1] = jobs
 	}
 	return frames
+}
+
+// expectAnswer counts one more settlement frame.
+func (s *stream) expectAnswer() {
+	if !s.owesAnswer() {
+		s.heardAt = time.Now()
+	}
+	s.unanswered = append(s.unanswered, nil)
+}
+
+// lastFrame is the number of the newest settlement frame.
+func (s *stream) lastFrame() uint64 {
+	return s.answered + uint64(len(s.unanswered))
 }
 
 // answer returns the jobs of the frames up to this one.

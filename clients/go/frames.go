@@ -23,6 +23,7 @@ func (s *session) read(response *pb.ConsumeResponse) {
 		}
 	case *pb.ConsumeResponse_Settled:
 		s.patience = s.worker.cluster.limits.silence
+		s.outputsAnswered(frame.Settled)
 		s.excepted(frame.Settled.Exceptions)
 		for _, one := range s.stream.answer(frame.Settled.ThroughSettlement) {
 			s.jobs.confirm(one)
@@ -54,6 +55,7 @@ func isAmong(deliveryIDs []uint64) func(*job) bool {
 
 func (s *session) opened(opened *pb.ConsumeOpened, now time.Time) {
 	s.id, s.stream.isOpen, s.stream.lease = opened.SessionId, true, opened.LeaseDuration.AsDuration()
+	s.stream.outputs = outputFrames{areTaken: opened.TakesOutputs, sent: map[uint64]sentOutput{}}
 	s.tick.Reset(clamp(s.stream.lease/6, 10*time.Millisecond, retryPause))
 	s.outage.ends(now)
 	s.jobs.reopen()
@@ -67,6 +69,9 @@ func (s *session) opened(opened *pb.ConsumeOpened, now time.Time) {
 func (s *session) excepted(exceptions []*pb.SettleException) {
 	lost := map[string]bool{}
 	for _, exception := range exceptions {
+		if exception.FirstDeliveryId != 0 {
+			continue // an output, whose call has begun
+		}
 		if exception.Outcome == pb.SettleOutcome_SETTLE_OUTCOME_INVALID {
 			s.logger.Printf("a settlement of %s is refused, so its message is delivered again: %s", s.source().title(), exception.Refusal.GetMessage())
 		} else if exception.Outcome != pb.SettleOutcome_SETTLE_OUTCOME_ALREADY_SETTLED {
@@ -110,6 +115,9 @@ func (s *session) flush() {
 		current.prefetch = uint32(s.prefetch.current)
 		frames = append(frames, &pb.ConsumeRequest{Frame: &pb.ConsumeRequest_Credit{Credit: s.prefetch.credit()}})
 	}
+	if frame := current.nextOutputs(); frame != nil {
+		frames = append(frames, frame)
+	}
 	unasked := s.jobs.order.unasked(s.jobs.waiting)
 	if len(unasked) > 0 || s.areResultsDue() {
 		s.linger = nil
@@ -126,7 +134,7 @@ func (s *session) flush() {
 		frames = append(frames, current.settlements(items, nil)...)
 	}
 	for _, one := range unasked {
-		s.jobs.order.asked[one.groupKey] = current.answered + uint64(len(current.unanswered))
+		s.jobs.order.asked[one.groupKey] = current.lastFrame()
 	}
 	if current.isDrained && len(s.jobs.all) == 0 {
 		current.isClosed, current.heardAt = true, now

@@ -28,7 +28,7 @@ type job struct {
 	isUnsent bool
 	// The cluster has answered its settlement.
 	isAnswered bool
-	// See output_calls.go. A job that holds its ordering key lets the next message of that begin when its call has ended.
+	// See output_calls.go and output_frames.go. A job that holds its ordering key lets the next message of that begin when its call has ended.
 	needsCall, isInCall, holdsKey bool
 	calledWith                    []byte
 }

@@ -12,6 +12,7 @@ const (
 	failureReasonBytesMax = 256
 	resultBytesMax        = 1 << 20
 	tracebackBytesMax     = 16 << 10
+	smallOutputBytesMax   = 16 << 10
 	prefetchMax           = 65536
 	keyPrefetchMax        = 1000
 	delayMax              = 366 * 24 * time.Hour
@@ -70,6 +71,8 @@ const (
 	slowLineSilenceMax = 48 * time.Second
 	// A result waits so long for others to share its frame, and only while more work waits.
 	settleLinger = 2 * time.Millisecond
+	// Further outputs wait while a stream has so many bytes of them in flight. At twice as many, the node would read no extensions.
+	outputsInFlightBytes = 256 << 10
 	// A stopping worker waits so long for the cluster after its last handler has ended, or after its time limit.
 	lastSettlementsTimeout = 30 * time.Second
 	lastReleasesTimeout    = 2 * time.Second

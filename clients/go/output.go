@@ -98,7 +98,7 @@ func tracebackOf(reason error) string {
 	return strings.ToValidUTF8(text, "")
 }
 
-// hasOutput says whether the settlement of this delivery needs SettleWithOutput.
+// hasOutput says whether the settlement of this delivery needs SettleWithOutput, or a frame of outputs.
 func (o outcome) hasOutput(delivery *Delivery) bool {
 	return delivery.KeepsResult() && (o.result != nil || o.traceback != "" || o.dropped != "")
 }
@@ -150,13 +150,10 @@ func whyDropped(err error) string {
 
 // A cluster that is short of memory or disk space refuses large results. That may end only when the queues are emptied, so an ack does not
 // wait long for it.
-const (
-	alwaysTakenBytesMax = 16 << 10
-	shortageWaitMax     = 10 * time.Second
-)
+const shortageWaitMax = 10 * time.Second
 
 func isShortage(request *pb.SettleWithOutputRequest, failure *Error) bool {
-	return failure.Reason == "OVERLOADED" && len(request.GetResult().GetBody()) > alwaysTakenBytesMax
+	return failure.Reason == "OVERLOADED" && len(request.GetResult().GetBody()) > smallOutputBytesMax
 }
 
 // shortage watches the attempts of one call.

@@ -248,6 +248,7 @@ func (s *session) leaveStream() {
 // streamEnded takes nil for a stream that ended well.
 func (s *session) streamEnded(failure *Error) {
 	wasOpen, wasClosed, sent := s.stream.isOpen, s.stream.isClosed, s.stream.authorization
+	s.callForOutputs()
 	s.leaveStream()
 	if failure == nil {
 		failure = unavailable("the node closed the subscription")
