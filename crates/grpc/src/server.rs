@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use ticketrail_gateway::listen::{
-    Accepted, ClientProtocol, Connection, Dismissal, Incoming, Opening,
+    Accepted, ClientProtocol, Coalescing, Connection, Dismissal, Incoming, Opening,
 };
 use ticketrail_gateway::{Gateway, Protocol};
 use ticketrail_proto::PUBLIC_DESCRIPTORS;
@@ -64,7 +64,8 @@ impl Protocol for Grpc {
     #[inline(never)]
     fn serve(&self, gateway: Arc<Gateway>, incoming: Incoming) -> BoxFuture<'static, ()> {
         let reflection = self.reflection;
-        let incoming = incoming.map(|accepted| io::Result::Ok(Pin::new(Io(accepted))));
+        let incoming =
+            incoming.map(|accepted| io::Result::Ok(Pin::new(Io(Coalescing::new(accepted)))));
         Box::pin(async move {
             let (reporter, health) = health(&gateway).await;
             let serving = routes(&gateway, health, reflection)
@@ -148,18 +149,18 @@ fn goodbye(why: &str) -> Vec<u8> {
 }
 
 /// Adapts a connection for tonic. `Pin<Io>` gets `AsyncRead` and `AsyncWrite` from the connection, through `DerefMut`.
-struct Io(Accepted);
+struct Io(Coalescing<Accepted>);
 
 impl Deref for Io {
-    type Target = Accepted;
+    type Target = Coalescing<Accepted>;
 
-    fn deref(&self) -> &Accepted {
+    fn deref(&self) -> &Self::Target {
         &self.0
     }
 }
 
 impl DerefMut for Io {
-    fn deref_mut(&mut self) -> &mut Accepted {
+    fn deref_mut(&mut self) -> &mut Self::Target {
         &mut self.0
     }
 }
@@ -168,7 +169,7 @@ impl Connected for Pin<Io> {
     type ConnectInfo = Arc<Connection>;
 
     fn connect_info(&self) -> Self::ConnectInfo {
-        Arc::clone(self.connection())
+        Arc::clone(self.get_ref().connection())
     }
 }
 

@@ -17,6 +17,7 @@
 // | `text` | the encodings of text files |
 // | `provider` | the cryptography |
 // | `stream` | a connection with or without TLS |
+// | `coalescing` | fewer writes for the small frames of HTTP/2 |
 // | `x509` | reading certificates and keys |
 // | `trust` | the trusted CAs, the rules of trust, and why a chain was refused |
 // | `identity` | a certificate with its chain and key |
@@ -25,6 +26,7 @@
 // | `issue` | a CA that issues certificates |
 
 mod accept;
+mod coalescing;
 mod connect;
 mod error;
 mod identity;
@@ -41,6 +43,8 @@ pub use accept::certificates::{Certificates, Reload, Use};
 pub use accept::client_certificate::ShownCertificate;
 pub use accept::settings::Settings;
 pub use accept::{ClientProtocol, NodeProtocol, begins_with_tls};
+#[doc(hidden)]
+pub use coalescing::Coalescing;
 pub use connect::{Connector, connect_tcp};
 pub use error::{Error, HandshakeError, HandshakeFailure};
 pub use identity::ClientIdentity;

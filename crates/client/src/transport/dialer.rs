@@ -4,8 +4,11 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use ticketrail_tls::{ClientIdentity, Connector, KeyPair, Pem};
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::rt::TokioIo;
+use ticketrail_tls::{ClientIdentity, Coalescing, Connector, KeyPair, Pem};
 use tonic::transport::{Channel, Endpoint, Uri};
+use tower::ServiceExt;
 
 use super::endpoints::{self, HTTP, INVALID_ENDPOINT, UNIX, address_of};
 use super::login::{self, Authorization, Login};
@@ -87,14 +90,21 @@ impl Dialer {
             None if self.authorization.is_some() && !is_local => Err(login::invalid(format!(
                 "a token or password is not sent to {endpoint}, because that connection is not encrypted: give the cluster's CA, or write https://"
             ))),
-            None => Ok(transport.connect_timeout(CONNECT_TIMEOUT).connect_lazy()),
+            None => Ok(plain_channel(&transport)),
         }
     }
 }
 
+fn plain_channel(transport: &Endpoint) -> Channel {
+    let mut tcp = HttpConnector::new();
+    tcp.set_nodelay(true);
+    tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
+    let coalescing = tcp.map_response(|io| TokioIo::new(Coalescing::new(io.into_inner())));
+    transport.connect_with_connector_lazy(coalescing)
+}
+
 fn tuned(transport: Endpoint) -> Endpoint {
     transport
-        .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true)

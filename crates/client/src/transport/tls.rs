@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
-use ticketrail_tls::{Connector, HandshakeError, Pem, Trust};
+use ticketrail_tls::{Coalescing, Connector, HandshakeError, Pem, Trust};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::time::timeout;
 use tonic::transport::{Channel, Endpoint, Uri};
@@ -79,7 +79,7 @@ pub(crate) fn channel(
             {
                 return Err(HandshakeError::from(error));
             }
-            Ok(TokioIo::new(stream))
+            Ok(TokioIo::new(Coalescing::new(stream)))
         }
     });
     transport

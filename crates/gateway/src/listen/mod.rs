@@ -31,7 +31,7 @@ use crate::tls::{Encryption, Protection};
 pub use admin_socket::AdminSocket;
 pub use opening::{Accepted, Dismissal, Opening, PIPELINE_FIRST_BYTE, SlowReaders};
 pub use proxy::Proxies;
-pub use ticketrail_tls::ClientProtocol;
+pub use ticketrail_tls::{ClientProtocol, Coalescing};
 
 /// The connections of a port, each ready for its protocol. Dropping this closes the port.
 pub type Incoming = BoxStream<'static, Accepted>;
