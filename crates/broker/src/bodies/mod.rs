@@ -1,11 +1,12 @@
 //! Fetches a message's bytes from the log entry that published it. For normal traffic that entry is still in memory (`recent`);
 //! for a backlog it is read back from the disk (`cold`). Nothing here blocks a runtime thread on the disk.
 //!
-//! Start at [`Bodies`]. `throttle` limits how fast a backlog is read. `text_search` finds the messages that contain a text.
-//! `batches` turns Kafka's record batches into messages.
+//! Start at [`Bodies`]. `throttle` limits how fast a backlog is read while `contention` finds that it delays publishes.
+//! `text_search` finds the messages that contain a text. `batches` turns Kafka's record batches into messages.
 
 mod batches;
 mod cold;
+mod contention;
 mod recent;
 mod text_search;
 mod throttle;

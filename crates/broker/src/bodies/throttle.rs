@@ -1,8 +1,8 @@
-//! Throttles the delivery of backlogs from the disk while messages are being published. At full speed, backlogs would use every CPU core
-//! and delay new messages. So they run at full speed only in bursts, for less than half of the time.
+//! Throttles the delivery of backlogs from the disk while they delay new messages. They then run at full speed only in bursts,
+//! for less than half of the time.
 //!
 //! Between bursts all backlogs share a low rate. Each also gets twice the total publish rate, so that it shrinks however fast messages
-//! arrive. If the operator sets a fixed rate, that replaces both the low rate and the bursts.
+//! arrive. If the operator sets a fixed rate, that applies instead whenever anything is published.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -12,6 +12,7 @@ use bytes::Bytes;
 use ticketrail_core::{Command, LeaseTime, QueueId};
 use tokio::time::Instant;
 
+use super::contention::Contention;
 use crate::runtime::lock;
 
 /// The interval between bursts, on the replicated lease clock. All nodes should burst together, since a confirm waits for several nodes.
@@ -26,7 +27,7 @@ const MESSAGE_BYTES: u64 = 512;
 const BATCH_DISCOUNT: u64 = 16;
 /// How long after the last publish backlogs return to full speed.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
-/// How often the publish rate is measured, and queues that are no longer read are forgotten.
+/// How often the rate and the delay of publishes are measured, and queues that are no longer read are forgotten.
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
 /// The minimum rate of a backlog, as a multiple of the publish rate.
 const CATCH_UP: f64 = 2.0;
@@ -34,7 +35,7 @@ const CATCH_UP: f64 = 2.0;
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// Throttles the delivery of backlogs while messages are being published.
+/// Throttles the delivery of backlogs for the sake of new messages.
 #[derive(Default)]
 pub(crate) struct BacklogThrottle(Mutex<Rates>);
 
@@ -46,6 +47,7 @@ struct Rates {
     published_bytes: u64,
     measured_at: Option<Instant>,
     published_per_second: f64,
+    contention: Contention,
     /// For each queue whose backlog is being read, the time at which reading may resume.
     due: BTreeMap<QueueId, Instant>,
 }
@@ -93,13 +95,19 @@ impl BacklogThrottle {
         now: Instant,
     ) -> Option<Instant> {
         let mut rates = lock(&self.0);
-        let (at, lease_time) = rates
-            .published_at
-            .filter(|(at, _)| now < *at + QUIET_AFTER)?;
-        let longest = match fixed_rate {
-            Some(_) => PAUSE_MAX,
-            None => until_burst(lease_time.plus_ms((now - at).as_millis() as u64)),
+        let published_at = rates.published_at.filter(|(at, _)| now < *at + QUIET_AFTER);
+        let longest = match (published_at, fixed_rate) {
+            (Some(_), Some(_)) => PAUSE_MAX,
+            (Some((at, lease_time)), None) if rates.contention.exists(now) => {
+                until_burst(lease_time.plus_ms((now - at).as_millis() as u64))
+            }
+            _ => Duration::ZERO,
         };
+        if longest.is_zero() {
+            rates.contention.note_full_speed();
+            rates.due.remove(&queue);
+            return None;
+        }
         let from = rates.due.remove(&queue).map_or(now, |due| due.max(now));
         let share = fixed_rate.unwrap_or(LOW_RATE).max(1) as f64 / (rates.due.len() + 1) as f64;
         let rate = share + CATCH_UP * rates.published_per_second;
@@ -115,10 +123,12 @@ impl BacklogThrottle {
         let mut rates = lock(&self.0);
         rates.published_at = Some((now, lease_now));
         rates.published_bytes += bytes;
+        rates.contention.note_publish(lease_now, now);
         let passed = now - *rates.measured_at.get_or_insert(now);
         if passed >= MEASURE_EVERY {
             rates.published_per_second = rates.published_bytes as f64 / passed.as_secs_f64();
             (rates.published_bytes, rates.measured_at) = (0, Some(now));
+            rates.contention.end_period(passed, now);
             rates.due.retain(|_, due| *due + PAUSE_MIN > now);
         }
     }
@@ -134,6 +144,8 @@ fn until_burst(now: LeaseTime) -> Duration {
 
 #[cfg(test)]
 mod tests {
+    use std::ops::Range;
+
     use super::*;
 
     /// The resulting read rate of each backlog in MB/s, with a fixed rate of 10 MB/s and readers capable of 500 MB/s.
@@ -155,13 +167,15 @@ mod tests {
     }
 
     /// The times (ms) at which a reader that asks every millisecond gets a batch, with constant publishing and no fixed rate.
-    fn reads(batch_bytes: u64, lease_times: std::ops::Range<u64>) -> Vec<u64> {
+    /// `delay_ms` gives the delay of a publish from the time, and from whether the reader is at full speed.
+    fn reads(batch_bytes: u64, times: Range<u64>, delay_ms: impl Fn(u64, bool) -> u64) -> Vec<u64> {
         let (throttle, mut now) = (BacklogThrottle::default(), Instant::now());
         let (mut due, mut reads) = (None, Vec::new());
-        for ms in lease_times {
+        for ms in times.start.saturating_sub(1_000)..times.end {
             now += Duration::from_millis(1);
-            throttle.published(1_500, LeaseTime(ms), now);
-            if due.is_none_or(|due| due <= now) {
+            let delay = delay_ms(ms, times.contains(&ms) && due.is_none());
+            throttle.published(1_500, LeaseTime(1_000_000 + ms - delay), now);
+            if times.contains(&ms) && due.is_none_or(|due| due <= now) {
                 due = throttle.pause(QueueId(1), Cost(batch_bytes), None, now);
                 reads.push(ms);
             }
@@ -169,23 +183,59 @@ mod tests {
         reads
     }
 
+    fn on_busy_cores(_: u64, at_full_speed: bool) -> u64 {
+        if at_full_speed { 5 } else { 1 }
+    }
+
     #[test]
-    fn a_fast_reader_gets_more_than_a_third_of_the_time_and_less_than_half() {
+    fn a_reader_that_delays_publishes_gets_more_than_a_third_of_the_time_and_less_than_half() {
         for batch_bytes in [200_000, 20_000_000] {
-            let reads = reads(batch_bytes, 0..10_000).len();
-            assert!((3_333..5_000).contains(&reads), "{reads}");
+            for first in [0, 1_000] {
+                let reads = reads(batch_bytes, first..first + 10_000, on_busy_cores).len();
+                assert!((3_333..5_000).contains(&reads), "{reads}");
+            }
         }
     }
 
     #[test]
+    fn a_reader_that_delays_no_publish_never_pauses() {
+        let slow_uneven_disk = |ms: u64, _| 10 + ms * 7 % 13;
+        let reads = reads(20_000_000, 1_000..11_000, slow_uneven_disk);
+        assert_eq!(reads.len(), 10_000);
+    }
+
+    #[test]
+    fn the_pauses_follow_the_contention() {
+        let delay = |ms, at_full_speed| match ms {
+            5_000..10_000 => on_busy_cores(ms, at_full_speed),
+            _ => 1,
+        };
+        let reads = reads(20_000_000, 1_000..15_000, delay);
+        let count = |times: Range<u64>| reads.iter().filter(|ms| times.contains(ms)).count();
+        assert_eq!([1_000..5_000, 11_000..15_000].map(count), [4_000; 2]);
+        assert!(count(5_000..10_000) < 2_500);
+    }
+
+    #[test]
+    fn a_clock_that_jumps_pauses_a_reader_only_briefly() {
+        let new_leader = |ms, _| if ms < 5_000 { 1 } else { 500 };
+        let reads = reads(20_000_000, 1_000..11_000, new_leader).len();
+        assert!((8_000..10_000).contains(&reads), "{reads}");
+    }
+
+    #[test]
     fn a_slow_reader_never_pauses() {
-        assert_eq!(reads(4_000, 0..1_000).len(), 1_000);
+        assert_eq!(reads(4_000, 0..3_000, on_busy_cores).len(), 3_000);
     }
 
     #[test]
     fn the_bursts_of_nodes_coincide_whenever_their_readers_began() {
-        let [early, late] = [0, 770].map(|first| reads(20_000_000, first..5_000));
-        assert!(early.ends_with(&late[1..]));
+        let [early, late] = [1_000, 1_770].map(|first| {
+            let mut reads = reads(20_000_000, first..6_000, on_busy_cores);
+            reads.retain(|ms| *ms > 2_500);
+            reads
+        });
+        assert_eq!(early, late);
     }
 
     #[test]

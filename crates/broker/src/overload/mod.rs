@@ -77,7 +77,7 @@ pub struct AdmissionConfig {
     pub grpc_consumers_max: u32,
     /// Calls that wait for messages.
     pub long_polls_max: u32,
-    /// A fixed rate for delivering backlogs from disk while clients are publishing. With `None`, backlogs are delivered in bursts.
+    /// A fixed rate for delivering backlogs from disk while clients are publishing. With `None`, backlogs are delivered in bursts while they delay publishes.
     pub backlog_bytes_per_second: Option<u64>,
 }
 

@@ -174,7 +174,7 @@ pub struct RawLimits {
     /// Calls that wait for messages (default 16,384; at least 1).
     pub long_polls_max: Option<u32>,
     /// Rate at which backlogs are read from disk while clients publish. Each backlog may also be read at twice the publish rate
-    /// (default full speed for about a third of the time; at least 1 MiB).
+    /// (default full speed, or for a third of the time while that delays publishes; at least 1 MiB).
     pub backlog_bytes_per_second: Option<u64>,
 }
 
