@@ -1,7 +1,7 @@
 //! The status of single messages: results, progress and cancellation, whichever node is asked.
 
 use ticketrail_proto::error::{Reason, reason_of};
-use ticketrail_proto::v1::consume_request::Frame::{Drain, Outputs};
+use ticketrail_proto::v1::consume_request::Frame::{Drain, Outputs, Settlement};
 use ticketrail_proto::v1::consume_response::Frame;
 use ticketrail_proto::v1::get_message_status_request::Key;
 use ticketrail_proto::v1::settle_with_output_request::Output;
@@ -51,6 +51,7 @@ async fn every_node_tells_what_became_of_a_message() {
     shop.a_queue_without_results_forgets().await;
     shop.a_wrong_output_settles_nothing().await;
     shop.outputs_travel_on_a_stream().await;
+    shop.outputs_keep_their_order_with_other_settlements().await;
     shop.an_output_that_the_log_refuses_leaves_its_lease().await;
 
     let before = status(&shop.web, 2, "orders", Key::MessageId(done), 0).await;
@@ -284,6 +285,24 @@ impl Shop {
         for (id, result) in [(ids[0], "42"), (ids[2], "43")] {
             assert_eq!(self.status("orders", id).await.result.unwrap().body, result);
         }
+        stream.close().await;
+    }
+
+    async fn outputs_keep_their_order_with_other_settlements(&self) {
+        let id = publish(&self.web, "orders", "").await;
+        let opened = Consume::open_on(self.worker.channel(1), open(1)).await;
+        let (mut stream, _) = opened.unwrap();
+        stream.deliveries(1).await;
+        let first = output(1, SettleKind::Ack, "42", "");
+        let plain = v1::ConsumeSettlement {
+            ranges: Vec::from_iter(first.settlement.clone()),
+            items: Vec::new(),
+        };
+        let outputs = vec![first];
+        stream.send(Outputs(v1::ConsumeOutputs { outputs })).await;
+        stream.send(Settlement(plain)).await;
+        while !matches!(stream.next().await, Frame::Settled(it) if it.through_settlement == 2) {}
+        assert_eq!(self.status("orders", id).await.result.unwrap().body, "42");
         stream.close().await;
     }
 

@@ -13,6 +13,7 @@ const PATIENCE: Duration = Duration::from_secs(40);
 
 pub(crate) async fn all(client: &Client) {
     a_worker_stores_what_its_handler_returns(client).await;
+    workers_that_stop_under_load_store_each_result_and_release_the_rest(client).await;
     a_result_that_cannot_be_stored_does_not_fail_the_ack(client).await;
     a_cancel_reaches_the_handler_or_keeps_it_from_running(client).await;
 }
@@ -88,6 +89,31 @@ async fn a_worker_stores_what_its_handler_returns(client: &Client) {
     }
 }
 
+async fn workers_that_stop_under_load_store_each_result_and_release_the_rest(client: &Client) {
+    declare(client, "shifts").await;
+    let batch = (0..600).map(|number| Publication::to_queue("shifts", number.to_string()));
+    let published = client.publish(batch).await.unwrap();
+    let mut acknowledged = 0;
+    while acknowledged < published.len() as u64 {
+        let (began, mut beginnings) = mpsc::channel(1);
+        let count = move |job: Job| {
+            let _ = began.try_send(());
+            std::future::ready(Ok(job.delivery_count().to_string()))
+        };
+        let consumer = client.consumer("shifts").prefetch(100).concurrency(8);
+        let mut worker = consumer.handle_with_result(count).await.unwrap();
+        for _ in 0..(published.len() as u64 - acknowledged).div_ceil(100).min(3) {
+            let began = tokio::time::timeout(PATIENCE, beginnings.recv()).await;
+            began.expect("no job stays leased to a worker that has stopped");
+        }
+        acknowledged += worker.drain().await.unwrap().acknowledged;
+    }
+    for one in published.iter().step_by(7) {
+        let status = ended(client, "shifts", one.message_id).await;
+        assert_eq!(status.result.unwrap().body, "1");
+    }
+}
+
 async fn a_result_that_cannot_be_stored_does_not_fail_the_ack(client: &Client) {
     client.create_namespace("tight").await.unwrap();
     let client = &client.with_namespace("tight");
@@ -109,6 +135,8 @@ async fn a_result_that_cannot_be_stored_does_not_fail_the_ack(client: &Client) {
         (RESULT_BYTES_MAX + 1, "exceeds 1 MiB"),
         (RESULT_BYTES_MAX, ""),
         (20_000, "quota"),
+        // This one is small enough for the stream.
+        (15_000, "quota"),
     ] {
         let id = publish(client, "sized", bytes.to_string()).await;
         let status = client
@@ -122,7 +150,7 @@ async fn a_result_that_cannot_be_stored_does_not_fail_the_ack(client: &Client) {
         );
         assert!(status.result_dropped.contains(why_dropped), "{status:?}");
     }
-    assert_eq!(worker.drain().await.unwrap().acknowledged, 3);
+    assert_eq!(worker.drain().await.unwrap().acknowledged, 4);
 }
 
 async fn a_cancel_reaches_the_handler_or_keeps_it_from_running(client: &Client) {
