@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 NODES = (1, 2, 3)
-RABBITMQ = "/usr/lib/rabbitmq/bin/rabbitmq-server"
+RABBITMQ = Path(__file__).resolve().parents[1] / "target/servers/rabbitmq"
 # RabbitMQ's guide to its runtime: without the first three, nodes that share cores spin while they are idle.
 ERLANG = "+sbwt none +sbwtdcpu none +sbwtdio none -kernel inet_dist_use_interface {127,0,0,1}"
 
@@ -49,7 +49,7 @@ def start_rabbitmq(stack: contextlib.ExitStack, folder: Path, port: int) -> list
     cookie = folder / ".erlang.cookie"
     cookie.write_text("only-for-this-benchmark")
     cookie.chmod(0o400)
-    stack.enter_context(process(["epmd", "-port", port, "-address", "127.0.0.1"], folder / "epmd.log"))
+    stack.enter_context(process([RABBITMQ / "bin/epmd", "-port", port, "-address", "127.0.0.1"], folder / "epmd.log"))
     for id in NODES:
         own = folder / f"rabbitmq-{id}"
         own.mkdir()
@@ -61,8 +61,9 @@ def start_rabbitmq(stack: contextlib.ExitStack, folder: Path, port: int) -> list
         (own / "rabbitmq.conf").write_text("\n".join(lines) + "\n")
         (own / "enabled_plugins").write_text("[].\n")
         node = process(
-            [RABBITMQ],
+            [RABBITMQ / "lib/rabbitmq/sbin/rabbitmq-server"],
             folder / f"rabbitmq-{id}.log",
+            PATH=f"{RABBITMQ}/bin:{os.environ['PATH']}",
             HOME=folder,
             ERL_EPMD_PORT=port,
             ERL_EPMD_ADDRESS="127.0.0.1",

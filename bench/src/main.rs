@@ -28,7 +28,7 @@ use clap::{Parser, Subcommand};
 use loads::Load;
 use system::System;
 
-/// Measures Ticketrail beside RabbitMQ, NATS and Redis on this machine.
+/// Measures Ticketrail beside RabbitMQ, NATS and Redis on this machine, and beside Kafka if KAFKA_HOME is set.
 #[derive(Parser)]
 #[command(version)]
 struct Arguments {
@@ -76,6 +76,9 @@ struct RunArguments {
     /// The program of NATS.
     #[arg(long, default_value = "target/servers/bin/nats-server")]
     nats: PathBuf,
+    /// Where conda-forge's RabbitMQ is installed.
+    #[arg(long, default_value = "target/servers/rabbitmq")]
+    rabbitmq: PathBuf,
     /// Where servers keep their data while they run: up to 15 GB. On the disk to be measured, never in memory.
     #[arg(long, default_value = "target/data")]
     data: PathBuf,

@@ -16,14 +16,14 @@ use crate::loads::{self, Load, Span};
 use crate::machine::Machine;
 use crate::results::{Figures, Measurement, Outcome, Results, Run};
 use crate::servers::{Programs, Servers, grpc_endpoints};
-use crate::system::System;
+use crate::system::{System, kafka_home};
 use crate::versions::versions;
 use crate::{RunArguments, page, user};
 
 /// How long servers may take until they serve.
 const READY_WITHIN: Duration = Duration::from_secs(120);
 const ATTEMPT: Duration = Duration::from_secs(20);
-/// Between two loads: what the last one left behind goes.
+/// Between the start of servers and their load.
 const PAUSE: Duration = Duration::from_secs(1);
 /// What a load may take on top of its measured time.
 const LOAD_MAX: Duration = Duration::from_secs(240);
@@ -42,6 +42,8 @@ async fn all(arguments: &RunArguments) -> Result<()> {
         ticketrail: arguments.ticketrail.clone(),
         before: arguments.before.clone().unwrap_or_default(),
         nats: arguments.nats.clone(),
+        rabbitmq: arguments.rabbitmq.clone(),
+        kafka: kafka_home(),
     };
     let mut results = Results::load(&arguments.files.results)?;
     results.runs.push(Run {
@@ -78,6 +80,7 @@ async fn all(arguments: &RunArguments) -> Result<()> {
             };
             match system {
                 System::Ticketrail
+                | System::TicketrailThreads
                 | System::TicketrailBefore
                 | System::TicketrailTls
                 | System::TicketrailTlsClients
@@ -87,7 +90,9 @@ async fn all(arguments: &RunArguments) -> Result<()> {
                     session.measure::<Rabbitmq>(&loads).await?;
                 }
                 System::NatsSync | System::Nats => session.measure::<Nats>(&loads).await?,
-                System::TicketrailKafka => session.measure::<Kafka>(&loads).await?,
+                System::TicketrailKafka | System::KafkaSync | System::Kafka => {
+                    session.measure::<Kafka>(&loads).await?
+                }
                 System::Floor => session.measure::<Floor>(&loads).await?,
                 System::Redis | System::TicketrailRedis => session.measure::<Redis>(&loads).await?,
                 System::RedisLists | System::TicketrailRedisLists => {
@@ -110,19 +115,15 @@ struct Session<'a> {
 
 impl Session<'_> {
     async fn measure<B: Broker>(&mut self, loads: &[Load]) -> Result<()> {
-        let mut running = None;
         for load in loads {
             if !self.system.does(*load) {
                 continue;
             }
-            // After a failure nobody knows what is left of them.
-            let kept = running.take().filter(|_| !load.wants_new_servers());
-            let mut servers = match kept {
-                Some(servers) => servers,
-                None => self.start::<B>().await?,
-            };
+            // Each load gets new servers, so that no figure depends on the loads before it.
+            let mut servers = self.start::<B>().await?;
             let span = Span {
                 warm_up: Duration::from_secs(self.arguments.warm_up_seconds),
+                first_messages: 0,
                 measured: Duration::from_secs(self.arguments.seconds),
             };
             let measuring = loads::measure::<B>(*load, &mut servers, span);
@@ -137,8 +138,6 @@ impl Session<'_> {
                         eprintln!("  {}: {}", load.title(), one.line());
                         self.keep(*load, Outcome::Figures(Box::new(one)))?;
                     }
-                    running = Some(servers);
-                    sleep(PAUSE).await;
                 }
                 Err(error) => {
                     eprintln!("  {}: failed: {error:#}", load.title());

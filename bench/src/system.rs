@@ -1,5 +1,7 @@
 //! What is measured.
 
+use std::path::PathBuf;
+
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +13,8 @@ use crate::loads::Load;
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum System {
     Ticketrail,
+    /// Ticketrail with two worker threads on each node, which is the default with four cores.
+    TicketrailThreads,
     /// Another program of Ticketrail, to see what a change costs.
     TicketrailBefore,
     /// Ticketrail with TLS for clients and between nodes. Only when asked for by name.
@@ -27,9 +31,13 @@ pub(crate) enum System {
     TicketrailRedisLists,
     /// Ticketrail through its SQS port. Only when asked for by name.
     TicketrailSqs,
-    /// Ticketrail through its Kafka port, with librdkafka. Only when asked for by name.
+    /// Ticketrail through its Kafka port, with librdkafka. Only when asked for by name, or with KAFKA_HOME.
     TicketrailKafka,
     Rabbitmq,
+    /// Kafka, syncing before each confirm. Needs KAFKA_HOME.
+    KafkaSync,
+    /// Kafka as it comes. Needs KAFKA_HOME.
+    Kafka,
     /// NATS JetStream, syncing before each confirm.
     NatsSync,
     /// NATS JetStream as it comes.
@@ -45,8 +53,9 @@ pub(crate) enum System {
 }
 
 impl System {
-    pub(crate) const ALL: [Self; 17] = [
+    pub(crate) const ALL: [Self; 20] = [
         Self::Ticketrail,
+        Self::TicketrailThreads,
         Self::TicketrailBefore,
         Self::TicketrailTls,
         Self::TicketrailTlsClients,
@@ -57,6 +66,8 @@ impl System {
         Self::TicketrailSqs,
         Self::TicketrailKafka,
         Self::Rabbitmq,
+        Self::KafkaSync,
+        Self::Kafka,
         Self::NatsSync,
         Self::Nats,
         Self::Redis,
@@ -67,14 +78,18 @@ impl System {
 
     /// The systems of a run that names none. The other brokers are measured without TLS and without rights of their own.
     pub(crate) fn usual() -> Vec<Self> {
-        let all = Self::ALL.into_iter();
-        all.filter(|system| !system.is_variant()).collect()
+        let is_usual = |system: &Self| match system {
+            Self::TicketrailKafka | Self::KafkaSync | Self::Kafka => kafka_home().is_some(),
+            _ => !system.is_variant(),
+        };
+        Self::ALL.into_iter().filter(is_usual).collect()
     }
 
     /// As a heading.
     pub(crate) fn title(self) -> &'static str {
         match self {
             Self::Ticketrail => "Ticketrail",
+            Self::TicketrailThreads => "Ticketrail, 2 threads",
             Self::TicketrailBefore => "Ticketrail, before",
             Self::TicketrailTls => "Ticketrail, TLS",
             Self::TicketrailTlsClients => "Ticketrail, TLS for clients",
@@ -85,6 +100,8 @@ impl System {
             Self::TicketrailSqs => "Ticketrail, SQS",
             Self::TicketrailKafka => "Ticketrail, Kafka",
             Self::Rabbitmq => "RabbitMQ",
+            Self::KafkaSync => "Kafka, flush always",
+            Self::Kafka => "Kafka, default",
             Self::NatsSync => "NATS, sync always",
             Self::Nats => "NATS, default",
             Self::Redis => "Redis, 1 node",
@@ -100,7 +117,11 @@ impl System {
             Self::Ticketrail => {
                 "three nodes with default settings. A confirmed message is fsynced on a majority and applied."
             }
-            Self::TicketrailBefore => "the same, with the program that `--before` names.",
+            Self::TicketrailThreads => {
+                "the same with `worker_threads = 2`, and so with tokio's multi-threaded scheduler. That is the default on \
+                 four cores; below that a node has the single-threaded one."
+            }
+            Self::TicketrailBefore => "the program that `--before` names, with default settings.",
             Self::TicketrailTls => "the same, with TLS for clients and between nodes.",
             Self::TicketrailTlsClients => "the same, with TLS for clients alone.",
             Self::TicketrailUser => {
@@ -122,6 +143,14 @@ impl System {
                 "three nodes, and a quorum queue with three members. Settings are the defaults, except `+sbwt none`: \
                  RabbitMQ's guide advises it for shared CPUs, so that idle schedulers do not spin. A confirmed message \
                  is fsynced on a majority."
+            }
+            Self::KafkaSync => {
+                "three nodes, and topics with three replicas, `min.insync.replicas=2` and `flush.messages=1`. Producers have \
+                 `acks=all`. A confirmed message is fsynced on at least two nodes."
+            }
+            Self::Kafka => {
+                "the same without `flush.messages`. Kafka then does not wait for a disk, so a power cut of all nodes may lose \
+                 confirmed messages."
             }
             Self::NatsSync => {
                 "three nodes, and a JetStream stream with `replicas: 3`, file storage, work-queue retention and \
@@ -167,7 +196,10 @@ impl System {
 
     /// Whether it is a broker to be compared with.
     pub(crate) fn is_broker(self) -> bool {
-        !matches!(self, Self::Floor | Self::TicketrailBefore) && !self.is_variant()
+        !matches!(
+            self,
+            Self::Floor | Self::TicketrailThreads | Self::TicketrailBefore
+        ) && !self.is_variant()
     }
 
     /// Whether it is Ticketrail through the port for another broker's clients, with that broker's driver.
@@ -196,6 +228,10 @@ impl System {
     pub(crate) fn does(self, load: Load) -> bool {
         match self {
             Self::Ticketrail | Self::TicketrailBefore => true,
+            Self::TicketrailThreads => matches!(
+                load,
+                Load::Steady | Load::Sync64 | Load::Sync1 | Load::Paced
+            ),
             // The bare drivers have no TLS.
             Self::TicketrailTls | Self::TicketrailTlsClients => {
                 !matches!(load, Load::Unary1 | Load::Unary10)
@@ -210,7 +246,7 @@ impl System {
                 matches!(load, Load::Publish | Load::Sync64 | Load::Sync1)
             }
             Self::TicketrailSqs => matches!(load, Load::Unary1 | Load::Unary10),
-            Self::TicketrailKafka => matches!(
+            Self::TicketrailKafka | Self::KafkaSync | Self::Kafka => matches!(
                 load,
                 Load::Paced | Load::Stream | Load::Replay | Load::ReplayBeside
             ),
@@ -231,6 +267,12 @@ impl System {
             Self::NatsSync | Self::Nats => true,
         }
     }
+}
+
+/// The unpacked release of Kafka. No package has its broker.
+pub(crate) fn kafka_home() -> Option<PathBuf> {
+    let home = std::env::var_os("KAFKA_HOME");
+    home.filter(|home| !home.is_empty()).map(PathBuf::from)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Versions of all that takes part.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::process::Command;
 
 use crate::servers::Programs;
@@ -20,6 +21,7 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
     for system in systems {
         match system {
             System::Ticketrail
+            | System::TicketrailThreads
             | System::TicketrailTls
             | System::TicketrailTlsClients
             | System::TicketrailUser
@@ -39,8 +41,19 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
                 );
             }
             System::Rabbitmq => {
-                add("rabbitmq-server", package("rabbitmq-server"));
-                add("erlang", package("erlang-base"));
+                let packages = programs.rabbitmq.join("conda-meta");
+                add(
+                    "rabbitmq-server",
+                    in_file_name(&packages, "rabbitmq-server-"),
+                );
+                add("erlang", in_file_name(&packages, "erlang-"));
+            }
+            System::KafkaSync | System::Kafka => {
+                let libraries = programs.kafka.as_ref().map(|home| home.join("libs"));
+                add(
+                    "kafka",
+                    libraries.and_then(|it| in_file_name(&it, "kafka-clients-")),
+                );
             }
             System::NatsSync | System::Nats => {
                 add(
@@ -73,6 +86,15 @@ pub(crate) fn versions(systems: &[System], programs: &Programs) -> BTreeMap<Stri
 
 fn package(name: &str) -> Option<String> {
     says(Command::new("dpkg-query").args(["--show", "--showformat=${Version}", name]))
+}
+
+/// The version that follows `prefix` in the name of a file.
+fn in_file_name(folder: &Path, prefix: &str) -> Option<String> {
+    folder.read_dir().ok()?.find_map(|file| {
+        let path = file.ok()?.path();
+        let rest = path.file_stem()?.to_str()?.strip_prefix(prefix)?;
+        rest.split('-').next().map(str::to_owned)
+    })
 }
 
 fn says(command: &mut Command) -> Option<String> {

@@ -22,6 +22,9 @@ pub(super) const IN_SYSTEM_MAX: usize = 30_000;
 /// How long what is confirmed may take to be received at the end.
 const REST: Duration = Duration::from_secs(20);
 const QUEUE: &str = "flow";
+/// Ticketrail frees its first segments at its second snapshot, after 2 GiB.
+pub(super) const STEADY_AFTER: u64 = 2_100_000;
+pub(super) const STEADY_WAIT_MAX: Duration = Duration::from_secs(60);
 
 pub(super) async fn end_to_end<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
     let broker = B::connect(&servers.endpoints()).await?;
@@ -34,6 +37,14 @@ pub(super) async fn end_to_end<B: Broker>(servers: &Servers, span: Span) -> Resu
     let figures = flow.measure(&broker, servers, span).await?;
     broker.delete_queue(QUEUE).await?;
     Ok(figures)
+}
+
+pub(super) async fn steady<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
+    let span = Span {
+        first_messages: STEADY_AFTER,
+        ..span
+    };
+    end_to_end::<B>(servers, span).await
 }
 
 /// Messages from publishers to consumers.
@@ -87,6 +98,12 @@ impl Flow<'_> {
         };
         let producers = producing.start(broker, to, CLIENTS).await?;
 
+        let reaches = async |count: u64| {
+            while received() < count {
+                consuming.progress.notified().await;
+            }
+        };
+        let _ = timeout(STEADY_WAIT_MAX, reaches(span.first_messages)).await;
         sleep(span.warm_up).await;
         let begun = Begun::now(servers, received());
         sleep(span.measured).await;
@@ -96,12 +113,7 @@ impl Flow<'_> {
         producing::all(producers).await.context("a publisher")?;
         let confirmed = producing.confirmed.load(Relaxed);
         // What does not come in time is told as missing.
-        let _ = timeout(REST, async {
-            while received() < confirmed {
-                consuming.progress.notified().await;
-            }
-        })
-        .await;
+        let _ = timeout(REST, reaches(confirmed)).await;
         figures.missing = Some(confirmed.saturating_sub(received()));
         stop_consuming.send_replace(true);
         producing::all(consumers).await.context("a consumer")?;

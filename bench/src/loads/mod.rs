@@ -55,6 +55,8 @@ const NO_EXCHANGES: &str =
 pub(crate) struct Span {
     /// Load before it is measured.
     pub(crate) warm_up: Duration,
+    /// How many messages a flow passes before its warm-up.
+    pub(crate) first_messages: u64,
     pub(crate) measured: Duration,
 }
 
@@ -65,6 +67,8 @@ pub(crate) struct Span {
 pub(crate) enum Load {
     /// Publish, deliver and acknowledge at once.
     EndToEnd,
+    /// The same after a long warm-up.
+    Steady,
     /// Publish into a growing queue.
     Publish,
     /// 64 publishers that wait for each confirm.
@@ -150,8 +154,9 @@ pub(crate) enum Load {
 }
 
 impl Load {
-    pub(crate) const ALL: [Self; 34] = [
+    pub(crate) const ALL: [Self; 35] = [
         Self::EndToEnd,
+        Self::Steady,
         Self::Publish,
         Self::Sync64,
         Self::Sync1000,
@@ -233,22 +238,6 @@ impl Load {
         )
     }
 
-    /// Whether what other loads left in the servers would falsify it.
-    pub(crate) fn wants_new_servers(self) -> bool {
-        // Before the fanout leaders were killed, and a million messages queued.
-        matches!(
-            self,
-            Self::Queued
-                | Self::Ttl
-                | Self::Delayed
-                | Self::Fanout
-                | Self::Ids
-                | Self::Backlog
-                | Self::BacklogBeside
-        ) || self.needs_streams()
-            || self.is_only_for_ticketrail()
-    }
-
     /// Whether it needs a stream that keeps its messages.
     pub(crate) fn needs_streams(self) -> bool {
         matches!(
@@ -268,6 +257,7 @@ impl Load {
     pub(crate) fn title(self) -> &'static str {
         match self {
             Self::EndToEnd => "Publish, deliver, acknowledge",
+            Self::Steady => "The same after a long warm-up",
             Self::Publish => "Publish only",
             Self::Sync64 => "64 synchronous publishers",
             Self::Sync1000 => "1,000 synchronous publishers",
@@ -312,6 +302,12 @@ impl Load {
                  unconfirmed messages. {CLIENTS} consumers have at most {PREFETCH} unacknowledged messages each. Publishers pause \
                  while {} messages are in the system. A message counts when its consumer has told its library to acknowledge it.",
                 number(flow::IN_SYSTEM_MAX as f64, 0)
+            ),
+            Self::Steady => format!(
+                "The measurement begins when {} messages have passed, or after {} s. By that count Ticketrail has begun to reuse the \
+                 segments of its log, as it does for the rest of its life.",
+                number(flow::STEADY_AFTER as f64, 0),
+                flow::STEADY_WAIT_MAX.as_secs()
             ),
             Self::Publish => format!(
                 "{CLIENTS} publishers send bodies of {BODY_BYTES} B to one queue without consumers. Each has at most {WINDOW} \
@@ -381,8 +377,8 @@ impl Load {
             ),
             Self::Priorities => format!(
                 "The same as the drain above, but the messages have {} priorities in turn. **For RabbitMQ this is a classic queue \
-                 on one node, which stores each message once and not three times.** Its quorum queues have no priorities before \
-                 version 4.0. Since then they have two, and the lower one still gets a share. NATS and Redis have no priorities.",
+                 on one node, which stores each message once and not three times.** Its quorum queues have two \
+                 priorities, and the lower one still gets a share. NATS and Redis have no priorities.",
                 priorities::PRIORITIES
             ),
             Self::Stream => format!(
@@ -409,7 +405,7 @@ impl Load {
             Self::ReplayBeside | Self::BacklogBeside => format!(
                 "The same for at most {} s, while other clients send 1,000 messages/s through a queue. The latencies are theirs: \
                  compare them with \"Publish to receive\". The CPU includes their messages. Ticketrail delivers the old messages in \
-                 bursts for their sake.",
+                 bursts while they delay the new ones.",
                 backlog::BESIDE_MAX.as_secs()
             ),
             Self::Keys1 => format!(
@@ -475,6 +471,7 @@ pub(crate) async fn measure<B: Broker>(
 ) -> Result<Vec<Figures>> {
     let one = match load {
         Load::EndToEnd => flow::end_to_end::<B>(servers, span).await,
+        Load::Steady => flow::steady::<B>(servers, span).await,
         Load::Publish => flow::publish::<B>(servers, span).await,
         Load::Sync64 => sync::many::<B>(servers, span).await,
         Load::Sync1000 => sync::many_connections::<B>(servers, span).await,

@@ -22,10 +22,10 @@ const END: &str = "<!-- bench: end -->";
 const COMPARED: [(&str, Load, Column<'_>); 8] = [
     (
         "published, delivered and acknowledged: messages/s",
-        Load::EndToEnd,
+        Load::Steady,
         RATE,
     ),
-    ("the same: server CPU, µs per message", Load::EndToEnd, CPU),
+    ("the same: server CPU, µs per message", Load::Steady, CPU),
     ("64 synchronous publishers: messages/s", Load::Sync64, RATE),
     ("one confirm: p50 ms", Load::Sync1, P50),
     ("the same: p99 ms", Load::Sync1, P99),
@@ -109,7 +109,7 @@ fn headline(results: &Results) -> Result<String> {
     let row = |system: System| {
         vec![
             title(results, system),
-            format!("about {}", median(results, system, Load::EndToEnd, &RATE)),
+            format!("about {}", median(results, system, Load::Steady, &RATE)),
             format!("{} ms", median(results, system, Load::Sync1, &P50)),
         ]
     };

@@ -81,6 +81,7 @@ fn text(results: &Results) -> Result<String> {
 fn section(results: &Results, load: Load) -> String {
     match load {
         Load::EndToEnd
+        | Load::Steady
         | Load::Publish
         | Load::Drain
         | Load::Delayed
@@ -236,7 +237,7 @@ mod tests {
     fn measurement(system: System, outcome: Outcome) -> Measurement {
         Measurement {
             system,
-            load: Load::EndToEnd,
+            load: Load::Steady,
             at: 0,
             outcome,
         }

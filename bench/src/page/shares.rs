@@ -8,8 +8,8 @@ use crate::results::Results;
 use crate::system::System;
 
 const BESIDE_FLOOR: [(&str, Load, Column<'_>); 9] = [
-    ("end to end: messages/s", Load::EndToEnd, RATE),
-    ("the same: CPU, µs per message", Load::EndToEnd, CPU),
+    ("end to end: messages/s", Load::Steady, RATE),
+    ("the same: CPU, µs per message", Load::Steady, CPU),
     ("64 synchronous publishers: messages/s", Load::Sync64, RATE),
     ("1,000 of them: messages/s", Load::Sync1000, RATE),
     ("one confirm: p50 ms", Load::Sync1, P50),
@@ -20,17 +20,19 @@ const BESIDE_FLOOR: [(&str, Load, Column<'_>); 9] = [
 ];
 
 /// Each load, and the simpler one that it is compared with.
-const FEATURES: [(Load, Load); 6] = [
+const FEATURES: [(Load, Load); 7] = [
     (Load::Sync1000, Load::Sync64),
     (Load::Workers, Load::Sync64),
     (Load::Transactions, Load::Workers),
     (Load::Priorities, Load::Drain),
     (Load::Keys1000, Load::EndToEnd),
     (Load::Topic, Load::EndToEnd),
+    (Load::Results, Load::Jobs),
 ];
 
-const SYSTEMS: [System; 5] = [
+const SYSTEMS: [System; 6] = [
     System::Ticketrail,
+    System::TicketrailThreads,
     System::TicketrailBefore,
     System::Rabbitmq,
     System::NatsSync,

@@ -17,12 +17,14 @@ pub(super) const MEMORY: Column<'_> = Column {
     better: Some(Better::Lower),
     figure: rates::resident,
 };
-const ROWS: [(&str, Load, Column<'_>); 32] = [
+const ROWS: [(&str, Load, Column<'_>); 36] = [
     (
-        "publish, deliver, acknowledge: messages/s",
-        Load::EndToEnd,
+        "publish, deliver, acknowledge, after a long warm-up: messages/s",
+        Load::Steady,
         RATE,
     ),
+    ("the same: server CPU, µs per message", Load::Steady, CPU),
+    ("the same on new servers: messages/s", Load::EndToEnd, RATE),
     ("the same: server CPU, µs per message", Load::EndToEnd, CPU),
     ("publish only: messages/s", Load::Publish, RATE),
     ("the same: server CPU, µs per message", Load::Publish, CPU),
@@ -106,6 +108,8 @@ const ROWS: [(&str, Load, Column<'_>); 32] = [
         Load::Ids,
         RATE,
     ),
+    ("a job: server CPU, µs", Load::Jobs, CPU),
+    ("a job with a result: server CPU, µs", Load::Results, CPU),
     (
         "send, receive, delete one by one: messages/s",
         Load::Unary1,

@@ -62,6 +62,6 @@ pub(super) const NOT_COMPARABLE: &str = "\
   counted.
 - **Redis in the failover test.** It runs as one node, or as a primary with replicas but without Sentinel. No node takes over by
   itself.
-- **Versions.** RabbitMQ and Redis are the versions of this machine's Debian release, not the newest ones.
-- **Short runs.** A load lasts seconds, not days. Compaction and long backlogs hardly affect the figures.
+- **Versions.** Redis is the version of this machine's Debian release, not the newest one.
+- **Short runs.** Each load has new servers, and lasts seconds or a minute, not days. Compaction and long backlogs hardly affect the figures.
 ";

@@ -2,6 +2,7 @@
 //! started here is ended, by its process group, and all of it when [`Servers`] is dropped.
 
 mod floor;
+mod kafka;
 mod launch;
 mod nats;
 mod rabbitmq;
@@ -24,6 +25,8 @@ pub(crate) struct Programs {
     pub(crate) ticketrail: PathBuf,
     pub(crate) before: PathBuf,
     pub(crate) nats: PathBuf,
+    pub(crate) rabbitmq: PathBuf,
+    pub(crate) kafka: Option<PathBuf>,
 }
 
 /// How the servers of a system are started.
@@ -58,6 +61,9 @@ impl Servers {
             System::Ticketrail | System::TicketrailUser => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::Off)?
             }
+            System::TicketrailThreads => {
+                ticketrail::plan_with_two_threads(&folder, &programs.ticketrail)?
+            }
             System::TicketrailBefore => ticketrail::plan(&folder, &programs.before, Tls::Off)?,
             System::TicketrailTls => {
                 ticketrail::plan(&folder, &programs.ticketrail, Tls::Everywhere)?
@@ -75,7 +81,13 @@ impl Servers {
             System::TicketrailKafka => {
                 ticketrail::plan_with_gateway(&folder, &programs.ticketrail, "--kafka-listen")?
             }
-            System::Rabbitmq => rabbitmq::plan(&folder)?,
+            System::Rabbitmq => rabbitmq::plan(&folder, &programs.rabbitmq)?,
+            System::KafkaSync => {
+                kafka::plan(&folder, programs.kafka.as_deref(), kafka::Flush::Always)?
+            }
+            System::Kafka => {
+                kafka::plan(&folder, programs.kafka.as_deref(), kafka::Flush::Default)?
+            }
             System::NatsSync => nats::plan(&folder, &programs.nats, nats::Sync::Always)?,
             System::Nats => nats::plan(&folder, &programs.nats, nats::Sync::Default)?,
             System::Floor => floor::plan(&folder)?,

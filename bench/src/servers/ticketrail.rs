@@ -51,6 +51,19 @@ pub(super) fn plan(folder: &Path, program: &Path, tls: Tls) -> Result<Plan> {
     })
 }
 
+/// The same nodes without TLS, on tokio's multi-threaded scheduler.
+pub(super) fn plan_with_two_threads(folder: &Path, program: &Path) -> Result<Plan> {
+    let Plan { helpers, nodes } = plan(folder, program, Tls::Off)?;
+    let nodes = nodes.into_iter().map(|node| NodePlan {
+        launch: node.launch.arguments(["--worker-threads", "2"]),
+        ..node
+    });
+    Ok(Plan {
+        helpers,
+        nodes: nodes.collect(),
+    })
+}
+
 /// The same nodes without TLS, whose endpoints are the ports that `flag` opens for another protocol.
 pub(super) fn plan_with_gateway(folder: &Path, program: &Path, flag: &str) -> Result<Plan> {
     let Plan { helpers, nodes } = plan(folder, program, Tls::Off)?;
