@@ -4,62 +4,80 @@
 //! contains the unknown offset between two clocks, which cancels when two delays are compared.
 
 use std::collections::VecDeque;
+use std::mem;
 use std::time::Duration;
 
 use ticketrail_core::LeaseTime;
 use tokio::time::Instant;
 
-/// How much later than usual the median publish may be.
+/// How far the median delay beside a backlog may exceed the upper quartile of the usual delays.
 const EXTRA_DELAY_MAX_US: i64 = 1_000;
-/// How long contention is assumed after it was seen. That includes the next burst, which shows whether it lasts.
-const ASSUMED_FOR: Duration = Duration::from_millis(1_500);
-/// How many periods define the usual delay. One pause between two bursts replaces all, so a clock that jumps or drifts costs one pause.
-const USUAL_PERIODS: usize = 4;
-/// After so long without a publish, the clocks may have drifted by more than the allowed delay.
-const PERIOD_MAX: Duration = Duration::from_secs(10);
+/// How long a backlog counts as running at full speed after a read without a pause.
+const FULL_SPEED_FOR: Duration = Duration::from_millis(20);
+/// How many publishes beside a backlog are judged together, and over how long. So one slow sync decides nothing.
+const SAMPLES_MIN: usize = 16;
+const SAMPLING_MIN: Duration = Duration::from_millis(200);
+/// With fewer usual delays, backlogs pause until there are enough.
+const USUAL_SAMPLES_MIN: usize = 5;
+const USUAL_SAMPLES_MAX: usize = 256;
 
-/// Compares the delays of periods in which backlogs ran at full speed with those of other periods.
+/// Compares the delays of publishes beside a backlog at full speed with the usual ones.
 #[derive(Default)]
 pub(super) struct Contention {
+    is_delayed: bool,
+    measures_until: Option<Instant>,
     origin: Option<Instant>,
-    /// The delays of the current period.
-    delays_us: Vec<i64>,
-    ran_at_full_speed: bool,
-    /// The 90th percentile of the delay in the last periods without a backlog at full speed. The lowest counts.
+    full_speed_at: Option<Instant>,
     usual_us: VecDeque<i64>,
-    seen_at: Option<Instant>,
+    beside_us: Vec<i64>,
+    beside_since: Option<Instant>,
 }
 
 impl Contention {
-    pub(super) fn exists(&self, now: Instant) -> bool {
-        self.seen_at.is_some_and(|at| now < at + ASSUMED_FOR)
+    /// Whether backlogs should pause: they delay publishes, or the usual delay is being measured.
+    pub(super) fn needs_pause(&self, now: Instant) -> bool {
+        self.is_delayed || Some(now) < self.measures_until
+    }
+
+    pub(super) fn note_full_speed(&mut self, now: Instant) {
+        self.full_speed_at = Some(now);
     }
 
     pub(super) fn note_publish(&mut self, stamp: LeaseTime, now: Instant) {
         let applied_us = (now - *self.origin.get_or_insert(now)).as_micros() as i64;
-        self.delays_us.push(applied_us - stamp.0 as i64 * 1_000);
-    }
-
-    pub(super) fn note_full_speed(&mut self) {
-        self.ran_at_full_speed = true;
-    }
-
-    /// Ends a period, which has at least one publish.
-    pub(super) fn end_period(&mut self, length: Duration, now: Instant) {
-        if length > PERIOD_MAX {
-            *self = Self::default();
+        let delay_us = applied_us - stamp.0 as i64 * 1_000;
+        if !self.is_at_full_speed(now) {
+            self.usual_us.truncate(USUAL_SAMPLES_MAX - 1);
+            self.usual_us.push_front(delay_us);
             return;
         }
-        self.delays_us.sort_unstable();
-        let [median, high] = [50, 90].map(|part| self.delays_us[self.delays_us.len() * part / 100]);
-        self.delays_us.clear();
-        let usual = self.usual_us.iter().copied().min();
-        let ran_at_full_speed = std::mem::take(&mut self.ran_at_full_speed);
-        if ran_at_full_speed && usual.is_none_or(|usual| median > usual + EXTRA_DELAY_MAX_US) {
-            self.seen_at = Some(now);
-        } else if !ran_at_full_speed || Some(high) < usual {
-            self.usual_us.truncate(USUAL_PERIODS - 1);
-            self.usual_us.push_front(high);
+        self.beside_us.push(delay_us);
+        let since = *self.beside_since.get_or_insert(now);
+        if self.beside_us.len() >= SAMPLES_MIN && now >= since + SAMPLING_MIN {
+            let median = percentile(mem::take(&mut self.beside_us), 50);
+            let usual = percentile(self.usual_us.iter().copied().collect(), 75);
+            let usual = usual.filter(|_| self.usual_us.len() >= USUAL_SAMPLES_MIN);
+            self.is_delayed = median > usual.map(|usual| usual + EXTRA_DELAY_MAX_US);
+            self.beside_since = None;
         }
     }
+
+    /// Forgets all delays, since clocks drift and loads change. A running backlog pauses for `pause`, so that the usual delay can be measured.
+    pub(super) fn measure_again(&mut self, pause: Duration, now: Instant) {
+        *self = Self {
+            is_delayed: self.is_delayed,
+            measures_until: self.is_at_full_speed(now).then_some(now + pause),
+            ..Self::default()
+        };
+    }
+
+    fn is_at_full_speed(&self, now: Instant) -> bool {
+        self.full_speed_at
+            .is_some_and(|at| now < at + FULL_SPEED_FOR)
+    }
+}
+
+fn percentile(mut values: Vec<i64>, percent: usize) -> Option<i64> {
+    values.sort_unstable();
+    values.get(values.len() * percent / 100).copied()
 }

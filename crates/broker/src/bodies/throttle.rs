@@ -19,6 +19,8 @@ use crate::runtime::lock;
 const BURST_EVERY_MS: u64 = 1_000;
 /// The length of a burst. Consumers stay busy for about 40 ms after each, so shorter, more frequent bursts would fill half of the time.
 const BURST_MS: u64 = 360;
+/// How often the usual delay of publishes is measured again. That costs a backlog one pause, which all nodes make together.
+const MEASURE_DELAY_EVERY_MS: u64 = 20 * BURST_EVERY_MS;
 /// The bytes per second that all backlogs share between bursts. Consumers slower than this are never paused.
 const LOW_RATE: u64 = 2 << 20;
 /// The fixed cost of a message, expressed in body bytes.
@@ -27,7 +29,9 @@ const MESSAGE_BYTES: u64 = 512;
 const BATCH_DISCOUNT: u64 = 16;
 /// How long after the last publish backlogs return to full speed.
 const QUIET_AFTER: Duration = Duration::from_millis(100);
-/// How often the rate and the delay of publishes are measured, and queues that are no longer read are forgotten.
+/// After so long without a publish, the measured delays are useless: the lease clock stands still in an idle cluster.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
+/// How often the publish rate is measured, and queues that are no longer read are forgotten.
 const MEASURE_EVERY: Duration = Duration::from_millis(100);
 /// The minimum rate of a backlog, as a multiple of the publish rate.
 const CATCH_UP: f64 = 2.0;
@@ -98,13 +102,13 @@ impl BacklogThrottle {
         let published_at = rates.published_at.filter(|(at, _)| now < *at + QUIET_AFTER);
         let longest = match (published_at, fixed_rate) {
             (Some(_), Some(_)) => PAUSE_MAX,
-            (Some((at, lease_time)), None) if rates.contention.exists(now) => {
+            (Some((at, lease_time)), None) if rates.contention.needs_pause(now) => {
                 until_burst(lease_time.plus_ms((now - at).as_millis() as u64))
             }
             _ => Duration::ZERO,
         };
         if longest.is_zero() {
-            rates.contention.note_full_speed();
+            rates.contention.note_full_speed(now);
             rates.due.remove(&queue);
             return None;
         }
@@ -121,14 +125,19 @@ impl BacklogThrottle {
             return;
         }
         let mut rates = lock(&self.0);
-        rates.published_at = Some((now, lease_now));
+        let before = rates.published_at.replace((now, lease_now));
+        // Each round begins at the end of a burst.
+        let round = |time: LeaseTime| time.0.saturating_sub(BURST_MS) / MEASURE_DELAY_EVERY_MS;
+        if before.is_some_and(|(at, time)| round(time) != round(lease_now) || now > at + IDLE_AFTER)
+        {
+            rates.contention.measure_again(until_burst(lease_now), now);
+        }
         rates.published_bytes += bytes;
         rates.contention.note_publish(lease_now, now);
         let passed = now - *rates.measured_at.get_or_insert(now);
         if passed >= MEASURE_EVERY {
             rates.published_per_second = rates.published_bytes as f64 / passed.as_secs_f64();
             (rates.published_bytes, rates.measured_at) = (0, Some(now));
-            rates.contention.end_period(passed, now);
             rates.due.retain(|_, due| *due + PAUSE_MIN > now);
         }
     }
@@ -169,12 +178,23 @@ mod tests {
     /// The times (ms) at which a reader that asks every millisecond gets a batch, with constant publishing and no fixed rate.
     /// `delay_ms` gives the delay of a publish from the time, and from whether the reader is at full speed.
     fn reads(batch_bytes: u64, times: Range<u64>, delay_ms: impl Fn(u64, bool) -> u64) -> Vec<u64> {
+        reads_beside(1, batch_bytes, times, delay_ms)
+    }
+
+    fn reads_beside(
+        publish_every_ms: u64,
+        batch_bytes: u64,
+        times: Range<u64>,
+        delay_ms: impl Fn(u64, bool) -> u64,
+    ) -> Vec<u64> {
         let (throttle, mut now) = (BacklogThrottle::default(), Instant::now());
         let (mut due, mut reads) = (None, Vec::new());
         for ms in times.start.saturating_sub(1_000)..times.end {
             now += Duration::from_millis(1);
-            let delay = delay_ms(ms, times.contains(&ms) && due.is_none());
-            throttle.published(1_500, LeaseTime(1_000_000 + ms - delay), now);
+            if ms % publish_every_ms == 0 {
+                let delay = delay_ms(ms, times.contains(&ms) && due.is_none());
+                throttle.published(1_500, LeaseTime(1_001_000 + ms - delay), now);
+            }
             if times.contains(&ms) && due.is_none_or(|due| due <= now) {
                 due = throttle.pause(QueueId(1), Cost(batch_bytes), None, now);
                 reads.push(ms);
@@ -198,10 +218,25 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_delays_no_publish_never_pauses() {
+    fn a_reader_that_delays_no_publish_pauses_only_for_a_measurement() {
         let slow_uneven_disk = |ms: u64, _| 10 + ms * 7 % 13;
-        let reads = reads(20_000_000, 1_000..11_000, slow_uneven_disk);
-        assert_eq!(reads.len(), 10_000);
+        for publish_every_ms in [1, 80] {
+            let reads = |times| reads_beside(publish_every_ms, 20_000_000, times, slow_uneven_disk);
+            assert_eq!(reads(1_000..11_000).len(), 10_000);
+            let long = reads(1_000..101_000).len();
+            assert!(long > 90_000, "{long}");
+        }
+    }
+
+    #[test]
+    fn contention_is_found_although_the_usual_delay_was_measured_under_another_load() {
+        let delay = |ms, at_full_speed| match ms {
+            ..1_000 => 20,
+            _ => on_busy_cores(ms, at_full_speed),
+        };
+        let mut reads = reads(20_000_000, 1_000..30_000, delay);
+        reads.retain(|ms| *ms >= 20_000);
+        assert!(reads.len() < 5_000);
     }
 
     #[test]
