@@ -25,6 +25,8 @@ const READY_WITHIN: Duration = Duration::from_secs(120);
 const ATTEMPT: Duration = Duration::from_secs(20);
 /// Between the start of servers and their load.
 const PAUSE: Duration = Duration::from_secs(1);
+/// How long new JVMs run under load before they are measured, so that they have compiled their code.
+const JVM_WARM_UP: Duration = Duration::from_secs(30);
 /// What a load may take on top of its measured time.
 const LOAD_MAX: Duration = Duration::from_secs(240);
 
@@ -161,6 +163,9 @@ impl Session<'_> {
             // The driver uses the first node. That must be the leader, as it is for RabbitMQ and for the gRPC client.
             let cluster = Ticketrail::connect(&grpc_endpoints()).await?;
             servers.put_first(cluster.leader("").await?);
+        }
+        if matches!(self.system, System::KafkaSync | System::Kafka) {
+            loads::warm_up::<B>(&servers, JVM_WARM_UP).await?;
         }
         sleep(PAUSE).await;
         Ok(servers)

@@ -36,7 +36,17 @@ impl Kafka {
         let topic = NewTopic::new(name, partitions.try_into()?, TopicReplication::Fixed(3));
         let topics = [topic.set("retention.ms", "-1")];
         let created = self.admin.create_topics(&topics, &AdminOptions::new());
-        check(created.await?)
+        check(created.await?)?;
+        // Kafka answers before its brokers know the topic.
+        for partition in 0..partitions.try_into()? {
+            retry(|| {
+                Ok(self
+                    .admin
+                    .inner()
+                    .fetch_watermarks(name, partition, WAIT_MAX)?)
+            })?;
+        }
+        Ok(())
     }
 
     fn consumer(&self, group: &str, prefetch: u16) -> Result<StreamConsumer> {
@@ -54,10 +64,12 @@ impl Kafka {
         Ok(config.create()?)
     }
 
-    fn is_complete(&self, group: &str) -> Result<bool> {
-        let list = block_in_place(|| self.admin.inner().fetch_group_list(Some(group), WAIT_MAX))?;
+    fn check_members(&self, group: &str) -> Result<()> {
+        let list = self.admin.inner().fetch_group_list(Some(group), WAIT_MAX)?;
         let mut groups = list.groups().iter();
-        Ok(groups.any(|group| group.state() == "Stable" && group.members().len() == CLIENTS))
+        let is_complete = groups.any(|it| it.state() == "Stable" && it.members().len() == CLIENTS);
+        ensure!(is_complete, "not all members joined `{group}`");
+        Ok(())
     }
 }
 
@@ -99,15 +111,7 @@ impl Broker for Kafka {
             member.subscribe(&[stream])?;
             self.members.lock().await.push(member);
         }
-        let begun = Instant::now();
-        while !self.is_complete(group)? {
-            ensure!(
-                begun.elapsed() < WAIT_MAX,
-                "not all members joined `{group}`"
-            );
-            tokio::time::sleep(ASK_EVERY).await;
-        }
-        Ok(())
+        retry(|| self.check_members(group))
     }
 
     async fn group_subscriber(
@@ -228,10 +232,25 @@ impl ProducerContext for Reports {
 }
 
 fn fetch_partition_count(client: &Client<impl ClientContext>, topic: &str) -> Result<usize> {
-    let metadata = block_in_place(|| client.fetch_metadata(Some(topic), WAIT_MAX))?;
-    let found = metadata.topics().iter().find(|one| one.error().is_none());
-    let found = found.with_context(|| format!("topic `{topic}` not found"))?;
-    Ok(found.partitions().len())
+    retry(|| {
+        let metadata = client.fetch_metadata(Some(topic), WAIT_MAX)?;
+        let found = metadata.topics().iter().find(|one| one.error().is_none());
+        let found = found.with_context(|| format!("topic `{topic}` not found"))?;
+        Ok(found.partitions().len())
+    })
+}
+
+/// Repeats a blocking call until it succeeds, for at most [`WAIT_MAX`].
+fn retry<T>(call: impl Fn() -> Result<T>) -> Result<T> {
+    let begun = Instant::now();
+    block_in_place(|| {
+        loop {
+            match call() {
+                Err(_) if begun.elapsed() < WAIT_MAX => std::thread::sleep(ASK_EVERY),
+                last => return last,
+            }
+        }
+    })
 }
 
 fn check(results: Vec<TopicResult>) -> Result<()> {

@@ -29,6 +29,7 @@ use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
 use self::backlog::Beside;
+pub(crate) use self::stream::warm_up;
 use self::workers::Settlement;
 use crate::drivers::Broker;
 use crate::page::number;

@@ -1,5 +1,7 @@
 //! Streams, which keep what was acknowledged: groups that follow the end, groups that rest, and a replay.
 
+use std::time::Duration;
+
 use anyhow::Result;
 use futures::{StreamExt, TryStreamExt, stream};
 
@@ -29,6 +31,26 @@ pub(super) async fn one_group<B: Broker>(
     create_groups(&broker, "idle", idle).await?;
     broker.create_group(STREAM, GROUP).await?;
     follow(&broker, servers, span, members::<B>(), 1).await
+}
+
+/// Runs the load of one group without measuring it, on a stream that no load uses.
+pub(crate) async fn warm_up<B: Broker>(servers: &Servers, time: Duration) -> Result<()> {
+    const NAME: &str = "warm-up";
+    let broker = B::connect(&servers.endpoints()).await?;
+    broker.create_stream(NAME).await?;
+    broker.create_group(NAME, NAME).await?;
+    let flow = Flow {
+        to: NAME.into(),
+        consumers: vec![Source::Group(NAME, NAME); CLIENTS],
+        copies: 1,
+    };
+    let span = Span {
+        warm_up: Duration::ZERO,
+        first_messages: 0,
+        measured: time,
+    };
+    flow.measure(&broker, servers, span).await?;
+    broker.delete_queue(NAME).await
 }
 
 pub(super) async fn many_groups<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
