@@ -91,8 +91,11 @@ async fn a_worker_stores_what_its_handler_returns(client: &Client) {
 
 async fn workers_that_stop_under_load_store_each_result_and_release_the_rest(client: &Client) {
     declare(client, "shifts").await;
-    let batch = (0..600).map(|number| Publication::to_queue("shifts", number.to_string()));
-    let published = client.publish(batch).await.unwrap();
+    let mut published = Vec::new();
+    for _ in 0..6 {
+        let batch = (0..100).map(|number| Publication::to_queue("shifts", number.to_string()));
+        published.extend(client.publish(batch).await.unwrap());
+    }
     let mut acknowledged = 0;
     while acknowledged < published.len() as u64 {
         let (began, mut beginnings) = mpsc::channel(1);
