@@ -53,11 +53,25 @@ impl Process {
         let status = Command::new("kill")
             .args(["-s", name, &self.pid().to_string()])
             .status()?;
-        if status.success() {
-            Ok(())
-        } else {
-            Err(io::Error::other(format!("kill -s {name}: {status}")))
+        if !status.success() {
+            return Err(io::Error::other(format!("kill -s {name}: {status}")));
         }
+        // The other threads go on serving until the main thread runs and takes the signal.
+        let begun = std::time::Instant::now();
+        while name == "STOP" && self.is_live()? {
+            if begun.elapsed().as_secs() >= 30 {
+                return Err(io::Error::other("the process does not stop"));
+            }
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
+        Ok(())
+    }
+
+    /// Whether it has neither stopped nor ended.
+    fn is_live(&self) -> io::Result<bool> {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.pid()))?;
+        let (_, state) = stat.rsplit_once(") ").unwrap_or_default();
+        Ok(state.starts_with(['R', 'S', 'D']))
     }
 
     /// Resident memory in bytes.
