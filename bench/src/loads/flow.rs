@@ -24,7 +24,9 @@ const REST: Duration = Duration::from_secs(20);
 const QUEUE: &str = "flow";
 /// Ticketrail frees its first segments at its second snapshot, after 2 GiB.
 pub(super) const STEADY_AFTER: u64 = 2_100_000;
-pub(super) const STEADY_WAIT_MAX: Duration = Duration::from_secs(60);
+/// A system that passes less than a fifth of them in this time would need minutes, and is measured then.
+pub(super) const FIFTH_WITHIN: Duration = Duration::from_secs(20);
+const STEADY_WAIT_MAX: Duration = Duration::from_secs(120);
 
 pub(super) async fn end_to_end<B: Broker>(servers: &Servers, span: Span) -> Result<Figures> {
     let broker = B::connect(&servers.endpoints()).await?;
@@ -103,7 +105,13 @@ impl Flow<'_> {
                 consuming.progress.notified().await;
             }
         };
-        let _ = timeout(STEADY_WAIT_MAX, reaches(span.first_messages)).await;
+        if timeout(FIFTH_WITHIN, reaches(span.first_messages / 5))
+            .await
+            .is_ok()
+        {
+            let rest = timeout(STEADY_WAIT_MAX, reaches(span.first_messages));
+            rest.await.context("the warm-up has stalled")?;
+        }
         sleep(span.warm_up).await;
         let begun = Begun::now(servers, received());
         sleep(span.measured).await;

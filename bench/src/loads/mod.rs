@@ -305,10 +305,10 @@ impl Load {
                 number(flow::IN_SYSTEM_MAX as f64, 0)
             ),
             Self::Steady => format!(
-                "The measurement begins when {} messages have passed, or after {} s. By that count Ticketrail has begun to reuse the \
-                 segments of its log, as it does for the rest of its life.",
+                "The measurement begins when {} messages have passed. By then Ticketrail has begun to reuse the segments of its \
+                 log, as it does for the rest of its life. A system that passes less than a fifth of them in {} s is measured then.",
                 number(flow::STEADY_AFTER as f64, 0),
-                flow::STEADY_WAIT_MAX.as_secs()
+                flow::FIFTH_WITHIN.as_secs()
             ),
             Self::Publish => format!(
                 "{CLIENTS} publishers send bodies of {BODY_BYTES} B to one queue without consumers. Each has at most {WINDOW} \
