@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::mpsc::{Sender, channel, sync_channel};
 use std::sync::{Mutex, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use std::{io, thread};
 
 /// A running process, killed when dropped.
@@ -57,12 +57,12 @@ impl Process {
             return Err(io::Error::other(format!("kill -s {name}: {status}")));
         }
         // The other threads go on serving until the main thread runs and takes the signal.
-        let begun = std::time::Instant::now();
+        let begun = Instant::now();
         while name == "STOP" && self.is_live()? {
             if begun.elapsed().as_secs() >= 30 {
                 return Err(io::Error::other("the process does not stop"));
             }
-            std::thread::sleep(std::time::Duration::from_millis(1));
+            thread::sleep(Duration::from_millis(1));
         }
         Ok(())
     }

@@ -173,8 +173,12 @@ fn checked(
         {
             Output::Traceback(traceback)
         }
+        SettleKind::Nack { .. } | SettleKind::Reject => {
+            let must = "ACK for a `result` or a `content_type`";
+            return Err(Problem::invalid_field("settlement.kind", must));
+        }
         _ => {
-            let must = "ACK for a `result`, and NACK or REJECT for a `traceback`";
+            let must = "ACK, NACK or REJECT";
             return Err(Problem::invalid_field("settlement.kind", must));
         }
     };
