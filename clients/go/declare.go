@@ -47,6 +47,8 @@ type Binding struct {
 	// Headers are what a message must have on a headers exchange: all of them, or one with MatchAny. A nil value matches any value.
 	Headers  Headers
 	MatchAny bool
+	// Filter is a condition that a message must meet, too, on any type of exchange, such as "region = 'eu' AND body.total > 100".
+	Filter string
 }
 
 // CreateQueue succeeds if the queue exists with these settings, so a program may call it at each start. It fails with
@@ -119,6 +121,9 @@ func (c *Cluster) checkRelease050(ctx context.Context, settings string) error {
 // Bind creates a binding. It succeeds if the binding exists.
 func (c *Cluster) Bind(ctx context.Context, binding Binding) error {
 	wanted, err := binding.proto()
+	if err == nil && binding.Filter != "" {
+		err = c.checkRelease050(ctx, "Filter")
+	}
 	if err == nil {
 		_, err = c.topology.CreateBinding(ctx, &pb.CreateBindingRequest{Binding: wanted})
 	}
@@ -129,7 +134,7 @@ func (b Binding) proto() (*pb.Binding, error) {
 	if (b.Queue == "") == (b.ToExchange == "") {
 		return nil, invalid("a binding has one destination: set either Queue or ToExchange")
 	}
-	binding := &pb.Binding{Exchange: b.Exchange, RoutingKey: b.Key, Destination: &pb.Binding_Queue{Queue: b.Queue}}
+	binding := &pb.Binding{Exchange: b.Exchange, RoutingKey: b.Key, Filter: b.Filter, Destination: &pb.Binding_Queue{Queue: b.Queue}}
 	if b.ToExchange != "" {
 		binding.Destination = &pb.Binding_ToExchange{ToExchange: b.ToExchange}
 	}

@@ -1180,7 +1180,9 @@ func (x *ConsumeSettlement) GetItems() []*SettleItem {
 // like a ConsumeSettlement. The node reads no further frame while 512 KiB of outputs wait for their commit.
 //
 // An output that cannot be stored is answered with INVALID, and its lease continues. Its `refusal` has the error of SettleWithOutput,
-// such as QUEUE_FULL. Since release 0.5.0.
+// such as QUEUE_FULL. Keep a frame under 1 MiB: one that exceeds the limit of a request ends the subscription.
+//
+// Use SettleWithOutput for `result_dropped`, and for the deliveries of an earlier subscription. Since release 0.5.0.
 type ConsumeOutputs struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1229,7 +1231,8 @@ func (x *ConsumeOutputs) GetOutputs() []*ConsumeOutput {
 	return nil
 }
 
-// One settlement with its output.
+// One settlement with its output. An ACK always stores a result, even an empty one. So use ConsumeSettlement if there is none, or if the
+// delivery lacks `keeps_result`.
 type ConsumeOutput struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache
@@ -1942,7 +1945,7 @@ func (x *DeliveryFate) GetFate() *Fate {
 }
 
 // A range of deliveries, or one item, whose settlement was not OK. An exception that names neither is about the whole frame, such
-// as an empty one.
+// as an empty one, or about a part of it without a `delivery_id`.
 type SettleException struct {
 	state         protoimpl.MessageState
 	sizeCache     protoimpl.SizeCache

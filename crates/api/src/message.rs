@@ -35,6 +35,16 @@ impl v1::Properties {
     }
 }
 
+impl v1::Message {
+    /// Whether its body begins as a JSON object does. Filters read no other body.
+    #[must_use]
+    pub fn may_be_json_object(&self) -> bool {
+        let body = self.body.strip_prefix("\u{feff}".as_bytes());
+        let body = body.unwrap_or(&self.body);
+        body.trim_ascii_start().starts_with(b"{")
+    }
+}
+
 /// Shows only the body's size and the headers' keys. Header values are hidden because they may contain tokens.
 impl fmt::Debug for v1::Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -10,18 +10,18 @@ import { get, poll, post } from "./server.js";
  * @typedef {object} Binding
  * @property {string} exchange @property {string | null} queue @property {string | null} to_exchange @property {string} routing_key
  * @property {(import("./forms.js").Header & {any_value?: boolean, value?: unknown})[]} headers @property {string} match
- * @property {Record<string, string>} [labels]
+ * @property {string | null} [filter] @property {Record<string, string>} [labels]
  */
 
 const LOOK_EVERY_MS = 2_000;
 
-/** What a binding takes: its key and its headers; empty if it names none. Text stands in quotes, as it takes no number. @param {Binding} binding */
+/** What a binding takes: its key, its headers and its filter; empty if it names none. Text stands in quotes, as it takes no number. @param {Binding} binding */
 export function bindingWords(binding) {
   const headers = binding.headers.map((one) => {
     if (one.type === "any" || one.any_value) return one.key;
     return `${one.key}=${one.type === "text" ? `"${one.text}"` : one.text ?? JSON.stringify(one.value)}`;
   });
-  return [binding.routing_key, headers.join(binding.match === "any" ? " or " : " and ")].filter(Boolean).join(" ");
+  return [binding.routing_key, headers.join(binding.match === "any" ? " or " : " and "), binding.filter && `where ${binding.filter}`].filter(Boolean).join(" ");
 }
 
 /** Where a binding leads. @param {string} namespace @param {Binding} binding */
@@ -102,7 +102,7 @@ function bindingsTable(of, bindings, look) {
         h("button", { type: "button", "aria-label": `Labels of ${words}`, onclick: () => label(binding) }, "Labels"),
         action("Remove", () => remove(binding), { "aria-label": `Remove ${words}`, refused })));
   });
-  const heads = [!of.exchange && "From exchange", "Key or headers", !of.queue && "To", "Change"].filter(Boolean);
+  const heads = [!of.exchange && "From exchange", "Key, headers or filter", !of.queue && "To", "Change"].filter(Boolean);
   return scroll("bindings", h("table", {}, h("thead", {}, h("tr", {}, heads.map((title) => h("th", { scope: "col" }, title)))), h("tbody", {}, rows)));
 }
 
@@ -121,10 +121,12 @@ export function bindingForm(of, begin, done) {
   const headers = headersEditor(begin.headers?.length ? begin.headers : [{ key: "", type: "text", text: "" }], true);
   const match = h("select", {}, h("option", { value: "all" }, "all of these headers"), h("option", { value: "any" }, "any of these headers"));
   const [keyField, headerFields] = [field("Key or pattern", key), h("div", { class: "whole", hidden: true }, field("A message must have", match), headers.element)];
+  const filter = h("input", { value: begin.filter ?? "", placeholder: "region = 'eu' AND body.total > 100", spellcheck: "false" });
   from.input.value = of.exchange ?? "";
   to.input.value = of.queue ?? begin.queue ?? begin.to_exchange ?? "";
   const controls = h("div", { class: "form" }, !of.exchange && field("From the exchange", from.element),
-    !of.queue && [field("Destination type", kind), field("Destination name", to.element)], keyField, headerFields);
+    !of.queue && [field("Destination type", kind), field("Destination name", to.element)], keyField, headerFields,
+    h("div", { class: "whole" }, field("Filter (optional)", filter)));
 
   /** @returns {Promise<[string, Binding]>} the type of the exchange, and the binding */
   async function read() {
@@ -135,6 +137,7 @@ export function bindingForm(of, begin, done) {
     return [type, {
       exchange: name, queue: kind.value === "queue" ? to.input.value : null, to_exchange: kind.value === "queue" ? null : to.input.value,
       routing_key: keyField.hidden ? "" : key.value, headers: headerFields.hidden ? [] : headers.read(), match: headerFields.hidden ? "all" : match.value,
+      filter: filter.value.trim(),
     }];
   }
 
@@ -155,17 +158,18 @@ export function bindingForm(of, begin, done) {
 
 /** @param {string} type of the exchange @param {Binding} binding */
 function effectOf(type, binding) {
-  const taken = h("code", {}, bindingWords(binding) || "…");
+  const taken = h("code", {}, bindingWords({ ...binding, filter: null }) || "…");
   /** @type {Record<string, any>} */
   const which = {
     direct: binding.routing_key === "" ? " without a key" : [" with exactly the key ", taken],
     topic: [" whose key matches ", taken],
-    headers: [" with ", taken],
+    headers: (binding.headers.length > 0 || !binding.filter) && [" with ", taken],
   };
   const name = binding.queue ?? binding.to_exchange;
   const isPattern = binding.routing_key.includes("*") || binding.routing_key.split(".").includes("#");
   return [
-    h("p", {}, "From now on, each message to ", named(binding.exchange), which[type], ` goes to the ${binding.queue === null ? "exchange" : "queue"} `,
+    h("p", {}, "From now on, each message to ", named(binding.exchange), which[type], binding.filter && " that passes the filter",
+      ` goes to the ${binding.queue === null ? "exchange" : "queue"} `,
       name ? named(name) : "that you name", "."),
     type === "topic" && h("p", { class: "note" }, "Dots separate words. * stands for one word, and # for any number of them."),
     type === "direct" && isPattern && h("p", { class: "bad" }, "This is a direct exchange: * and # are ordinary characters there. Patterns need a topic exchange."),

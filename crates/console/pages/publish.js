@@ -26,7 +26,8 @@ function whole(of) {
   const content = contentFields();
   const addressed = () => ({ exchange: of.exchange ?? "", routing_key: of.queue ?? key.value, headers: headers.read() });
   const routing = h("div", { class: "form" }, of.exchange && field("Routing key", key), headers.element);
-  const way = foreseenWay(of.namespace, routing, key, addressed);
+  const way = foreseenWay(of.namespace, routing, key, () => ({ ...addressed(), body: content.text() }));
+  content.body.addEventListener("change", way.again);
   const went = h("div", { class: "went", role: "status" });
   /** The last message that was sent, under which id, and the answer to it. @type {{text: string, id: string, stored: any} | null} */
   let last = null;
@@ -110,7 +111,7 @@ export function contentFields(isScheduled = false, old = null) {
     body: h("div", { class: "form" }, fields.body),
     properties: h("div", { class: "form compact" }, field("The body is", encoding), fields.content_type, fields.priority, fields.ttl, field("It is ready", when), delayField, atField,
       fields.group_key, !isScheduled && field("Deduplication id", id, "a second message with this id is not stored")),
-    fields, read,
+    fields, read, text,
   };
 }
 

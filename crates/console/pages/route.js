@@ -9,7 +9,8 @@ import { post } from "./server.js";
 /**
  * @typedef {object} Way
  * @property {string} exchange @property {string} routing_key @property {string[]} queues @property {number} queue_count
- * @property {any[]} steps @property {number} step_count @property {import("./bindings.js").Binding | null} nearest
+ * @property {any[]} steps @property {number} step_count @property {{binding: any, reason: string}[]} failed_filters
+ * @property {import("./bindings.js").Binding | null} nearest
  * @property {any} [dead_end] why it reaches no queue
  */
 
@@ -22,11 +23,12 @@ import { post } from "./server.js";
 export function routeForm(of, params) {
   const key = h("input", { value: params.get("key") ?? "", placeholder: "a routing key", spellcheck: "false" });
   const headers = headersEditor(headersOf(params.get("headers")));
-  const controls = h("div", {}, h("div", { class: "bar" }, field("Routing key", key), h("button", { type: "submit" }, "Show it")), headers.element);
+  const body = h("input", { placeholder: "JSON, for filters", spellcheck: "false" });
+  const controls = h("div", {}, h("div", { class: "bar" }, field("Routing key", key), field("Body", body), h("button", { type: "submit" }, "Show it")), headers.element);
   let isAsked = params.has("key") || params.has("headers");
   const way = foreseenWay(of.namespace, controls, key, () => {
     isAsked = true;
-    return { exchange: of.exchange, routing_key: key.value, headers: headers.read() };
+    return { exchange: of.exchange, routing_key: key.value, headers: headers.read(), body: body.value };
   });
   controls.addEventListener("input", () => {
     const rows = headers.read().map((one) => [one.key, one.type, one.text]);
@@ -53,7 +55,7 @@ function headersOf(text) {
  * @param {string} namespace
  * @param {Element} controls
  * @param {HTMLInputElement} key gets the key that was probably meant, on request
- * @param {() => {exchange: string, routing_key: string, headers: import("./forms.js").Header[]}} read
+ * @param {() => {exchange: string, routing_key: string, headers: import("./forms.js").Header[], body?: string}} read
  */
 export function foreseenWay(namespace, controls, key, read) {
   const shown = foreseen(controls, async () => {
@@ -122,7 +124,8 @@ export function routeTree(namespace, way) {
     return h("ul", {}, onwards.map((hop) => h("li", {}, hop.taken && [h("code", {}, hop.taken), " "], "→ ", hop.to, hop.exchange && behind(hop.exchange))));
   };
   return h("div", { class: "route" }, way.exchange === "" ? "the default exchange" : ["exchange ", exchangeLink(namespace, way.exchange)], behind(way.exchange),
-    untold > 0 && h("p", { class: "note" }, `And ${count(untold)} more bindings.`));
+    untold > 0 && h("p", { class: "note" }, `And ${count(untold)} more bindings.`),
+    way.failed_filters.map(({ binding, reason }) => h("p", { class: "note" }, "It fails the filter of the binding ", wholeBinding(binding), `: ${reason}.`)));
 }
 
 /** @param {string} namespace @param {any} step @returns {[string, {taken: string, to: any, exchange?: string | null}]} */

@@ -20,6 +20,7 @@
 //! | `context` | what all queues share while an entry is applied: clocks, sessions, timers, messages, status records, members, positions, events |
 //! | `group` | who gets the messages of a queue: their states, leases, and the line of consumers |
 //! | `queue` | one queue, which joins its messages and its group: grants, capacity, rate, expiry |
+//! | `filters` | whether a message passes the filter of a binding |
 //! | `exchanges` | bindings, and the route of a message |
 //! | `state` | [`State`]: all queues, namespaces, producers, schedules, labels, policies, users and the audit log |
 //! | `dead_letters` | how a queue gives a message up, and where it goes |
@@ -48,6 +49,7 @@ mod dead_letters;
 mod deletion;
 mod delivery;
 mod exchanges;
+mod filters;
 mod group;
 mod messages;
 mod queries;
@@ -115,9 +117,10 @@ pub use data::view::{
     StreamView,
 };
 pub use data::{
-    digest, event, exchange, failure, group_name, id, job, labels, limits, outcome, row, settings,
-    trace, version, view,
+    digest, event, exchange, failure, filter, group_name, id, job, labels, limits, outcome, row,
+    settings, trace, version, view,
 };
+pub use filters::json_values;
 pub use queries::caps::{CapHolder, CapView};
 pub use queries::compaction::DueCompaction;
 pub use queries::holders::{HolderCount, HolderView};

@@ -398,6 +398,7 @@ pub fn binding(binding: &core::Binding) -> v1::Binding {
         routing_key: rule.key.clone(),
         headers: rule.headers.iter().map(header).collect(),
         r#match: matched as i32,
+        filter: (rule.filter.as_ref()).map_or_else(String::new, |it| it.text().to_owned()),
         labels: BTreeMap::new(),
     }
 }

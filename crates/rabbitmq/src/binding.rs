@@ -8,10 +8,24 @@ use crate::declaration::Arguments;
 use crate::error::Refusal;
 
 const MATCH: &str = "x-match";
+/// Our own argument for the filter of a binding. With it, exported definitions keep their filters.
+const FILTER: &str = "x-ticketrail-filter";
 /// The header that the state machine allows on an exchange of any type, and never compares with a message.
 const ARGUMENTS: &str = "tr.arguments";
 /// How much of the arguments tells bindings apart. The value of a header may not be longer.
 const ARGUMENTS_BYTES_MAX: usize = 4 << 10;
+
+/// Removes the filter from a binding's arguments, and returns it. Empty means none.
+///
+/// # Errors
+/// It is no text.
+pub fn take_filter(arguments: &mut Arguments) -> Result<String, Refusal> {
+    match arguments.remove(FILTER) {
+        None => Ok(String::new()),
+        Some(Json::String(filter)) => Ok(filter),
+        Some(_) => Err(Refusal::invalid(FILTER, "it must be a text")),
+    }
+}
 
 /// Returns `headers` of a binding on any but a headers exchange. An unbind must repeat the arguments, or it leaves the binding alone.
 #[must_use]
@@ -47,7 +61,9 @@ pub fn headers_rule(
             return Err(Refusal::invalid(MATCH, why));
         }
     };
-    arguments.retain(|HeaderMatch { key, .. }| key != MATCH && (with_x || !key.starts_with("x-")));
+    arguments.retain(|HeaderMatch { key, .. }| {
+        key != MATCH && key != FILTER && (with_x || !key.starts_with("x-"))
+    });
     arguments.sort_by(|a, b| a.key.cmp(&b.key));
     arguments.dedup_by(|a, b| a.key == b.key);
     Ok((arguments, rule))
@@ -56,6 +72,14 @@ pub fn headers_rule(
 /// The arguments of a binding: the reverse of [`arguments_as_headers`] and [`headers_rule`]. Those that were too long to keep are left out.
 #[must_use]
 pub fn binding_arguments(binding: &Binding) -> Arguments {
+    let mut arguments = headers_as_arguments(binding);
+    if !binding.filter.is_empty() {
+        arguments.insert(FILTER.to_owned(), binding.filter.as_str().into());
+    }
+    arguments
+}
+
+fn headers_as_arguments(binding: &Binding) -> Arguments {
     let headers = binding.headers.as_slice();
     if let [only] = headers
         && only.key == ARGUMENTS

@@ -34,7 +34,7 @@ mod queue;
 mod tests;
 mod virtual_host;
 
-pub use binding::{arguments_as_headers, binding_arguments, headers_rule};
+pub use binding::{arguments_as_headers, binding_arguments, headers_rule, take_filter};
 pub use declaration::{Arguments, LABEL_PREFIX, Labels, Translation};
 pub use error::{Inequivalent, Refusal};
 pub use exchange::Exchange;

@@ -49,9 +49,8 @@ pub(crate) const TOPIC_MESSAGE_BYTES_DEFAULT: usize = 256 << 10;
 pub(crate) const SUBJECT_CHARS_MAX: usize = 100;
 /// The topics or subscriptions on one page.
 pub(crate) const SNS_PAGE_ITEMS: u32 = 100;
-/// The attributes of a filter policy, and the combinations of their values.
-pub(crate) const FILTER_KEYS_MAX: usize = 5;
-pub(crate) const FILTER_COMBINATIONS_MAX: usize = 150;
+/// How often a change of a subscription is tried while others interfere.
+pub(crate) const SUBSCRIPTION_TRIES_MAX: usize = 100;
 /// How many of a topic's bindings a publish reads to note the forms of their subscriptions. Each takes 8 bytes of the message.
 pub(crate) const BINDINGS_NOTED_MAX: usize = 256;
 /// The bindings that are read under one lock of the state. It is more than a subscription has during a change.
@@ -87,7 +86,6 @@ pub(crate) const BRIEF_LEASE_SECONDS: u32 = 5;
 pub(crate) const VAIN_TURNS_MAX: u32 = 3;
 
 const _: () = {
-    assert!(2 * (FILTER_COMBINATIONS_MAX + 1) <= BINDINGS_READ_TOGETHER);
     let long_poll = *WAIT_SECONDS.end() as u64 + AFTER_WAIT_MAX.as_secs();
     assert!(
         OPERATION_TIME_MAX.as_secs() <= long_poll

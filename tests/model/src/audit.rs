@@ -89,6 +89,7 @@ impl Model {
             Command::DeleteExchange(c) => exchange(&c.namespace, &c.exchange),
             Command::CreateBinding(c) => binding(&c.namespace, &c.binding),
             Command::DeleteBinding(c) => binding(&c.namespace, &c.binding),
+            Command::ReplaceBindings(c) => self.is_for_replies(&c.single(), loses_messages),
             _ => false,
         }
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use ticketrail_core::command::{CreateBinding, DeleteBinding};
+use ticketrail_core::command::{CreateBinding, DeleteBinding, ReplaceBindings};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{Binding, BindingRule, Destination, ExchangeType, limits};
+use ticketrail_core::{Binding, BindingRule, Destination, ExchangeType, Labelled, limits};
 
 use super::state::Model;
 use super::{Answer, normal::invalid};
@@ -12,8 +12,62 @@ use super::{Answer, normal::invalid};
 impl Model {
     pub(super) fn create_binding(&mut self, c: &CreateBinding, is_declared: bool) -> Answer {
         let binding = sorted(&c.binding);
+        self.check_binding(&c.namespace, &binding, is_declared)?;
         let exchange = self.need_exchange(&c.namespace, &binding.exchange)?;
-        self.need_destination(&c.namespace, &binding.to)?;
+        let kind = exchange.settings.kind;
+        if exchange.bindings.contains(&binding) {
+            return Ok(Outcome::Declared { created: false });
+        }
+        self.check_further_binding(&c.namespace, &binding)?;
+        if check_rule(kind, &binding.rule, false).is_err() {
+            self.reached("lenient binding");
+        }
+        self.add_binding(&c.namespace, binding);
+        Ok(Outcome::Declared { created: true })
+    }
+
+    pub(super) fn replace_bindings(&mut self, c: &ReplaceBindings) -> Answer {
+        let exchange = self.need_exchange(&c.namespace, &c.exchange)?;
+        self.need_destination(&c.namespace, &c.to)?;
+        let is_replaced = |b: &Binding| {
+            b.exchange == c.exchange && b.to == c.to && b.rule.key.starts_with(&c.key_prefix)
+        };
+        let replaced = exchange.bindings.iter().filter(|b| is_replaced(b));
+        let keys = BTreeSet::from_iter(replaced.map(|b| b.rule.key.clone()));
+        if Vec::from_iter(keys) != c.expected_keys {
+            return Err(Rejection::BindingNotFound);
+        }
+        let mut new = None;
+        if let Some(rule) = c.rule.clone() {
+            let (exchange, to) = (c.exchange.clone(), c.to.clone());
+            let binding = sorted(&Binding { exchange, to, rule });
+            if !is_replaced(&binding) {
+                return Err(invalid("binding.routing_key"));
+            }
+            let labels = self.first_labels(&c.labels)?;
+            self.check_binding(&c.namespace, &binding, false)?;
+            if c.expected_keys.is_empty() {
+                self.check_further_binding(&c.namespace, &binding)?;
+            }
+            new = Some((binding, labels));
+        }
+        self.unbind(&c.namespace, usize::MAX, is_replaced);
+        if let Some((binding, labels)) = new {
+            let name = (c.namespace.clone(), Labelled::Binding(binding.clone()));
+            self.labels.insert(name, labels);
+            self.add_binding(&c.namespace, binding);
+        }
+        Ok(Outcome::Done)
+    }
+
+    fn check_binding(
+        &self,
+        namespace: &str,
+        binding: &Binding,
+        is_declared: bool,
+    ) -> Result<(), Rejection> {
+        let exchange = self.need_exchange(namespace, &binding.exchange)?;
+        self.need_destination(namespace, &binding.to)?;
         let kind = exchange.settings.kind;
         let is_lenient = is_declared || exchange.settings.rabbitmq_rules;
         let mut rule = binding.rule.clone();
@@ -24,25 +78,28 @@ impl Model {
         {
             rule.headers.retain(|h| h.name != BindingRule::ARGUMENTS);
         }
-        check_rule(kind, &rule, is_lenient)?;
-        if exchange.bindings.contains(&binding) {
-            return Ok(Outcome::Declared { created: false });
-        }
+        check_rule(kind, &rule, is_lenient)
+    }
+
+    fn check_further_binding(
+        &mut self,
+        namespace: &str,
+        binding: &Binding,
+    ) -> Result<(), Rejection> {
         if let Destination::Exchange(to) = &binding.to {
-            self.refuse_cycle(&c.namespace, &binding.exchange, to)?;
+            self.refuse_cycle(namespace, &binding.exchange, to)?;
         }
         let all: usize = self.exchanges.iter().map(|e| e.bindings.len()).sum();
-        let own = self.exchanges.iter().filter(|e| e.namespace == c.namespace);
+        let own = self.exchanges.iter().filter(|e| e.namespace == namespace);
         let own = own.map(|e| e.bindings.len());
         self.check_one_more(("bindings", limits::BINDINGS_MAX), all, || own.sum())?;
-        self.check_one_more_route(&c.namespace)?;
-        if check_rule(kind, &binding.rule, false).is_err() {
-            self.reached("lenient binding");
-        }
-        let exchange = self.exchange_mut(&c.namespace, &binding.exchange);
+        self.check_one_more_route(namespace)
+    }
+
+    fn add_binding(&mut self, namespace: &str, binding: Binding) {
+        let exchange = self.exchange_mut(namespace, &binding.exchange);
         exchange.bindings.push(binding);
         exchange.was_bound = true;
-        Ok(Outcome::Declared { created: true })
     }
 
     pub(super) fn delete_binding(&mut self, c: &DeleteBinding) -> Answer {
@@ -115,6 +172,7 @@ fn check_rule(kind: ExchangeType, rule: &BindingRule, is_lenient: bool) -> Resul
     }
     let names: BTreeSet<&str> = rule.headers.iter().map(|h| h.name.as_str()).collect();
     let fits = match kind {
+        ExchangeType::Headers if rule.filter.is_some() && rule.headers.is_empty() => true,
         ExchangeType::Headers if is_lenient => {
             rule.headers.len() <= limits::LENIENT_BINDING_HEADERS_MAX
         }

@@ -78,7 +78,8 @@ names! {
     Expire, AsConsumer, AcknowledgePending, Together, SettleWithOutput, ReportProgress, CancelMessage, CreateSchedule,
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
     UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies,
-    RemoveRecords, NoteCompaction, InitTransactional, AddToTransaction, AddPositions, EndTransaction, AbortTransaction
+    RemoveRecords, NoteCompaction, InitTransactional, AddToTransaction, AddPositions, EndTransaction, AbortTransaction,
+    ReplaceBindings
 }
 
 names! {

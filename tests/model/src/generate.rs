@@ -5,6 +5,7 @@
 
 mod claims;
 mod exchanges;
+mod filters;
 mod keys;
 mod labels;
 mod leases;

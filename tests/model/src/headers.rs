@@ -2,6 +2,7 @@
 
 use ticketrail_core::MessageHeaders;
 use ticketrail_core::exchange::Headers;
+use ticketrail_core::filter::{Field, FieldValues, Fields, Value};
 
 use super::dice::Dice;
 
@@ -27,7 +28,32 @@ impl MessageHeaders for DrawnHeaders {
         headers
     }
 
+    fn field(&self, place: u32, item: u32, field: &Field) -> FieldValues {
+        field_of(&self.headers(place, item), field)
+    }
+
     fn content(&self, place: u32, item: u32) -> u64 {
         u64::from(place ^ item) % 2
     }
+}
+
+/// What filters read of these headers: a number as text, a word, or an array of numbers.
+pub(super) fn field_of(headers: &Headers, field: &Field) -> FieldValues {
+    let is_meant = |(name, _): &&(String, _)| *field == Field::Header(name.clone());
+    let values = match headers.iter().find(is_meant).map(|(_, value)| &value[..]) {
+        None => vec![],
+        Some(b"") => vec![Value::Text("7".to_owned())],
+        Some(b"\x01red") => vec![Value::Text("red".to_owned())],
+        Some(_) => vec![Value::Integer(3), Value::real(7.0)],
+    };
+    FieldValues {
+        values,
+        bytes_read: 0,
+    }
+}
+
+/// All fields that drawn filters read, for a dead letter.
+pub(super) fn fields_of(headers: &Headers) -> Fields {
+    let fields = NAMES.map(|name| Field::Header(name.to_owned()));
+    Fields::from(fields.map(|field| (field.clone(), field_of(headers, &field))))
 }

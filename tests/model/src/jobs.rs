@@ -455,6 +455,7 @@ pub(super) fn unread(at: MessageAt) -> Letter {
         at,
         routing_key: String::new(),
         headers: Vec::new(),
+        fields: super::headers::fields_of(&Vec::new()),
         routing: None,
         ttl_ms: None,
     }

@@ -203,6 +203,7 @@ impl Model {
             Command::DeleteExchange(c) => self.delete_exchange(c),
             Command::CreateBinding(c) => self.create_binding(c, false),
             Command::DeleteBinding(c) => self.delete_binding(c),
+            Command::ReplaceBindings(c) => self.replace_bindings(c),
             Command::CreateLabelled(c) => self.create_labelled(position, c),
             Command::Declare(c) => self.declare(position, c),
             Command::UpdateLabels(c) => self.update_labels(c),

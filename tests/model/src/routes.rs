@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use ticketrail_core::command::{DELAY_QUEUE_PREFIX, ExtraRouting, delay_queue_of};
 use ticketrail_core::exchange::{Headers, RouteStep};
+use ticketrail_core::filter::Fields;
 use ticketrail_core::{BindingRule, Destination, ExchangeType, QueueId, WallTime, limits};
 
+use super::headers::field_of;
 use super::state::{Exchange, Model};
 
 /// The way of a message.
@@ -15,7 +17,7 @@ pub(super) struct Route {
     pub(super) queues: BTreeSet<QueueId>,
     /// The exchanges that it went through, each once.
     pub(super) exchanges: Vec<String>,
-    /// A headers exchange is on it.
+    /// A headers exchange or a filter is on it.
     pub(super) saw_headers: bool,
     /// Each binding that sent it on, and each way to an alternate exchange.
     pub(super) steps: Vec<RouteStep>,
@@ -105,7 +107,13 @@ impl Model {
         route.saw_headers |= exchange.settings.kind == ExchangeType::Headers;
         let mut steps = Vec::new();
         for binding in &exchange.bindings {
-            if takes(exchange.settings.kind, &binding.rule, key, headers) {
+            if !takes(exchange.settings.kind, &binding.rule, key, headers) {
+                continue;
+            }
+            // The evaluator has tests of its own. Here every filter is evaluated, which checks the core's index.
+            let (filter, read) = (binding.rule.filter.as_ref(), |it: &_| field_of(headers, it));
+            route.saw_headers |= filter.is_some();
+            if filter.is_none_or(|it| it.first_failure(&read, &mut Fields::new()).is_none()) {
                 steps.push((binding.to.clone(), Some(binding.rule.clone())));
             }
         }

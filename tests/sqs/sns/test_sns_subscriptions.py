@@ -72,7 +72,7 @@ def test_only_queues_subscribe(sns, topic, queue, create):
             sns.subscribe(TopicArn=topic.arn, Protocol=protocol, Endpoint=endpoint)
     for name, value in [
         ("RawMessageDelivery", "yes"),
-        ("FilterPolicyScope", "MessageBody"),
+        ("FilterPolicyScope", "Body"),
         ("ReplayPolicy", {"PointType": "Timestamp"}),
         ("RedrivePolicy", {"deadLetterTargetArn": "dead"}),
         ("Endpoint", queue.arn),
@@ -82,13 +82,8 @@ def test_only_queues_subscribe(sns, topic, queue, create):
     assert sns.list_subscriptions()["Subscriptions"] == []
 
 
-def test_an_interrupted_change_is_cleaned_up_and_a_lost_binding_is_restored(topic, queue, cli):
+def test_a_binding_that_an_interrupted_change_of_release_0_4_0_left_is_removed(topic, queue, cli):
     subscription = topic.subscribe(queue, FilterPolicy={"kind": ["paid"]})
-    before = objects(cli, "binding", "list")
-    cli("binding", "delete", "orders", "jobs", f"--key={before[0]['routing_key']}", "--header=kind=paid")
-    topic.subscribe(queue)
-    assert len(objects(cli, "binding", "list")) == len(before)
-
     cli("binding", "create", "orders", "jobs", "--key=sns.7.00000000", "--header=kind=sent")
     subscription.set(FilterPolicy={"kind": ["paid"]})
     for kind in ("sent", "paid"):
@@ -116,21 +111,24 @@ def test_concurrent_changes_lose_and_double_no_message_and_leave_one_filter(clus
             published += 1
     assert [change.result() for change in changes] == [None] * 3
     assert queue.counts() == (published, 0, 0)
-    bindings = objects(cli, "binding", "list")
-    assert len(bindings) == 11 and len({binding["routing_key"] for binding in bindings}) == 1
+    assert len(objects(cli, "binding", "list")) == 1
 
 
-@pytest.mark.slow
-def test_subscribing_beside_unsubscribing_leaves_all_bindings_or_none(topic, queue, cli):
-    def subscribe():
-        return topic.subscribe(queue, FilterPolicy={"floor": list(range(150))})
-
+def test_concurrent_changes_all_take_effect_and_none_revives_a_subscription(sns, topic, queue, cli):
     with ThreadPoolExecutor() as pool:
         for _ in range(10):
-            ending = pool.submit(subscribe().end)
-            subscribe()
-            ending.result()
-            assert len(objects(cli, "binding", "list")) in (0, 151)
+            subscription = topic.subscribe(queue)
+            raw = pool.submit(subscription.set, RawMessageDelivery=True)
+            subscription.set(FilterPolicy={"kind": ["paid"]})
+            raw.result()
+            assert subscription.attributes()["RawMessageDelivery"] == "true"
+            assert "FilterPolicy" in subscription.attributes()
+
+            change = pool.submit(subscription.set, FilterPolicy={"floor": list(range(150))})
+            subscription.end()
+            assert change.exception() is None or "does not exist" in str(change.exception())
+            assert sns.list_subscriptions()["Subscriptions"] == []
+    assert objects(cli, "binding", "list") == []
 
 
 @pytest.mark.slow
@@ -171,7 +169,7 @@ def test_a_queue_stays_whole_if_the_quota_has_no_room_for_its_subscriptions(new_
     sqs, sns = (aws.client(service, cluster.nodes[0].sqs_url) for service in ("sqs", "sns"))
     topic, queue, cli = Topic.create(sns, "orders"), Queue.create(sqs), cluster.cli
     subscription = topic.subscribe(queue, RawMessageDelivery=True, FilterPolicy={"kind": ["paid", "sent"]})
-    cli("namespace", "quota", "default", "--max-routes", 6)
+    cli("namespace", "quota", "default", "--max-routes", 3)
     with pytest.raises(ClientError, match="unsubscribe it first"):
         sqs.delete_queue(QueueUrl=queue.url)
     assert "amq.deleted" not in cli("exchange", "list").stdout

@@ -281,6 +281,46 @@ async fn a_route_is_explained_hop_by_hop_and_a_miss_with_the_nearest_binding() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_failed_filter_is_explained_if_its_key_matches() {
+    let cluster = Cluster::with_queues().await;
+    cluster.exchange("logs", ExchangeType::Topic).await;
+    let filtered = |queue, pattern, filter: &str| v1::Binding {
+        filter: filter.to_owned(),
+        ..binding("logs", queue, pattern)
+    };
+    let failing = filtered("errors", "kern.*", "host = 'a' AND body.level > 3");
+    let other_key = filtered("errors", "mail.*", "host = 'b'");
+    for binding in [
+        failing.clone(),
+        other_key,
+        filtered("orders", "#", "host = 'a'"),
+    ] {
+        cluster.bind(binding).await;
+    }
+    let explain = v1::ExplainRouteRequest {
+        exchange: "logs".to_owned(),
+        routing_key: "kern.error".to_owned(),
+        headers: vec![text("host", "a")],
+        body: r#"{"level": 2}"#.into(),
+        ..Default::default()
+    };
+    let told = cluster
+        .topology(0)
+        .explain_route(explain)
+        .await
+        .unwrap()
+        .into_inner();
+    let expected = v1::FailedFilter {
+        binding: Some(failing),
+        reason: "`body.level` is 2".to_owned(),
+    };
+    assert_eq!(
+        (told.queues, told.failed_filters),
+        (vec!["orders".into()], vec![expected])
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_topology_is_exported_and_applied_to_another_namespace() {
     let cluster = Cluster::with_queues().await;
     let mut topology = cluster.topology(0);

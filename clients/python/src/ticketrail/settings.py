@@ -47,7 +47,7 @@ SETTINGS_OF_0_5_0 = (
 )
 # For each setting that some nodes would ignore: the release that knows it, and the state versions before that.
 RELEASES = dict.fromkeys(SETTINGS_OF_0_4_0, ("0.4.0", range(3, 4)))
-RELEASES |= dict.fromkeys(SETTINGS_OF_0_5_0, ("0.5.0", range(3, 5)))
+RELEASES |= dict.fromkeys((*SETTINGS_OF_0_5_0, "filter"), ("0.5.0", range(3, 5)))
 
 
 class GroupOptions(TypedDict, total=False):
@@ -248,7 +248,9 @@ def update_stream(
     return (yield from self._line.call(request, protos.UpdateQueueResponse, end)).queue
 
 
-def check_known(self: Client, settings: protos.QueueSettings | protos.ExchangeSettings, end: float) -> Plan[None]:
+def check_known(
+    self: Client, settings: protos.QueueSettings | protos.ExchangeSettings | protos.Binding, end: float
+) -> Plan[None]:
     """Refuses a setting that an older node would ignore."""
     if newer := [field.name for field, _ in settings.ListFields() if field.name in RELEASES]:
         cluster = yield from self._line.call(GetClusterRequest(), GetClusterResponse, end)

@@ -24,6 +24,7 @@ class BindingOptions(TypedDict, total=False):
     key: str | None
     headers: HeaderPatterns | None
     match: Literal["all", "any"] | None
+    filter: str | None
     to_exchange: str | None
 
 
@@ -98,13 +99,16 @@ def bind(
             `*` stands for one word, and `#` for any number.
         headers: For a headers exchange, the headers that a message must have. None stands for any value.
         match: Whether it must have "all" of them (the default), or "any".
+        filter: On any type of exchange, a condition that a message must meet, too: "region = 'eu' AND body.total > 100".
         to_exchange: Another exchange to route to, in place of `queue`.
 
     Raises:
         NotFound: The exchange or the queue does not exist.
     """
     request = protos.CreateBindingRequest(binding=binding(exchange, queue, options))
-    yield from self._line.call(request, protos.CreateBindingResponse, self._line.end(timeout))
+    end = self._line.end(timeout)
+    yield from check_known(self, request.binding, end)
+    yield from self._line.call(request, protos.CreateBindingResponse, end)
 
 
 def unbind(
@@ -121,7 +125,9 @@ def unbind(
         NotFound: There is no such binding. Rarely this call has removed it itself, and the answer was lost.
     """
     request = protos.DeleteBindingRequest(binding=binding(exchange, queue, options))
-    yield from self._line.call(request, protos.DeleteBindingResponse, self._line.end(timeout))
+    end = self._line.end(timeout)
+    yield from check_known(self, request.binding, end)
+    yield from self._line.call(request, protos.DeleteBindingResponse, end)
 
 
 def create_namespace(self: Client, name: str, *, timeout: Seconds | None = None) -> Plan[None]:
@@ -156,6 +162,8 @@ def binding(exchange: str, queue: str | None, options: BindingOptions) -> protos
         made.queue = arguments.name("queue", queue)
     if (key := options.get("key")) is not None:
         made.routing_key = arguments.text("key", key)
+    if (condition := options.get("filter")) is not None:
+        made.filter = arguments.text("filter", condition)
     if (match := options.get("match")) is not None:
         made.match = choice(protos.HeadersMatch, "HEADERS_MATCH_", "match", match)
     for header in to_header_patterns(options.get("headers")):

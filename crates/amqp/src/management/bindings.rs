@@ -293,6 +293,7 @@ fn arguments_hash(binding: &v1::Binding) -> String {
     let arguments = v1::Binding {
         headers: binding.headers.clone(),
         r#match: binding.r#match,
+        filter: binding.filter.clone(),
         ..v1::Binding::default()
     };
     match arguments.encode_to_vec() {

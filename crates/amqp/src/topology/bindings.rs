@@ -5,7 +5,7 @@ use ticketrail_core::Right;
 use ticketrail_core::version::BINDING_ARGUMENTS;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1::{self, binding::Destination};
-use ticketrail_rabbitmq::{arguments_as_headers, headers_rule};
+use ticketrail_rabbitmq::{arguments_as_headers, headers_rule, take_filter};
 
 use super::arguments::{arguments, note_ignored};
 use super::exchanges::exchange_name;
@@ -131,11 +131,12 @@ impl Topology {
                 drop(self.existing_exchange(broker, name, needs).await?)
             }
         }
+        let mut arguments = arguments(table);
+        let filter = take_filter(&mut arguments)?;
         let (headers, rule) =
             if source.settings.unwrap_or_default().r#type() == v1::ExchangeType::Headers {
                 headers_rule(table.iter().map(header_match).collect::<Result<_, _>>()?)?
             } else {
-                let mut arguments = arguments(table);
                 note_ignored("a binding", arguments.keys());
                 if !broker.is_upgraded_to(BINDING_ARGUMENTS) {
                     arguments.clear();
@@ -148,6 +149,7 @@ impl Topology {
             routing_key: binding.key.to_owned(),
             headers,
             r#match: rule.into(),
+            filter,
             ..Default::default()
         }))?)
     }

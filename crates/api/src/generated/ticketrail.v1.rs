@@ -2695,14 +2695,17 @@ pub struct ConsumeSettlement {
 /// like a ConsumeSettlement. The node reads no further frame while 512 KiB of outputs wait for their commit.
 ///
 /// An output that cannot be stored is answered with INVALID, and its lease continues. Its `refusal` has the error of SettleWithOutput,
-/// such as QUEUE_FULL. Since release 0.5.0.
+/// such as QUEUE_FULL. Keep a frame under 1 MiB: one that exceeds the limit of a request ends the subscription.
+///
+/// Use SettleWithOutput for `result_dropped`, and for the deliveries of an earlier subscription. Since release 0.5.0.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConsumeOutputs {
     /// 1..1,000 outputs.
     #[prost(message, repeated, tag = "1")]
     pub outputs: ::prost::alloc::vec::Vec<ConsumeOutput>,
 }
-/// One settlement with its output.
+/// One settlement with its output. An ACK always stores a result, even an empty one. So use ConsumeSettlement if there is none, or if the
+/// delivery lacks `keeps_result`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConsumeOutput {
     /// An ACK, a NACK or a REJECT of one delivery. Required.
@@ -2864,7 +2867,7 @@ pub struct DeliveryFate {
     pub fate: ::core::option::Option<Fate>,
 }
 /// A range of deliveries, or one item, whose settlement was not OK. An exception that names neither is about the whole frame, such
-/// as an empty one.
+/// as an empty one, or about a part of it without a `delivery_id`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct SettleException {
     /// The number of the settlement frame.
@@ -7273,6 +7276,14 @@ pub struct Binding {
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
+    /// A condition that a message must meet, too, on any type of exchange: up to 64 KiB; empty means none. With one, a binding of a
+    /// headers exchange needs no `headers`. Its text is a part of the binding's identity. The node stores each run of white space
+    /// outside quotes as one space. Since release 0.5.0.
+    ///
+    /// It is a condition in the syntax of SQL, such as `region = 'eu' AND body.total > 100`. Or it is a filter policy of Amazon SNS:
+    /// `{…}` for the headers, and `body: {…}` for a body of JSON. The manual's page "Filters" has the rules.
+    #[prost(string, tag = "8")]
+    pub filter: ::prost::alloc::string::String,
     /// The destination of the messages. Exactly one must be set.
     #[prost(oneof = "binding::Destination", tags = "2, 3")]
     pub destination: ::core::option::Option<binding::Destination>,
@@ -7569,9 +7580,15 @@ pub struct ExplainRouteRequest {
     /// The message's routing key.
     #[prost(string, tag = "3")]
     pub routing_key: ::prost::alloc::string::String,
-    /// The message's headers, for headers exchanges.
+    /// The message's headers, for headers exchanges and filters.
     #[prost(message, repeated, tag = "4")]
     pub headers: ::prost::alloc::vec::Vec<Header>,
+    /// The message's body, for filters. Since release 0.5.0.
+    #[prost(bytes = "bytes", tag = "5")]
+    pub body: ::prost::bytes::Bytes,
+    /// The message's properties, for filters. Since release 0.5.0.
+    #[prost(message, optional, tag = "6")]
+    pub properties: ::core::option::Option<Properties>,
 }
 /// The route of a message.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -7592,6 +7609,19 @@ pub struct ExplainRouteResponse {
     /// The total number of hops.
     #[prost(uint64, tag = "5")]
     pub step_count: u64,
+    /// The bindings on the route that would take the message but for their filters: at most 100, the oldest first. Since release 0.5.0.
+    #[prost(message, repeated, tag = "6")]
+    pub failed_filters: ::prost::alloc::vec::Vec<FailedFilter>,
+}
+/// A binding whose filter a message does not pass.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FailedFilter {
+    /// The binding.
+    #[prost(message, optional, tag = "1")]
+    pub binding: ::core::option::Option<Binding>,
+    /// What the message has for the first condition that it fails, for people to read.
+    #[prost(string, tag = "2")]
+    pub reason: ::prost::alloc::string::String,
 }
 /// One hop of a message's route.
 #[derive(Clone, PartialEq, ::prost::Message)]

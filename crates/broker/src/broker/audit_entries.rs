@@ -134,6 +134,7 @@ fn description(command: &Command) -> Option<Description> {
             Description::new("DeleteBinding", &c.namespace, name_of(&c.binding.to))
                 .with([binding(&c.binding)])
         }
+        Command::ReplaceBindings(c) => return description(&c.single()),
         Command::CreateLabelled(CreateLabelled { creation, .. })
         | Command::Declare(Declare { creation, .. }) => {
             return description(&creation.clone().into());
@@ -297,9 +298,13 @@ fn binding(binding: &Binding) -> String {
         Destination::Exchange(_) => "exchange",
     };
     let (exchange, to) = (&binding.exchange, name_of(&binding.to));
-    match binding.rule.key.as_str() {
+    let words = match binding.rule.key.as_str() {
         "" => format!("from `{exchange}` to {kind} `{to}`"),
         key => format!("from `{exchange}` to {kind} `{to}` with key `{key}`"),
+    };
+    match &binding.rule.filter {
+        Some(filter) => format!("{words} where `{:.200}`", filter.text()),
+        None => words,
     }
 }
 

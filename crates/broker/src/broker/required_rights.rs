@@ -224,6 +224,7 @@ impl AuthorizedBroker {
             Command::DeleteBinding(c) => {
                 RequiredRights::on_either_end(Right::Configure, &c.namespace, &c.binding)
             }
+            Command::ReplaceBindings(c) => self.rights_for(&c.single()),
             // The right to create something includes setting its first labels.
             Command::CreateLabelled(CreateLabelled { creation, .. })
             | Command::Declare(Declare { creation, .. }) => {

@@ -5,9 +5,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use ticketrail_core::command::{DELAY_QUEUE_PREFIX, Letter, MessageAt};
-use ticketrail_core::{DeadLetter, ExchangeType, MessageState, Offset, Peeked, QueueId, State};
+use ticketrail_core::filter::Fields;
+use ticketrail_core::{
+    DeadLetter, ExchangeType, JobId, MessageState, Offset, Peeked, QueueId, State,
+};
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::stored::decode_message;
+use ticketrail_proto::stored::{decode_message, field_values, header_value_of};
 use ticketrail_proto::v1;
 use ticketrail_raft::Replica;
 use tokio::task::yield_now;
@@ -77,6 +80,10 @@ pub(crate) struct RoutingParts {
     pub(crate) headers: bool,
     /// Whether headers may add routing keys or a delay.
     pub(crate) extra: bool,
+    /// Whether filters may read the message.
+    pub(crate) fields: bool,
+    /// The redrive whose target the message goes to. Without one, it goes to its queue's dead-letter exchange.
+    pub(crate) redrive: Option<JobId>,
 }
 
 impl<'a> Reader<'a> {
@@ -213,6 +220,7 @@ impl<'a> Reader<'a> {
             let add = |state: &State| add_extra(&mut letter, found, &message, state);
             self.replica.with_state(add);
         }
+        let message = asked.fields.then(|| decode_message(stored.message.clone()));
         if asked.headers {
             let exchange = stored.published_to().0;
             letter.headers = browser.headers(found.body);
@@ -229,6 +237,12 @@ impl<'a> Reader<'a> {
             if self.replica.with_state(tells_deaths) {
                 death_headers::add(&mut letter.headers, &found.deaths, &exchange);
             }
+        }
+        if let Some(message) = message {
+            let message = with_death_headers(message.unwrap_or_default(), &letter);
+            let field = |field: &_| field_values(&message, field);
+            let read = |state: &State| state.letter_fields(&letter, asked.redrive, &field);
+            letter.fields = self.replica.with_state(read);
         }
         Ok(Some(letter))
     }
@@ -298,12 +312,29 @@ fn add_extra(letter: &mut Letter, found: &Peeked, message: &v1::Message, state: 
     }
 }
 
+/// Filters see the headers that RabbitMQ adds to a dead letter, as bindings do.
+fn with_death_headers(mut message: v1::Message, letter: &Letter) -> v1::Message {
+    let added = letter
+        .headers
+        .iter()
+        .filter(|(key, _)| key.starts_with("x-") && key.contains("-death-"));
+    let added = added.map(|(key, value)| v1::Header {
+        key: key.clone(),
+        value: header_value_of(value),
+        ..Default::default()
+    });
+    // Filters take the first header of a name.
+    message.headers.splice(..0, added);
+    message
+}
+
 /// A letter without routing key or headers, for when no exchange needs them.
 pub(crate) fn letter(at: MessageAt) -> Letter {
     Letter {
         at,
         routing_key: String::new(),
         headers: Vec::new(),
+        fields: Fields::new(),
         routing: None,
         ttl_ms: None,
     }
@@ -351,11 +382,14 @@ impl RoutingParts {
             return Self::default();
         }
         let mut exchanges = state.exchanges(namespace, None);
-        let mut first = exchanges.by_ref().take(EXCHANGES_LOOKED_MAX);
-        let headers = first.any(|exchange| exchange.kind == ExchangeType::Headers);
+        let first = Vec::from_iter(exchanges.by_ref().take(EXCHANGES_LOOKED_MAX));
+        let has_more = exchanges.next().is_some();
+        let fields = has_more || first.iter().any(|exchange| exchange.has_filters);
         Self {
             routing_key: target.routing_key.is_none(),
-            headers: headers || exchanges.next().is_some(),
+            headers: fields || first.iter().any(|it| it.kind == ExchangeType::Headers),
+            fields,
+            redrive: None,
             extra: false,
         }
     }

@@ -74,7 +74,9 @@ impl Plan {
         let job = state.job(id)?;
         let asked = match &job.task {
             JobTask::Redrive { to: Some(to) } => {
-                RoutingParts::on_the_way_to(to, state, &job.namespace)
+                let asked = RoutingParts::on_the_way_to(to, state, &job.namespace);
+                let redrive = asked.fields.then_some(id);
+                RoutingParts { redrive, ..asked }
             }
             _ => RoutingParts::default(),
         };
@@ -296,13 +298,22 @@ fn left_alone(from: JobPlace, found: &Peeked) -> Letter {
     })
 }
 
-/// The bytes that a letter's routing key and headers add to a command.
+/// The bytes that a letter's routing key, headers and fields add to a command.
 pub(super) fn bytes_of(letter: &Letter) -> usize {
     let headers = letter.headers.iter();
     let headers = headers.map(|(name, value)| name.len() + value.len());
     let extra = letter.routing.iter();
     let names = extra.flat_map(|extra| extra.more_keys.iter().chain(&extra.delayed_by));
-    letter.routing_key.len() + headers.chain(names.map(String::len)).sum::<usize>()
+    // No field has more bytes than were read to find it.
+    let fields = letter
+        .fields
+        .values()
+        .map(|found| found.bytes_read as usize);
+    letter.routing_key.len()
+        + headers
+            .chain(fields)
+            .chain(names.map(String::len))
+            .sum::<usize>()
 }
 
 #[cfg(test)]

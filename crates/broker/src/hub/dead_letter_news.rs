@@ -71,6 +71,7 @@ impl News {
                 | Command::UpdateExchange(_)
                 | Command::CreateLabelled(_)
                 | Command::Declare(_)
+                | Command::ReplaceBindings(_)
                 | Command::CreateBinding(_) => {
                     self.ways.store(true, Ordering::Release);
                     self.ring();

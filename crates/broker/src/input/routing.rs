@@ -1,5 +1,7 @@
 //! Checks exchanges, bindings, and the headers that they compare.
 
+use std::sync::Arc;
+
 use ticketrail_core::exchange::Headers;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{
@@ -120,6 +122,11 @@ pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
             return Err(Problem::invalid_field("match", must));
         }
     };
+    let filter = Some(wire.filter).filter(|text| !text.is_empty());
+    let filter = filter.map(|text| ticketrail_filters::parse(&text).map(Arc::new));
+    let filter = filter
+        .transpose()
+        .map_err(|why| Problem::invalid_field("filter", format!("valid, but {why}")))?;
     Ok(Binding {
         exchange: wire.exchange,
         to,
@@ -127,6 +134,7 @@ pub(crate) fn binding(wire: v1::Binding) -> Result<Binding, Problem> {
             key: wire.routing_key,
             headers,
             any,
+            filter,
         },
     })
 }
@@ -171,14 +179,14 @@ fn header_matches(wire: Vec<v1::HeaderMatch>) -> Result<Vec<HeaderMatch>, Proble
 }
 
 /// Validates the headers of a message that is only routed, not published, and converts them to the form that exchanges match on.
-pub(crate) fn headers(wire: Vec<v1::Header>) -> Result<Headers, Problem> {
-    check_headers(&wire)?;
-    let header = |header: v1::Header| {
+pub(crate) fn headers(wire: &[v1::Header]) -> Result<Headers, Problem> {
+    check_headers(wire)?;
+    let header = |header: &v1::Header| {
         let value = header.value.as_ref().and_then(header_value_bytes);
         // A header whose value can match nothing still counts as present.
-        (header.key, value.unwrap_or_default())
+        (header.key.clone(), value.unwrap_or_default())
     };
-    Ok(wire.into_iter().map(header).collect())
+    Ok(wire.iter().map(header).collect())
 }
 
 #[cfg(test)]
@@ -205,6 +213,7 @@ mod tests {
                 header("type", Some(Value::Text("x".repeat(4_096)))),
             ],
             r#match: v1::HeadersMatch::Any as i32,
+            filter: "total > 100".to_owned(),
             ..Default::default()
         }
     }
@@ -254,6 +263,7 @@ mod tests {
                 "headers[1].value",
             ),
             (|b| b.r#match = 77, "match"),
+            (|b| b.filter = "total >".to_owned(), "filter"),
             (|b| b.headers.clear(), "match"),
         ];
         for (change, field) in table {

@@ -6,7 +6,7 @@ use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, COMPACTION, CREDENTIAL_CHANGES, DEDUPLICATION,
-    DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
+    DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, FILTERS,
     GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
     LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
     RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS,
@@ -84,6 +84,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::DeleteExchange(DeleteExchange { namespace: _, exchange: _, with_bindings: _, with_sources }) => AN_EXCHANGE.and(since(RABBITMQ_RULES, "deleting the bindings to an exchange").when(*with_sources)),
         Command::CreateBinding(CreateBinding { namespace: _, binding })
         | Command::DeleteBinding(DeleteBinding { namespace: _, binding }) => of_binding(binding),
+        Command::ReplaceBindings(command) => since(FILTERS, "a filter on more than exact values of attributes").and(of_command(&command.single())),
         Command::CreateLabelled(CreateLabelled { creation, labels: _ }) => WITH_LABELS.and(of_command(&creation.clone().into())),
         Command::Declare(Declare { creation, labels: _ }) => since(RABBITMQ_RULES, "a declaration over AMQP").and(of_command(&creation.clone().into())),
         Command::UpdateLabels(UpdateLabels { namespace: _, subject, set: _, remove: _ }) => of_labelled(subject),
@@ -360,6 +361,7 @@ fn of_binding(binding: &Binding) -> Needs {
         key: _,
         headers,
         any: _,
+        filter,
     } = rule;
     let values = headers
         .iter()
@@ -368,6 +370,7 @@ fn of_binding(binding: &Binding) -> Needs {
     kinds::destination(to)
         .and(each(values, of_value))
         .and(since(BINDING_ARGUMENTS, "a binding with arguments").when(has_arguments))
+        .and(since(FILTERS, "a binding with a filter").when(filter.is_some()))
 }
 
 fn of_labelled(subject: &Labelled) -> Needs {
@@ -403,10 +406,13 @@ fn of_letter(letter: &Letter) -> Needs {
         at,
         routing_key: _,
         headers: _,
+        fields,
         routing,
         ttl_ms,
     } = letter;
-    of_place(at).and(EXTRA_RULES.when(routing.is_some() || ttl_ms.is_some()))
+    of_place(at)
+        .and(EXTRA_RULES.when(routing.is_some() || ttl_ms.is_some()))
+        .and(since(FILTERS, "a binding with a filter").when(!fields.is_empty()))
 }
 
 fn of_place(place: &MessageAt) -> Needs {

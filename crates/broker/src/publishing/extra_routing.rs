@@ -10,7 +10,7 @@ use ticketrail_core::version::RUN_OPTIONS;
 use ticketrail_core::{Command, DeadLetter, Labels, QueueSettings, Right, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::settings::duration;
-use ticketrail_proto::stored::header_value_bytes;
+use ticketrail_proto::stored::{field_values, header_value_bytes};
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::header_value::Value;
 use tokio::time::Instant;
@@ -172,7 +172,7 @@ fn delayed_by(
     state.first_exchanges_with(
         (namespace, exchange),
         (key, more_keys),
-        &headers,
+        (&headers, &|field| field_values(message, field)),
         is_delaying,
     )
 }

@@ -72,5 +72,6 @@ fn binding_bytes(binding: &Binding) -> usize {
         PART_BYTES + header.name.len() + header.value.as_ref().map_or(0, Vec::len)
     };
     let headers: usize = binding.rule.headers.iter().map(header).sum();
-    binding.exchange.len() + to + binding.rule.key.len() + headers
+    let filter = (binding.rule.filter.as_ref()).map_or(0, |it| PART_BYTES + it.text().len());
+    binding.exchange.len() + to + binding.rule.key.len() + headers + filter
 }

@@ -1,7 +1,10 @@
 //! The calls that create, update, delete and list exchanges and bindings.
 
+use std::collections::BTreeSet;
+
 use ticketrail_core::command::{
-    CreateBinding, CreateExchange, Creation, DeleteBinding, DeleteExchange, UpdateExchange,
+    CreateBinding, CreateExchange, Creation, DeleteBinding, DeleteExchange, ReplaceBindings,
+    UpdateExchange,
 };
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::{BindingCursor, BindingFilter};
@@ -20,7 +23,7 @@ use crate::input::routing;
 use crate::input::valid::{PageSize, Valid};
 use crate::log::visibility::Visibility;
 
-/// In a scan budget, a binding costs 1 unit, plus 1 for every this many bytes of its headers (which can reach 64 KiB).
+/// In a scan budget, a binding costs 1 unit, plus 1 for every this many bytes of its headers and its filter (each can reach 64 KiB).
 const BUDGET_UNIT_BYTES: usize = 1_024;
 /// The budget for skipping bindings hidden from the caller, per lock of the state, while listing.
 const PASSED_BUDGET: usize = 2_000;
@@ -157,6 +160,31 @@ impl AuthorizedBroker {
         })
     }
 
+    /// Replaces the bindings between the ends of `binding` whose keys begin with `key_prefix`, in one step. With `labels`, `binding` takes
+    /// their place. Without, they are only removed.
+    ///
+    /// # Errors
+    /// `BINDING_NOT_FOUND` unless their keys are `expected_keys`; those of [`Self::create_binding`].
+    pub async fn replace_bindings(
+        &self,
+        Namespace(namespace): Namespace<'_>,
+        (key_prefix, expected_keys): (&str, BTreeSet<String>),
+        Valid(binding): Valid<Binding>,
+        labels: Option<Valid<Labels>>,
+        deadline: Instant,
+    ) -> Result<Committed<()>, Problem> {
+        let command = Command::ReplaceBindings(ReplaceBindings {
+            namespace: namespace.to_owned(),
+            exchange: binding.exchange,
+            to: binding.to,
+            key_prefix: key_prefix.to_owned(),
+            expected_keys: expected_keys.into_iter().collect(),
+            rule: labels.is_some().then_some(binding.rule),
+            labels: labels.map(|Valid(labels)| labels).unwrap_or_default(),
+        });
+        self.perform(namespace, &command, deadline, done).await
+    }
+
     /// Lists bindings with their labels in creation order. Returns up to one more than the page size, or fewer if the response would be too
     /// large. A binding is listed only if the caller may watch both its source and its destination.
     ///
@@ -249,8 +277,9 @@ impl AuthorizedBroker {
 pub(crate) fn fits_budget(budget: &mut usize, binding: &Binding) -> bool {
     let headers = binding.rule.headers.iter();
     let bytes = headers.map(|header| header.name.len() + header.value.as_ref().map_or(0, Vec::len));
+    let filter = binding.rule.filter.iter().map(|filter| filter.text().len());
     let fits = *budget > 0;
-    *budget = budget.saturating_sub(1 + bytes.sum::<usize>() / BUDGET_UNIT_BYTES);
+    *budget = budget.saturating_sub(1 + bytes.chain(filter).sum::<usize>() / BUDGET_UNIT_BYTES);
     fits
 }
 

@@ -173,9 +173,8 @@ async fn a_wrong_exchange_is_refused_with_the_one_that_was_meant() {
 async fn a_message_that_would_go_nowhere_is_told_the_nearest_binding() {
     let node = Node::with_logs().await;
     let nearest = async |exchange: &str, key: &str| {
-        let explained =
-            node.broker
-                .explain_route(names::namespace(""), exchange, key, Vec::new(), soon());
+        let (namespace, message) = (names::namespace(""), Default::default());
+        let explained = (node.broker).explain_route(namespace, exchange, key, &message, soon());
         let explained = explained.await.unwrap();
         let nearest = explained.nearest.map(|binding| binding.rule.key);
         (explained.route.queues, nearest)

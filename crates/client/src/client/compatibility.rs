@@ -153,6 +153,14 @@ impl Client {
         self.check_settings_of_0_4_0(&newer).await
     }
 
+    /// As `check_settings`, for a binding. An older node would take it for the one without a filter.
+    pub(crate) async fn check_binding_filter(&self, binding: &v1::Binding) -> Result<()> {
+        match binding.filter.is_empty() {
+            true => Ok(()),
+            false => self.check_field_of_0_5_0("binding.filter").await,
+        }
+    }
+
     /// Fails with `NOT_YET` if one of these settings is set and the cluster is older than release 0.4.0.
     async fn check_settings_of_0_4_0(&self, settings: &[(&str, bool)]) -> Result<()> {
         match settings.iter().find(|(_, is_set)| *is_set) {

@@ -25,6 +25,8 @@ use crate::error::Result;
 /// let orders = Binding::to_queue("events", "orders")
 ///     .header("type", "order")
 ///     .header_exists("customer");
+/// // any type: messages that pass a filter, too
+/// let large = Binding::to_queue("news", "large").filter("region = 'eu' AND body.total > 100");
 /// // To another exchange, which sends them on.
 /// let audit = Binding::to_exchange("logs", "audit").key("#");
 /// ```
@@ -84,6 +86,14 @@ impl Binding {
         self
     }
 
+    /// A condition on headers, properties and the body that a message must meet, too: in the syntax of SQL, or as a filter policy of
+    /// Amazon SNS. Its text is a part of the binding's identity.
+    #[must_use]
+    pub fn filter(mut self, filter: impl Into<String>) -> Self {
+        self.0.filter = filter.into();
+        self
+    }
+
     /// Adds a label, which [`Client::create_binding`] sets even if the binding already exists. Labels are not part of a binding's identity.
     #[must_use]
     pub fn label(mut self, key: impl Into<String>, text: impl Into<String>) -> Self {
@@ -112,6 +122,7 @@ impl Client {
     ) -> Result<v1::CreateBindingResponse> {
         let binding = binding.into();
         self.check_labels([&binding.labels]).await?;
+        self.check_binding_filter(&binding).await?;
         let request = v1::CreateBindingRequest {
             namespace: self.namespace.clone(),
             binding: Some(binding),
@@ -175,9 +186,11 @@ impl Client {
         &self,
         binding: impl Into<v1::Binding>,
     ) -> Result<v1::DeleteBindingResponse> {
+        let binding = binding.into();
+        self.check_binding_filter(&binding).await?;
         let request = v1::DeleteBindingRequest {
             namespace: self.namespace.clone(),
-            binding: Some(binding.into()),
+            binding: Some(binding),
         };
         self.call(Repeat::IfNothingDone, request).await
     }

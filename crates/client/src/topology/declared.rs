@@ -57,6 +57,9 @@ impl Client {
                     self.check_exchange_settings(settings).await?;
                 }
             }
+            if let Some(binding) = topology.bindings.iter().find(|it| !it.filter.is_empty()) {
+                self.check_binding_filter(binding).await?;
+            }
             if !topology.schedules.is_empty() {
                 self.check_field_of_0_4_0("topology.schedules").await?;
             }

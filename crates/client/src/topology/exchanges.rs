@@ -139,7 +139,7 @@ impl Client {
     }
 
     /// Returns the route that a message would take, with its bindings, without publishing it; for one that would reach no queue, the
-    /// closest binding.
+    /// closest binding. It also tells why each filter on the route fails.
     ///
     /// ```no_run
     /// use ticketrail_client::{Client, Publication};
@@ -160,12 +160,17 @@ impl Client {
         publication: &Publication,
     ) -> Result<v1::ExplainRouteResponse> {
         let item = &publication.0;
-        let headers = item.message.as_ref().map(|message| &message.headers);
+        let mut message = item.message.clone().unwrap_or_default();
+        if !message.may_be_json_object() {
+            message.body.clear();
+        }
         let request = v1::ExplainRouteRequest {
             namespace: self.namespace.clone(),
             exchange: item.exchange.clone(),
             routing_key: item.routing_key.clone(),
-            headers: headers.cloned().unwrap_or_default(),
+            headers: message.headers,
+            body: message.body,
+            properties: message.properties,
         };
         self.call(Repeat::Always, request).await
     }

@@ -49,6 +49,9 @@ impl Client {
         set: Labels,
         remove: Vec<String>,
     ) -> Result<v1::UpdateLabelsResponse> {
+        if let Labelled::Binding(binding) = &of {
+            self.check_binding_filter(binding).await?;
+        }
         let request = v1::UpdateLabelsRequest {
             namespace: self.namespace.clone(),
             subject: Some(match of {

@@ -33,6 +33,7 @@ pub(super) struct RawBinding {
     headers: Vec<Typed>,
     #[serde(default)]
     r#match: HeadersMatch,
+    filter: Option<String>,
 }
 
 impl RawBinding {
@@ -51,7 +52,9 @@ impl RawBinding {
                 None => binding.header_exists(&header.key),
             };
         }
-        let binding = binding.key(self.routing_key);
+        let binding = binding
+            .key(self.routing_key)
+            .filter(self.filter.unwrap_or_default());
         Ok(match self.r#match {
             HeadersMatch::All => binding.into(),
             HeadersMatch::Any => binding.any_header().into(),

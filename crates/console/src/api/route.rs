@@ -27,10 +27,12 @@ struct TrialMessage {
     routing_key: String,
     #[serde(default)]
     headers: Headers,
+    #[serde(default)]
+    body: String,
 }
 
 async fn explain(shared: UserState, Json(trial): Json<TrialMessage>) -> Answer {
-    let message = trial.headers.on(Message::default())?;
+    let message = trial.headers.on(Message::new(trial.body))?;
     let (exchange, key) = (&trial.exchange, &trial.routing_key);
     let client = shared.of(&trial.namespace);
     let publication = Publication::to_exchange(exchange, key, message.clone());

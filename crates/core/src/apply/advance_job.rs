@@ -16,7 +16,7 @@ use crate::data::trace::{Happened, MovedTo};
 use crate::data::version::REDRIVEN_MESSAGES;
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
-use crate::exchanges::LazyHeaders;
+use crate::exchanges::LazyMessage;
 use crate::state::State;
 
 /// The details of a dead-letter job that one `AdvanceJob` command needs.
@@ -47,6 +47,8 @@ pub(super) enum Routing {
     To(Vec<QueueId>),
     /// The command's routing budget is used up, or a delay queue is missing, so this dead letter waits for the next command.
     Later,
+    /// Its filters need more work than any route may take. It stays, since a letter without a route may be dropped.
+    Undecided,
 }
 
 impl State {
@@ -150,6 +152,7 @@ impl State {
             (Some(to), _) => {
                 match self.letter_route(&step.namespace, to, letter, None, &mut step.routes) {
                     Routing::To(queues) => queues,
+                    Routing::Undecided => return LetterOutcome::Left,
                     Routing::Later => return LetterOutcome::Waits(String::new()),
                 }
             }
@@ -225,15 +228,26 @@ impl State {
         };
         let key = to.routing_key.as_deref().unwrap_or(&letter.routing_key);
         let read = || letter.headers.clone();
-        let mut headers = LazyHeaders::new(&read);
-        match self.route_with((namespace, exchange), key, extra, &mut headers, hops.0) {
+        let field = |field: &_| letter.fields.get(field).cloned().unwrap_or_default();
+        let mut message = LazyMessage::new(&read, &field);
+        let routed = self.route_with((namespace, exchange), key, extra, &mut message, hops.0);
+        let is_known = |field| letter.fields.contains_key(field);
+        let fields = message.into_fields();
+        if !fields.keys().all(is_known) {
+            hops.0 = 0;
+            return Routing::Later;
+        }
+        match routed {
             Ok(routed) => {
                 hops.0 = hops.0.saturating_sub(routed.hops);
                 Routing::To(routed.queues)
             }
             // A letter that exceeds the hop limit on its own is routed nowhere.
             Err(Rejection::TooManyCopies { .. }) if hops.0 >= limits::ROUTE_HOPS_MAX => {
-                Routing::To(Vec::new())
+                match fields.is_empty() {
+                    true => Routing::To(Vec::new()),
+                    false => Routing::Undecided,
+                }
             }
             Err(_) => Routing::Later,
         }

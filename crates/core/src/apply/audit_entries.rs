@@ -62,6 +62,7 @@ impl State {
             Command::DeleteExchange(c) => self.temporary_exchange(&c.namespace, &c.exchange)?,
             Command::CreateBinding(c) => self.temporary_binding(&c.namespace, &c.binding)?,
             Command::DeleteBinding(c) => self.temporary_binding(&c.namespace, &c.binding)?,
+            Command::ReplaceBindings(c) => self.subject_of(&c.single())?,
             Command::CreateLabelled(CreateLabelled { creation, .. })
             | Command::Declare(Declare { creation, .. }) => {
                 self.subject_of(&creation.clone().into())?

@@ -15,7 +15,7 @@ use crate::data::labels::Labelled;
 use crate::data::limits;
 use crate::data::limits::ENTRY_EFFORT_MAX;
 use crate::data::row::RouteTarget;
-use crate::exchanges::LazyHeaders;
+use crate::exchanges::LazyMessage;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -122,8 +122,15 @@ impl State {
                 Destination::Exchange(_) => {
                     self.effort_to_find_cycle(&c.namespace, &c.binding.exchange)
                 }
-                Destination::Queue(_) => 0,
+                Destination::Queue(_) => (c.binding.rule.filter.as_ref())
+                    .map_or(0, |filter| LABELS + filter.condition().size() as u64 / 4),
             },
+            Command::DeleteBinding(c) => c.binding.rule.filter.as_ref().map_or(0, |_| LABELS),
+            Command::ReplaceBindings(c) => {
+                let ends = self.binding_ends(&c.namespace, &c.exchange, &c.to);
+                let replaced = ends.map_or(0, |(_, to)| self.effort_to_unbind(to));
+                LABELS + replaced + self.effort(&c.single(), headers, now)
+            }
             Command::UpdateExchange(c) => self.effort_to_find_cycle(&c.namespace, &c.exchange),
             Command::CreateLabelled(CreateLabelled { creation, .. })
             | Command::Declare(Declare { creation, .. }) => {
@@ -185,7 +192,6 @@ impl State {
             | Command::CreateNamespace(_)
             | Command::NoteDeclaration(_)
             | Command::CreateExchange(_)
-            | Command::DeleteBinding(_)
             | Command::Fetch(_)
             | Command::TrimStream(_)
             | Command::Expire(_)
@@ -214,18 +220,15 @@ impl State {
             };
             while item < end {
                 let read = move || headers.headers(0, item);
-                let mut asked = LazyHeaders::new(&read);
+                let field = move |field: &_| headers.field(0, item, field);
+                let mut asked = LazyMessage::new(&read, &field);
                 let left = ENTRY_EFFORT_MAX.saturating_sub(effort) as usize;
                 let Some(routed) =
                     self.route_from(*exchange, &run.routing_key, &mut asked, left, |_, _| {})
                 else {
                     return ENTRY_EFFORT_MAX;
                 };
-                let alike = if asked.were_asked_for() {
-                    1
-                } else {
-                    end - item
-                };
+                let alike = if asked.was_read() { 1 } else { end - item };
                 effort += to_put(&routed.queues, alike).max(routed.hops as u64);
                 item += alike;
             }

@@ -4,15 +4,19 @@ use alloc::vec::Vec;
 
 use super::Answer;
 use super::advance_job::{RouteHops, Routing, check_letters};
-use crate::command::{ForwardDeadLetters, Letter, Timing};
+use crate::command::{ExtraRouting, ForwardDeadLetters, Letter, Timing};
 use crate::data::event::GivenUp;
+use crate::data::filter::{FieldReader, Fields};
 use crate::data::history::{DeathReason, Route};
-use crate::data::id::QueueId;
+use crate::data::id::{JobId, QueueId};
+use crate::data::job::JobTask;
+use crate::data::limits::ROUTE_HOPS_MAX;
 use crate::data::outcome::Outcome;
 use crate::data::settings::DeadLetter;
 use crate::data::version::{DEAD_LETTER_ROUTES, DELAY_QUEUES, RUN_OPTIONS};
 use crate::dead_letters::give_up::Move;
 use crate::dead_letters::letters::LetterState;
+use crate::exchanges::LazyMessage;
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -31,6 +35,60 @@ impl State {
         Ok(Outcome::Moved { moved, left })
     }
 
+    /// The fields that filters read of a letter on its route: to the target of a redrive `job`, or else to its queue's dead-letter exchange.
+    /// Applying an entry reads no stored message, so the leader adds these to the letter.
+    #[must_use]
+    pub fn letter_fields(
+        &self,
+        letter: &Letter,
+        job: Option<JobId>,
+        read: FieldReader<'_>,
+    ) -> Fields {
+        let headers = || letter.headers.clone();
+        let mut message = LazyMessage::new(&headers, read);
+        let mut route = || {
+            let queue = self.queues.get(&letter.at.queue)?;
+            let (to, extra) = match job {
+                Some(job) => match &self.job(job)?.task {
+                    JobTask::Redrive { to } => (to.clone()?, None),
+                    _ => return None,
+                },
+                None => self.letter_target(queue, queue.settings.dead_letter.as_ref()?, letter),
+            };
+            let exchange = self.find_exchange(&queue.namespace, &to.exchange).ok()?;
+            let key = to.routing_key.as_deref().unwrap_or(&letter.routing_key);
+            let from = (&*queue.namespace, exchange);
+            (self.route_with(from, key, extra.as_ref(), &mut message, ROUTE_HOPS_MAX)).ok()
+        };
+        route();
+        message.into_fields()
+    }
+
+    /// The exchange and the keys by which a letter leaves a queue with this dead-letter target.
+    fn letter_target(
+        &self,
+        queue: &Queue,
+        target: &DeadLetter,
+        letter: &Letter,
+    ) -> (DeadLetter, Option<ExtraRouting>) {
+        let route = self.route_of_letter(queue, target, letter);
+        let extra = letter.routing.clone().filter(|_| self.has(RUN_OPTIONS));
+        let mut extra = extra.map(|extra| *extra);
+        if let Some(extra) = &mut extra {
+            if target.routing_key.is_some() || route.routing_key != letter.routing_key {
+                extra.more_keys.clear();
+            }
+            if queue.is_delay_queue() && self.has(DELAY_QUEUES) {
+                (extra.delayed_by, extra.delay_ms) = (Vec::new(), 0);
+            }
+        }
+        let target = DeadLetter {
+            exchange: route.exchange,
+            routing_key: Some(route.routing_key),
+        };
+        (target, extra)
+    }
+
     /// Routes a parked dead letter through its queue's dead-letter exchange. Returns false if the letter stays parked.
     fn forward(&mut self, letter: &Letter, hops: &mut RouteHops) -> bool {
         let at = letter.at;
@@ -47,20 +105,7 @@ impl State {
         };
         let is_due = queue.is_delay_queue() && self.has(DELAY_QUEUES);
         let route = self.route_of_letter(queue, target, letter);
-        let extra = letter.routing.clone().filter(|_| self.has(RUN_OPTIONS));
-        let mut extra = extra.map(|extra| *extra);
-        if let Some(extra) = &mut extra {
-            if target.routing_key.is_some() || route.routing_key != letter.routing_key {
-                extra.more_keys.clear();
-            }
-            if is_due {
-                (extra.delayed_by, extra.delay_ms) = (Vec::new(), 0);
-            }
-        }
-        let target = DeadLetter {
-            exchange: route.exchange.clone(),
-            routing_key: Some(route.routing_key.clone()),
-        };
+        let (target, extra) = self.letter_target(queue, target, letter);
         let routing = self.letter_route(&queue.namespace, &target, letter, extra.as_ref(), hops);
         let Routing::To(mut targets) = routing else {
             return false;

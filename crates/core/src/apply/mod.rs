@@ -45,6 +45,7 @@ mod purge_queue;
 mod push;
 mod receive;
 mod remove_messages;
+mod replace_bindings;
 mod retime_messages;
 mod retire_node;
 mod schedules;
@@ -116,6 +117,7 @@ impl State {
             Command::DeleteExchange(command) => self.delete_exchange(command),
             Command::CreateBinding(command) => self.create_binding(command, Strictness::OfExchange),
             Command::DeleteBinding(command) => self.delete_binding(command),
+            Command::ReplaceBindings(command) => self.replace_bindings(command),
             Command::CreateLabelled(command) => self.create_labelled(command),
             Command::Declare(command) => self.declare(command),
             Command::UpdateLabels(command) => self.update_labels(command),

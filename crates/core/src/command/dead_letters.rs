@@ -6,6 +6,7 @@ use alloc::vec::Vec;
 
 use crate::command::ExtraRouting;
 use crate::data::exchange::Headers;
+use crate::data::filter::Fields;
 use crate::data::id::{JobId, MessageId, Offset, QueueId};
 use crate::data::job::{JobPlace, JobTask};
 use crate::data::settings::Rate;
@@ -39,6 +40,8 @@ pub struct Letter {
     pub routing_key: String,
     /// The message's headers, if an exchange may need them for routing.
     pub headers: Headers,
+    /// What the filters on its route read: see [`crate::State::letter_fields`]. If one reads another field, the letter stays for a later try.
+    pub fields: Fields,
     /// Only `ForwardDeadLetters` reads this and `ttl_ms`, from state version 5 on. The further keys apply while the letter goes by the key
     /// that it was published with, and its target has no key. A letter that leaves a delay queue is not delayed again. One that needs a
     /// missing delay queue stays parked.

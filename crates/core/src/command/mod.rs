@@ -279,6 +279,8 @@ pub enum Command {
     CreateBinding(CreateBinding),
     /// Removes a binding.
     DeleteBinding(DeleteBinding),
+    /// Replaces some bindings by one or none.
+    ReplaceBindings(ReplaceBindings),
     /// Makes a namespace, queue, exchange or binding, with labels.
     CreateLabelled(CreateLabelled),
     /// Makes a namespace, queue, exchange or binding, unless it exists.

@@ -4,7 +4,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::command::Command;
-use crate::data::exchange::{Binding, ExchangeSettings};
+use crate::data::exchange::{Binding, BindingRule, Destination, ExchangeSettings};
 use crate::data::labels::{Labelled, Labels};
 use crate::data::outcome::PurgeRest;
 use crate::data::settings::{QueueChanges, QueueSettings};
@@ -178,6 +178,50 @@ pub struct DeleteBinding {
     pub namespace: String,
     /// The binding.
     pub binding: Binding,
+}
+
+/// Replaces the bindings from `exchange` to `to` whose keys begin with `key_prefix`, all or nothing. Answer: `Done`. Requires state version 5.
+///
+/// It fails, in this order, with:
+///
+/// * `ExchangeNotFound` or `QueueNotFound` if an end is missing;
+/// * `InvalidField` if more than [`crate::limits::DELETED_PER_COMMAND_MAX`] bindings join the two ends;
+/// * `BindingNotFound` unless the replaced bindings have exactly the `expected_keys`: somebody has changed them since they were read;
+/// * `InvalidField` if the rule's key lacks the prefix, and what [`CreateLabelled`] fails with. The limits count only what is added to the
+///   replaced bindings, and to the labels of the one that has the most.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplaceBindings {
+    /// The namespace of both ends.
+    pub namespace: String,
+    /// The name of the exchange.
+    pub exchange: String,
+    /// Where the bindings lead.
+    pub to: Destination,
+    /// Chooses the bindings to replace.
+    pub key_prefix: String,
+    /// Their keys, ascending and each once. Empty if there must be no such binding.
+    pub expected_keys: Vec<String>,
+    /// The rule of the new binding. Without one, the bindings are only removed.
+    pub rule: Option<BindingRule>,
+    /// The labels of the new binding.
+    pub labels: Labels,
+}
+
+impl ReplaceBindings {
+    /// The most similar command on a single binding. It needs the same permissions.
+    #[must_use]
+    pub fn single(&self) -> Command {
+        let namespace = self.namespace.clone();
+        let binding = Binding {
+            exchange: self.exchange.clone(),
+            to: self.to.clone(),
+            rule: self.rule.clone().unwrap_or_default(),
+        };
+        match self.rule {
+            Some(_) => Command::CreateBinding(CreateBinding { namespace, binding }),
+            None => Command::DeleteBinding(DeleteBinding { namespace, binding }),
+        }
+    }
 }
 
 /// Runs `creation`, returns its answer, and sets `labels` on the new or existing resource, whose other labels are kept. The labels are

@@ -1,7 +1,10 @@
 //! The user-facing descriptions of exchanges and bindings, and the explanation of a message's route.
 
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
+
+use crate::data::filter::{Field, FieldValues, Filter};
 
 /// Defines an enum and its list `ALL`, which therefore cannot lack a variant.
 macro_rules! with_list {
@@ -110,6 +113,11 @@ pub struct BindingRule {
     pub headers: Vec<HeaderMatch>,
     /// Whether one matching header is enough.
     pub any: bool,
+    /// A condition that a message must meet, too. With one, a binding of a headers exchange needs no headers. Its text has up to
+    /// [`crate::limits::FILTER_TEXT_BYTES_MAX`] bytes, and its tree up to [`crate::limits::FILTER_NODES_MAX`] nodes in
+    /// [`crate::limits::FILTER_DEPTH_MAX`] levels. It reads up to [`crate::limits::FILTER_FIELDS_MAX`] fields, whose names have up to
+    /// [`crate::limits::FILTER_FIELD_BYTES_MAX`] bytes. Requires state version 5.
+    pub filter: Option<Arc<Filter>>,
 }
 
 impl BindingRule {
@@ -134,6 +142,11 @@ pub type Headers = Vec<(String, Vec<u8>)>;
 pub trait MessageHeaders {
     /// The headers of an item of the publish at `place` in the entry; empty if there is no such message.
     fn headers(&self, place: u32, item: u32) -> Headers;
+
+    /// A field of that item, for filters. By default it has none.
+    fn field(&self, _place: u32, _item: u32, _field: &Field) -> FieldValues {
+        FieldValues::default()
+    }
 
     /// A digest of that item's content, for its [status record](crate::command::statuses). By default all messages are alike.
     fn content(&self, _place: u32, _item: u32) -> u64 {

@@ -36,8 +36,20 @@ pub const BINDING_HEADERS_MAX: usize = 16;
 pub const LENIENT_BINDING_HEADERS_MAX: usize = 128;
 /// Longest key or pattern of a binding, and longest routing key of a message, in bytes.
 pub const ROUTING_KEY_BYTES_MAX: usize = 255;
-/// Maximum hops (exchanges and queues) of the messages of one `Publish`, counting repeated visits. That many take some 100 ms.
+/// Maximum hops (exchanges and queues) of the messages of one `Publish`, counting repeated visits and the work of filters. That many take some 100 ms.
 pub const ROUTE_HOPS_MAX: usize = if cfg!(test) { 500 } else { 200_000 };
+/// Bytes of a filter's text.
+pub const FILTER_TEXT_BYTES_MAX: usize = 64 << 10;
+/// Nodes of a filter's tree.
+pub const FILTER_NODES_MAX: usize = 10_000;
+/// Levels of a filter's tree. A node decodes no more than 100 nested messages.
+pub const FILTER_DEPTH_MAX: usize = 64;
+/// Different fields that one filter reads.
+pub const FILTER_FIELDS_MAX: usize = 150;
+/// Bytes of a field's name or path.
+pub const FILTER_FIELD_BYTES_MAX: usize = 512;
+/// Levels of arrays and objects in a body that a filter reads.
+pub const JSON_DEPTH_MAX: usize = 128;
 /// Maximum number of hops, and of queues, that an explained route lists.
 pub const ROUTE_HOPS_TOLD_MAX: usize = 1_000;
 /// Highest priority of a message.

@@ -10,6 +10,7 @@ pub mod event;
 pub mod exchange;
 pub mod failure;
 pub(crate) mod fate;
+pub mod filter;
 pub(crate) mod grant;
 pub mod group_name;
 pub(crate) mod history;

@@ -305,6 +305,14 @@ pub struct BindingRow {
     pub rule: BindingRule,
 }
 
+impl BindingRow {
+    /// The row of a rule whose headers may be in any order.
+    pub(crate) fn sorted(to: RouteTarget, mut rule: BindingRule) -> Self {
+        rule.headers.sort_unstable();
+        Self { to, rule }
+    }
+}
+
 /// The destination of a binding, by id rather than by name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RouteTarget {

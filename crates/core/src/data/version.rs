@@ -269,3 +269,6 @@ pub const COMPACTION: u32 = RELEASE_0_5_0;
 
 /// Producers can have transactions that stay open between calls.
 pub const TRANSACTIONAL_PRODUCERS: u32 = RELEASE_0_5_0;
+
+/// A binding can have a filter, and one command can replace bindings.
+pub const FILTERS: u32 = RELEASE_0_5_0;

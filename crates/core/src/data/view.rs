@@ -269,6 +269,8 @@ pub struct ExchangeView<'a> {
     pub rabbitmq_rules: bool,
     /// How many bindings it has.
     pub bindings: u64,
+    /// Whether one of them has a filter.
+    pub has_filters: bool,
     /// Messages that were published to it and accepted, and reached no queue.
     pub unroutable: u64,
     /// When it was created; none where that was not recorded.

@@ -24,7 +24,7 @@ fn wanted(name: &str, value: Option<&[u8]>) -> HeaderHash {
     value.map_or(name, |value| digest::bytes(name, value))
 }
 
-fn ascending(all: impl Iterator<Item = HeaderHash>) -> Vec<HeaderHash> {
+pub(super) fn ascending(all: impl Iterator<Item = HeaderHash>) -> Vec<HeaderHash> {
     let mut all: Vec<HeaderHash> = all.collect();
     all.sort_unstable();
     all.dedup();
@@ -45,14 +45,23 @@ impl HeaderMatch {
 
 impl HeaderIndex {
     pub(super) fn add(&mut self, number: u64, rule: &BindingRule) {
-        for key in rule.lists() {
+        self.add_lists(number, rule.lists());
+    }
+
+    pub(super) fn remove(&mut self, number: u64, rule: &BindingRule) {
+        self.remove_lists(number, rule.lists());
+    }
+
+    /// Indexes a binding that may match a message with all hashes of one of these lists.
+    pub(super) fn add_lists(&mut self, number: u64, lists: Vec<Box<[HeaderHash]>>) {
+        for key in lists {
             let there = self.wanted.entry(key).or_default();
             there.insert(number, ());
         }
     }
 
-    pub(super) fn remove(&mut self, number: u64, rule: &BindingRule) {
-        for key in rule.lists() {
+    pub(super) fn remove_lists(&mut self, number: u64, lists: Vec<Box<[HeaderHash]>>) {
+        for key in lists {
             if let Some(there) = self.wanted.get_mut(&key) {
                 there.remove(&number);
                 if there.len() == 0 {
@@ -67,6 +76,11 @@ impl HeaderIndex {
         let has = headers
             .iter()
             .flat_map(|(name, value)| [wanted(name, Some(value)), wanted(name, None)]);
+        self.candidates_with(has)
+    }
+
+    /// The same for a message that `has` these hashes.
+    pub(super) fn candidates_with(&self, has: impl Iterator<Item = HeaderHash>) -> Vec<u64> {
         let unconditional = self
             .wanted
             .get::<[HeaderHash]>(&[])

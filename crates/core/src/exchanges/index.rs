@@ -3,10 +3,9 @@
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
-use core::ops::ControlFlow;
 
 use super::headers::HeaderIndex;
-use super::route::LazyHeaders;
+use super::message::LazyMessage;
 use super::topic::PatternTree;
 use crate::collections::small_map::SmallMap;
 use crate::collections::tracked::Tracked;
@@ -20,7 +19,7 @@ pub(super) type Numbers = SmallMap<u64, ()>;
 pub(super) enum BindingIndex {
     Direct(BTreeMap<Box<str>, Numbers>),
     /// Every binding matches.
-    Fanout,
+    Fanout(Numbers),
     Topic(PatternTree),
     Headers(HeaderIndex),
 }
@@ -29,7 +28,7 @@ impl BindingIndex {
     pub(super) fn new(kind: ExchangeType) -> Self {
         match kind {
             ExchangeType::Direct => Self::Direct(BTreeMap::new()),
-            ExchangeType::Fanout => Self::Fanout,
+            ExchangeType::Fanout => Self::Fanout(Numbers::default()),
             ExchangeType::Topic => Self::Topic(PatternTree::default()),
             ExchangeType::Headers => Self::Headers(HeaderIndex::default()),
         }
@@ -41,7 +40,7 @@ impl BindingIndex {
                 Some(numbers) => drop(numbers.insert(number, ())),
                 None => drop(keys.insert(rule.key.as_str().into(), Numbers::One(number, ()))),
             },
-            Self::Fanout => {}
+            Self::Fanout(numbers) => drop(numbers.insert(number, ())),
             Self::Topic(patterns) => patterns.add(&rule.key, number),
             Self::Headers(headers) => headers.add(number, rule),
         }
@@ -57,38 +56,37 @@ impl BindingIndex {
                     }
                 }
             }
-            Self::Fanout => {}
+            Self::Fanout(numbers) => drop(numbers.remove(&number)),
             Self::Topic(patterns) => patterns.remove(&rule.key, number),
             Self::Headers(headers) => headers.remove(number, rule),
         }
     }
 
-    /// Visits the bindings that match a message, each once and the oldest first, until the callback stops it.
-    pub(super) fn each(
+    /// Visits the bindings whose key or headers match a message, each once and the oldest first, until the callback returns `None`.
+    pub(super) fn each<'a>(
         &self,
         all: &Tracked<u64, BindingRow>,
         key: &str,
-        headers: &mut LazyHeaders<'_>,
-        tell: &mut dyn FnMut(u64) -> ControlFlow<()>,
-    ) -> ControlFlow<()> {
-        match self {
+        message: &mut LazyMessage<'a>,
+        tell: &mut dyn FnMut(u64, &mut LazyMessage<'a>) -> Option<()>,
+    ) -> Option<()> {
+        let found = match self {
             Self::Direct(keys) => {
-                let numbers = keys.get(key).into_iter();
-                let mut numbers = numbers.flat_map(SmallMap::iter);
-                numbers.try_for_each(|(number, ())| tell(*number))
+                let mut numbers = keys.get(key).into_iter().flat_map(SmallMap::iter);
+                return numbers.try_for_each(|(number, ())| tell(*number, message));
             }
-            Self::Fanout => all.keys().try_for_each(|number| tell(*number)),
-            Self::Topic(patterns) => patterns.taking(key).into_iter().try_for_each(tell),
+            Self::Fanout(numbers) => {
+                return (numbers.iter()).try_for_each(|(number, ())| tell(*number, message));
+            }
+            Self::Topic(patterns) => patterns.taking(key),
             Self::Headers(index) => {
-                let headers = headers.get();
-                let candidates = index.candidates(headers).into_iter();
-                let fits = |number: &u64| {
-                    let binding = all.get(number);
-                    binding.is_some_and(|binding| binding.rule.fits(headers))
-                };
-                candidates.filter(fits).try_for_each(tell)
+                let headers = message.headers();
+                let mut candidates = index.candidates(headers);
+                candidates.retain(|number| all.get(number).is_some_and(|it| it.rule.fits(headers)));
+                candidates
             }
-        }
+        };
+        (found.into_iter()).try_for_each(|number| tell(number, message))
     }
 }
 
@@ -160,13 +158,13 @@ mod tests {
                     vec![(name, value.unwrap())]
                 };
                 let mut taking = Vec::new();
-                let mut headers = LazyHeaders::new(&read);
+                let mut message = LazyMessage::new(&read, &|_| Default::default());
                 let (index, all) = (&exchange.index, &exchange.bindings);
-                let told = index.each(all, &key(customer), &mut headers, &mut |number| {
+                let told = index.each(all, &key(customer), &mut message, &mut |number, _| {
                     taking.push(number);
-                    ControlFlow::Continue(())
+                    Some(())
                 });
-                assert_eq!((told, taking), (ControlFlow::Continue(()), vec![customer]));
+                assert_eq!((told, taking), (Some(()), vec![customer]));
                 // The limit catches a linear scan of the bindings, which would take minutes.
                 assert!(begun.elapsed() < Duration::from_secs(20), "{kind:?}");
             }

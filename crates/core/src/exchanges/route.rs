@@ -2,41 +2,20 @@
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::ops::ControlFlow;
 
 use super::Exchange;
+use super::message::LazyMessage;
 use crate::collections::tracked::Tracked;
-use crate::data::exchange::Headers;
 use crate::data::id::{ExchangeId, QueueId};
 use crate::data::row::{ExchangeRow, RouteTarget};
-
-/// The headers of one message, read when they are asked for.
-pub(crate) struct LazyHeaders<'a> {
-    read: &'a dyn Fn() -> Headers,
-    known: Option<Headers>,
-}
-
-impl<'a> LazyHeaders<'a> {
-    pub(crate) fn new(read: &'a dyn Fn() -> Headers) -> Self {
-        Self { read, known: None }
-    }
-
-    pub(super) fn get(&mut self) -> &Headers {
-        self.known.get_or_insert_with(self.read)
-    }
-
-    /// Whether the headers were read, so that the route depends on them.
-    pub(crate) fn were_asked_for(&self) -> bool {
-        self.known.is_some()
-    }
-}
+use crate::filters::Budget;
 
 /// Where a message goes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Routed {
     /// The queues reached, ascending and without duplicates.
     pub(crate) queues: Vec<QueueId>,
-    /// The number of exchanges and queues that the message visits, counting repeated visits.
+    /// The number of exchanges and queues that the message visits, counting repeated visits, plus the work of filters.
     pub(crate) hops: usize,
 }
 
@@ -51,19 +30,12 @@ pub(crate) fn route(
     ),
     from: ExchangeId,
     key: &str,
-    headers: &mut LazyHeaders<'_>,
+    message: &mut LazyMessage<'_>,
     hops_max: usize,
     mut note: impl FnMut(ExchangeId, Option<u64>),
 ) -> Option<Routed> {
-    let (mut queues, mut hops) = (Vec::new(), 0);
-    let mut hop = || {
-        hops += 1;
-        match hops > hops_max {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
-        }
-    };
-    hop().continue_value()?;
+    let (mut queues, mut budget) = (Vec::new(), Budget::of_hops(hops_max));
+    budget.hops(1)?;
     // These stay empty, and allocate nothing, unless the message passes a second exchange.
     let (mut seen, mut open) = (BTreeSet::new(), Vec::new());
     let mut is_new = |exchange| exchange != from && seen.insert(exchange);
@@ -73,27 +45,25 @@ pub(crate) fn route(
             continue;
         };
         let mut is_taken = false;
-        let (index, bindings) = (&exchange.index, &exchange.bindings);
-        let told = index.each(bindings, key, headers, &mut |number| {
+        exchange.each_taking(key, message, &mut budget, |number, to| {
             is_taken = true;
             note(at, Some(number));
-            match bindings.get(&number).map(|binding| binding.to) {
-                Some(RouteTarget::Queue(queue)) => queues.push(queue),
-                Some(RouteTarget::Exchange(next)) if is_new(next) => open.push(next),
-                _ => {}
+            match to {
+                RouteTarget::Queue(queue) => queues.push(queue),
+                RouteTarget::Exchange(next) if is_new(next) => open.push(next),
+                RouteTarget::Exchange(_) => {}
             }
-            hop()
-        });
-        told.continue_value()?;
+        })?;
         if !is_taken && let Some(alternate) = alternate_of(&exchange.row) {
             note(at, None);
             if is_new(alternate) {
                 open.push(alternate);
             }
-            hop().continue_value()?;
+            budget.hops(1)?;
         }
     }
     queues.sort_unstable();
     queues.dedup();
+    let hops = budget.hops_used();
     Some(Routed { queues, hops })
 }

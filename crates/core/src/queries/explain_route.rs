@@ -4,15 +4,16 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::data::exchange::{Binding, Destination, Headers, RouteExplanation, RouteStep};
+use crate::data::filter::{FieldReader, FieldValues};
 use crate::data::id::ExchangeId;
 use crate::data::limits::{ROUTE_HOPS_MAX, ROUTE_HOPS_TOLD_MAX};
 use crate::data::outcome::Rejection;
 use crate::data::row::{BindingRow, RouteTarget};
-use crate::exchanges::LazyHeaders;
+use crate::exchanges::LazyMessage;
 use crate::state::State;
 
 impl State {
-    /// The route of a message with this key and these headers.
+    /// The route of a message with this key, these headers and these fields.
     ///
     /// # Errors
     /// No such namespace or exchange; too many hops for any publish.
@@ -22,6 +23,7 @@ impl State {
         exchange: &str,
         key: &str,
         headers: &Headers,
+        fields: FieldReader<'_>,
     ) -> Result<RouteExplanation, Rejection> {
         if exchange.is_empty() {
             return self.explain_default(namespace, key);
@@ -38,7 +40,7 @@ impl State {
         let routed = self.route_from(
             from,
             key,
-            &mut LazyHeaders::new(&read),
+            &mut LazyMessage::new(&read, fields),
             ROUTE_HOPS_MAX,
             note,
         );
@@ -50,6 +52,28 @@ impl State {
         let queues = queues.filter_map(|id| self.queues.get(id));
         told.queues = queues.map(|queue| (*queue.name).into()).collect();
         Ok(told)
+    }
+
+    /// Up to `limit` bindings of an exchange for which only their filter decides whether they take a message, the oldest first.
+    #[must_use]
+    pub fn decided_by_filter(
+        &self,
+        (namespace, name): (&str, &str),
+        key: &str,
+        headers: &Headers,
+        limit: usize,
+    ) -> Vec<Binding> {
+        let id = self.find_exchange(namespace, name).ok();
+        let exchange = id.and_then(|id| self.exchanges.get(&id));
+        let Some(exchange) = exchange.filter(|exchange| !exchange.filtered.is_empty()) else {
+            return Vec::new();
+        };
+        let read = || headers.clone();
+        let mut message = LazyMessage::new(&read, &|_| FieldValues::default());
+        let numbers = exchange.decided_by_filter(key, &mut message, limit);
+        let rows = numbers.iter().filter_map(|it| exchange.bindings.get(it));
+        let bindings = rows.filter_map(|row| self.named_binding(name, row));
+        bindings.take(limit).collect()
     }
 
     fn explain_default(&self, namespace: &str, key: &str) -> Result<RouteExplanation, Rejection> {

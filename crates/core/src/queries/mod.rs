@@ -144,6 +144,7 @@ impl State {
             auto_delete: exchange.row.auto_delete,
             rabbitmq_rules: exchange.row.rabbitmq_rules,
             bindings: exchange.bindings.len() as u64,
+            has_filters: !exchange.filtered.is_empty(),
             unroutable: exchange.row.unroutable,
             created_at: exchange.row.created_at,
         })

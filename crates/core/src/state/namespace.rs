@@ -164,15 +164,28 @@ impl State {
         namespace: &str,
         binding: &Binding,
     ) -> Result<BindingRow, Rejection> {
-        let to = match &binding.to {
+        let to = self.route_target(namespace, &binding.to)?;
+        Ok(BindingRow::sorted(to, binding.rule.clone()))
+    }
+
+    /// The ids of an exchange and of a destination.
+    pub(crate) fn binding_ends(
+        &self,
+        namespace: &str,
+        exchange: &str,
+        to: &Destination,
+    ) -> Result<(ExchangeId, RouteTarget), Rejection> {
+        let exchange = self.find_exchange(namespace, exchange)?;
+        Ok((exchange, self.route_target(namespace, to)?))
+    }
+
+    fn route_target(&self, namespace: &str, to: &Destination) -> Result<RouteTarget, Rejection> {
+        Ok(match to {
             Destination::Queue(name) => RouteTarget::Queue(self.find_target(namespace, name)?),
             Destination::Exchange(name) => {
                 RouteTarget::Exchange(self.find_exchange(namespace, name)?)
             }
-        };
-        let mut rule = binding.rule.clone();
-        rule.headers.sort_unstable();
-        Ok(BindingRow { to, rule })
+        })
     }
 
     /// Is there a namespace of this name?

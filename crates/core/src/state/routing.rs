@@ -7,12 +7,13 @@ use core::iter::once;
 
 use crate::command::{ExtraRouting, delay_queue_of};
 use crate::data::exchange::Headers;
+use crate::data::filter::FieldReader;
 use crate::data::id::ExchangeId;
 use crate::data::labels::Labels;
 use crate::data::limits::ROUTE_HOPS_MAX;
 use crate::data::outcome::Rejection;
 use crate::data::row::{ExchangeRow, LabelsOf};
-use crate::exchanges::{LazyHeaders, Routed, route};
+use crate::exchanges::{LazyMessage, Routed, route};
 use crate::state::State;
 
 impl State {
@@ -21,7 +22,7 @@ impl State {
         &self,
         from: ExchangeId,
         key: &str,
-        headers: &mut LazyHeaders<'_>,
+        message: &mut LazyMessage<'_>,
         hops_max: usize,
         note: impl FnMut(ExchangeId, Option<u64>),
     ) -> Option<Routed> {
@@ -31,7 +32,7 @@ impl State {
             (alternate_of, |_| false),
             from,
             key,
-            headers,
+            message,
             hops_max,
             note,
         )
@@ -43,19 +44,19 @@ impl State {
         (namespace, from): (&str, ExchangeId),
         key: &str,
         extra: Option<&ExtraRouting>,
-        headers: &mut LazyHeaders<'_>,
+        message: &mut LazyMessage<'_>,
         hops_max: usize,
     ) -> Result<Routed, Rejection> {
         let limit = ROUTE_HOPS_MAX as u64;
         let Some(extra) = extra else {
-            let routed = self.route_from(from, key, headers, hops_max, |_, _| {});
+            let routed = self.route_from(from, key, message, hops_max, |_, _| {});
             return routed.ok_or(Rejection::TooManyCopies { limit });
         };
         let names = extra.delayed_by.iter();
         let delaying = names.filter_map(|name| self.find_exchange(namespace, name).ok());
         let delaying: BTreeSet<_> = delaying.collect();
         let stops_at = |exchange| delaying.contains(&exchange);
-        let routed = self.route_keys(from, (key, &extra.more_keys), headers, hops_max, stops_at);
+        let routed = self.route_keys(from, (key, &extra.more_keys), message, hops_max, stops_at);
         let (mut routed, stops) = routed.ok_or(Rejection::TooManyCopies { limit })?;
         for exchange in stops.iter().filter_map(|id| self.exchanges.get(id)) {
             let queue = delay_queue_of(&exchange.row.name);
@@ -78,14 +79,14 @@ impl State {
         &self,
         (namespace, exchange): (&str, &str),
         keys: (&str, &[String]),
-        headers: &dyn Fn() -> Headers,
+        (headers, fields): (&dyn Fn() -> Headers, FieldReader<'_>),
         wanted: impl Fn(&Labels) -> bool,
     ) -> Vec<String> {
         let stops_at = |id| wanted(&self.labels(&LabelsOf::Exchange(id)));
-        let mut headers = LazyHeaders::new(headers);
+        let mut message = LazyMessage::new(headers, fields);
         let from = self.find_exchange(namespace, exchange).ok();
         let routed = from
-            .and_then(|from| self.route_keys(from, keys, &mut headers, ROUTE_HOPS_MAX, stops_at));
+            .and_then(|from| self.route_keys(from, keys, &mut message, ROUTE_HOPS_MAX, stops_at));
         let stops = routed.into_iter().flat_map(|(_, stops)| stops);
         let stops = stops.filter_map(|id| self.exchanges.get(&id));
         stops.map(|exchange| exchange.row.name.clone()).collect()
@@ -96,7 +97,7 @@ impl State {
         &self,
         from: ExchangeId,
         (key, more_keys): (&str, &[String]),
-        headers: &mut LazyHeaders<'_>,
+        message: &mut LazyMessage<'_>,
         hops_max: usize,
         stops_at: impl Fn(ExchangeId) -> bool,
     ) -> Option<(Routed, BTreeSet<ExchangeId>)> {
@@ -109,7 +110,7 @@ impl State {
                 is_stop
             };
             let (turns, left) = ((alternate_of, stop), hops_max - all.hops);
-            let one = route(&self.exchanges, turns, from, key, headers, left, |_, _| {})?;
+            let one = route(&self.exchanges, turns, from, key, message, left, |_, _| {})?;
             all.queues.extend(one.queues);
             all.hops += one.hops;
         }

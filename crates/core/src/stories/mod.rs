@@ -13,6 +13,7 @@ mod consumers;
 mod deduplication;
 mod delivery_delay;
 mod failures;
+mod filters;
 mod group_letters;
 mod groups;
 mod idle_queues;

@@ -40,7 +40,7 @@ fn is_accepted(script: &mut Script, run: PublishRun) -> bool {
 fn is_routed(script: &Script, exchange: &str, key: &str) -> bool {
     let route = script
         .state
-        .explain_route("default", exchange, key, &vec![]);
+        .explain_route("default", exchange, key, &vec![], &|_| Default::default());
     route.unwrap().queue_count > 0
 }
 

@@ -529,7 +529,7 @@ fn a_route_is_explained_as_it_would_be_taken() {
     let explain = |exchange: &str, key: &str| {
         let told = script
             .state
-            .explain_route("default", exchange, key, &vec![]);
+            .explain_route("default", exchange, key, &vec![], &|_| Default::default());
         let told = told.unwrap();
         let step = |step: &exchange::RouteStep| {
             let key = step.rule.as_ref().map(|rule| rule.key.clone());
@@ -559,7 +559,9 @@ fn a_route_is_explained_alike_on_a_restored_replica() {
     script.run(bind("x", to(), "a.#"));
     script.run(unbind(binding("x", to(), "gone")));
     script.run(bind("x", to(), "#"));
-    let explain = |state: &State| state.explain_route("default", "x", "a.b", &vec![]);
+    let explain = |state: &State| {
+        state.explain_route("default", "x", "a.b", &vec![], &|_| Default::default())
+    };
     let restored = State::restore(script.state.rows()).unwrap();
     assert_eq!(explain(&script.state), explain(&restored));
 }

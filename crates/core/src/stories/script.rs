@@ -389,6 +389,7 @@ pub(crate) fn letter(at: MessageAt) -> Letter {
         at,
         routing_key: "".into(),
         headers: vec![],
+        fields: Default::default(),
         routing: None,
         ttl_ms: None,
     }

@@ -55,7 +55,7 @@ fn nanoseconds(kind: ExchangeType, bindings: usize) -> u128 {
     let mut queues = 0;
     for (key, headers) in &keys {
         let told = state
-            .explain_route("default", "x", key, headers)
+            .explain_route("default", "x", key, headers, &|_| Default::default())
             .expect("the exchange is there");
         queues += told.queue_count;
     }
@@ -114,6 +114,7 @@ fn bound(kind: ExchangeType, bindings: usize) -> State {
                 exchange: "x".into(),
                 to: Destination::Queue(format!("q{}", n % QUEUES)),
                 rule: BindingRule {
+                    filter: None,
                     key,
                     headers,
                     any: false,

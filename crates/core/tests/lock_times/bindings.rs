@@ -84,7 +84,9 @@ fn bound(
         .map(|header| (header.name, header.value.unwrap()))
         .collect();
     bench.hold("explain", |state| {
-        state.explain_route(NAMESPACE, "x", &key, &headers).ok()
+        state
+            .explain_route(NAMESPACE, "x", &key, &headers, &|_| Default::default())
+            .ok()
     });
     bench.headers.0 = headers;
     bench.apply(

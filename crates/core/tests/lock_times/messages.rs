@@ -50,6 +50,7 @@ fn redrive_some(bench: &mut Bench) {
         },
         routing_key: String::new(),
         headers: Vec::new(),
+        fields: Default::default(),
         routing: None,
         ttl_ms: None,
     };

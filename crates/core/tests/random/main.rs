@@ -262,7 +262,9 @@ fn check_survey(state: &mut State, seed: u64, has_streams: bool) {
 fn check_routes(state: &State, twin: &State, seed: u64) {
     for (exchange, key) in EXCHANGES.iter().flat_map(|x| KEYS.map(|key| (x, key))) {
         let headers = DrawnHeaders.headers(0, key.len() as u32);
-        let explain = |state: &State| state.explain_route("default", exchange, key, &headers);
+        let explain = |state: &State| {
+            state.explain_route("default", exchange, key, &headers, &|_| Default::default())
+        };
         assert_eq!(
             explain(state),
             explain(twin),

@@ -48,7 +48,7 @@ pub(super) fn routing_cycle(through: &[String]) -> Problem {
 
 pub(super) fn too_many_copies(limit: u64) -> Problem {
     let message = format!(
-        "the messages of this publish would pass more than {limit} exchanges and queues together; publish fewer at once"
+        "the messages of this publish would pass more than {limit} exchanges and queues together, or need as much work of filters; publish fewer at once"
     );
     Problem::new(Reason::TooManyCopies, message).with("limit", limit)
 }

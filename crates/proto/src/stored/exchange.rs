@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 use ticketrail_core::exchange::Headers;
+use ticketrail_core::filter::{self, FieldValues};
 use ticketrail_core::row::{BindingRow, ExchangeRow, RouteTarget};
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeType, HeaderMatch, MessageHeaders,
@@ -11,6 +12,7 @@ use ticketrail_core::{
 use super::bodies::Bodies;
 use super::command::StoredCommand;
 use super::field::{Decoded, Field, convert};
+use super::filter::field_values;
 use super::message::{content_digest, decode_message};
 use crate::{store, v1};
 
@@ -19,7 +21,7 @@ convert! {
 }
 convert! {
     struct Binding => store::Binding { exchange, to, rule }
-    struct BindingRule => store::BindingRule { key, headers, any }
+    struct BindingRule => store::BindingRule { key, headers, any, filter }
     struct HeaderMatch => store::HeaderMatch { name, value }
 
     struct ExchangeRow => store::ExchangeRow {
@@ -30,6 +32,7 @@ convert! {
 }
 convert! {
     oneof Destination => store::binding::To { Queue, Exchange => ToExchange }
+    oneof Destination => store::replace_bindings::To { Queue, Exchange => ToExchange }
     oneof RouteTarget => store::binding_row::To { Queue => QueueId, Exchange => ExchangeId }
 }
 
@@ -59,6 +62,10 @@ impl MessageHeaders for Bodies {
         headers_of(self.get(place, item).map(|stored| stored.message.clone()))
     }
 
+    fn field(&self, place: u32, item: u32, field: &filter::Field) -> FieldValues {
+        field_of(self.get(place, item).map(|it| it.message.clone()), field)
+    }
+
     fn content(&self, place: u32, item: u32) -> u64 {
         let stored = self.get(place, item);
         let message = stored.and_then(|stored| decode_message(stored.message.clone()).ok());
@@ -71,6 +78,15 @@ impl MessageHeaders for StoredCommand {
     fn headers(&self, _: u32, item: u32) -> Headers {
         headers_of(self.messages.get(item as usize).cloned())
     }
+
+    fn field(&self, _: u32, item: u32, field: &filter::Field) -> FieldValues {
+        field_of(self.messages.get(item as usize).cloned(), field)
+    }
+}
+
+fn field_of(message: Option<Bytes>, field: &filter::Field) -> FieldValues {
+    let message = message.and_then(|message| decode_message(message).ok());
+    field_values(&message.unwrap_or_default(), field)
 }
 
 fn headers_of(message: Option<Bytes>) -> Headers {

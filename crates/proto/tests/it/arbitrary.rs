@@ -23,6 +23,7 @@ use proptest::collection::vec;
 use proptest::option::of;
 use proptest::prelude::*;
 use ticketrail_core::command::*;
+use ticketrail_core::filter::Filter;
 use ticketrail_core::*;
 use ticketrail_proto::stored::Origin;
 
@@ -225,10 +226,12 @@ fn exchange_settings() -> impl Strategy<Value = ExchangeSettings> {
 fn rule() -> impl Strategy<Value = BindingRule> {
     let value = of(vec(any::<u8>(), 0..9));
     let header = (name(), value).prop_map(|(name, value)| HeaderMatch { name, value });
-    (name(), vec(header, 0..3), any::<bool>()).prop_map(|(key, headers, any)| BindingRule {
+    let parts = (name(), vec(header, 0..3), any::<bool>(), of(name()));
+    parts.prop_map(|(key, headers, any, filter)| BindingRule {
         key,
         headers,
         any,
+        filter: filter.map(|text| Filter::new(text, crate::samples::filters::condition()).into()),
     })
 }
 
@@ -273,6 +276,19 @@ fn routing() -> impl Strategy<Value = Command> {
         (name(), binding()).prop_map(|(namespace, binding)| {
             Command::DeleteBinding(DeleteBinding { namespace, binding })
         }),
+        (names(), binding(), vec(name(), 0..3), any::<bool>()).prop_map(
+            |((namespace, key_prefix), Binding { exchange, to, rule }, expected_keys, adds)| {
+                Command::ReplaceBindings(ReplaceBindings {
+                    namespace,
+                    exchange,
+                    to,
+                    key_prefix,
+                    expected_keys,
+                    rule: adds.then_some(rule),
+                    labels: Labels::default(),
+                })
+            }
+        ),
     ]
 }
 

@@ -1,6 +1,7 @@
 //! One example of each thing that is stored or sent, every field set.
 
 mod compaction;
+pub(crate) mod filters;
 mod holders;
 mod kafka;
 mod keys;
@@ -182,6 +183,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(kafka::commands());
     all.extend(compaction::commands());
     all.extend(transactional::commands());
+    all.extend(filters::commands());
     for (name, command) in commands_with_newer_scalars() {
         all.push((name.leak(), command, Vec::new()));
     }

@@ -9,7 +9,7 @@ use ticketrail_api::v1::{self, ExchangeType, header_value};
 use super::file::{DestinationType, RawBinding, RawObject};
 use super::policy::Policies;
 use super::{ImportError, ImportedHost, LeftOut};
-use crate::binding::{arguments_as_headers, headers_rule};
+use crate::binding::{arguments_as_headers, headers_rule, take_filter};
 use crate::declaration::{Labels, Translation};
 use crate::error::Refusal;
 use crate::exchange::Exchange;
@@ -225,13 +225,15 @@ impl Translator {
             .exchanges
             .get(&raw.source)
             .ok_or_else(|| missing(&raw.source))?;
+        let mut arguments = raw.arguments.clone();
         let mut binding = v1::Binding {
             exchange: raw.source.clone(),
+            filter: take_filter(&mut arguments).map_err(|refusal| refusal.to_string())?,
             routing_key: raw.routing_key.clone(),
             ..v1::Binding::default()
         };
         if source.settings.r#type() == ExchangeType::Headers {
-            let arguments = raw.arguments.iter().map(header).collect::<Result<_, _>>()?;
+            let arguments = arguments.iter().map(header).collect::<Result<_, _>>()?;
             let (headers, rule) = headers_rule(arguments).map_err(|refusal| refusal.to_string())?;
             if headers.is_empty() && rule == v1::HeadersMatch::Any {
                 return Err("it matches no message".to_owned());
@@ -239,7 +241,7 @@ impl Translator {
             binding.headers = headers;
             binding.set_match(rule);
         } else {
-            binding.headers = arguments_as_headers(&raw.arguments);
+            binding.headers = arguments_as_headers(&arguments);
         }
         let to = raw.destination.clone();
         binding.destination = Some(match raw.destination_type {

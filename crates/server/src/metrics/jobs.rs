@@ -177,6 +177,7 @@ mod tests {
             },
             to: None,
             letters: vec![Letter {
+                fields: Default::default(),
                 at,
                 routing_key: String::new(),
                 headers: Default::default(),

@@ -1,32 +1,32 @@
-//! Stores a subscription as bindings.
+//! Stores a subscription as one binding, with its filter and with its attributes as labels.
 //!
-//! Its *main* binding has its attributes as labels. Without a filter, that is the only one, and it has no headers. With a filter it asks
-//! for [`Subscription::passed_header`], and there is one more binding for each combination of values.
-//!
-//! No command changes several bindings at once. So a change adds a whole new [`Version`] of them, the main one last, and then removes the
-//! older versions. A queue gets a message once however many bindings match, so none is lost or doubled meanwhile. Versions share no binding,
-//! so concurrent changes cannot remove what another one needs, and the next change cleans up after an interrupted one.
+//! One command replaces that binding, unless its [`Version`] has changed since it was read. In the [`spread`] form a subscription has
+//! several bindings, of which the *main* one has the labels.
 //!
 //! While the queue is deleted, the bindings lead to the broker's placeholder for it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures::stream::{self, StreamExt, TryStreamExt};
 use ticketrail_broker::limits::PAGE_MAX;
 use ticketrail_broker::{Name, Namespace, PageSize, Valid};
+use ticketrail_core::version::FILTERS;
 use ticketrail_core::view::{BindingCursor, BindingFilter};
 use ticketrail_core::{Binding, Destination, ExchangeId, Labels, PLACEHOLDER_PREFIX};
+use ticketrail_proto::error::Reason;
 use ticketrail_proto::{public, v1};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::errors::unless_missing;
-use super::subscription::{self, Subscription};
-use super::topic;
+use super::subscription::{self, FILTER_SCOPE, Subscription};
+use super::{spread, topic};
 use crate::context::Context;
 use crate::error::Result;
 use crate::limits::{BINDINGS_CHANGED_TOGETHER, BINDINGS_READ_TOGETHER};
 
 pub(super) const START: BindingCursor = (ExchangeId(0), 0);
+
+const KEY_PREFIX: &str = "sns.";
 
 type Listed = (BindingCursor, Binding, Labels);
 
@@ -40,7 +40,7 @@ struct Version {
 impl Version {
     /// `None` for a binding that belongs to no subscription.
     fn of(binding: &Binding) -> Option<Self> {
-        let (number, hash) = binding.rule.key.strip_prefix("sns.")?.split_once('.')?;
+        let (number, hash) = binding.rule.key.strip_prefix(KEY_PREFIX)?.split_once('.')?;
         Some(Self {
             number: number.parse().ok()?,
             hash: u32::from_str_radix(hash, 16).ok()?,
@@ -48,7 +48,7 @@ impl Version {
     }
 
     fn routing_key(self) -> String {
-        format!("sns.{}.{:08x}", self.number, self.hash)
+        format!("{KEY_PREFIX}{}.{:08x}", self.number, self.hash)
     }
 }
 
@@ -81,25 +81,121 @@ impl Bound {
         self.all.is_empty()
     }
 
-    /// Makes the bindings those of `wanted`. Adds none if they are.
+    /// Makes the bindings those of `wanted`, and writes nothing if they are. `None` if they have changed since they were read.
     pub(super) async fn change_to(
         &self,
         context: &Context<'_>,
         wanted: &Subscription,
-    ) -> Result<()> {
-        let highest = self.all.iter().map(|(version, ..)| *version).max();
-        let is_same = |(version, there): &(Version, Subscription)| {
-            there == wanted && highest == Some(*version)
-        };
-        if self.newest.as_ref().is_some_and(is_same) && self.is_whole()? {
-            return self.remove_outdated(context).await;
+    ) -> Result<Option<()>> {
+        let is_same = |there: &Subscription| there.attributes == wanted.attributes;
+        if self.subscription().is_some_and(is_same) && self.is_intact()? {
+            return Ok(Some(()));
         }
+        let highest = self.all.iter().map(|(version, ..)| version.number).max();
         let version = Version {
-            number: highest.map_or(1, |highest| highest.number.saturating_add(1)),
+            number: highest.map_or(1, |highest| highest.saturating_add(1)),
             hash: xxh3_64(format!("{:?}", wanted.attributes).as_bytes()) as u32,
         };
         let labels = Valid::labels(&wanted.labels(), "Attributes")?;
-        let (main, others) = bindings_of(wanted, version)?;
+        if !context.broker.is_upgraded_to(FILTERS)
+            && let Some(bindings) = spread_bindings(wanted, version)?
+        {
+            return self
+                .spread(context, wanted, bindings, labels)
+                .await
+                .map(Some);
+        }
+        let filter = wanted.filter()?.map(|filter| filter.text().to_owned());
+        let binding = Valid::binding(Some(v1::Binding {
+            filter: filter.unwrap_or_default(),
+            ..binding_of(wanted, version)
+        }))?;
+        let to = binding.to.clone();
+        match self.replace(context, binding, Some(labels)).await? {
+            Some(()) => self.clear(context, |other| *other != to).await,
+            None => Ok(None),
+        }
+    }
+
+    /// `None` if the bindings have changed since they were read.
+    pub(super) async fn remove(self, context: &Context<'_>) -> Result<Option<()>> {
+        if !context.broker.is_upgraded_to(FILTERS) {
+            // The main bindings go last, so that the subscription is listed for as long as it delivers.
+            self.remove_where(context, |_, is_main| !is_main).await?;
+            self.remove_where(context, |_, is_main| is_main).await?;
+        } else if self.clear(context, |_| true).await?.is_none() {
+            return Ok(None);
+        }
+        let ended = self.subscription().cloned();
+        delete_placeholders(context, ended.as_slice())
+            .await
+            .map(Some)
+    }
+
+    /// Removes the bindings to the queue, to its placeholder, or to both. Both have some while the queue is being deleted or created.
+    async fn clear(
+        &self,
+        context: &Context<'_>,
+        is_chosen: impl Fn(&Destination) -> bool,
+    ) -> Result<Option<()>> {
+        let by_end = BTreeMap::from_iter(self.all.iter().map(|(.., one)| (&one.to, one)));
+        for (to, binding) in by_end {
+            let binding = Valid::binding(Some(public::binding(binding)))?;
+            if is_chosen(to) && self.replace(context, binding, None).await?.is_none() {
+                return Ok(None);
+            }
+        }
+        Ok(Some(()))
+    }
+
+    async fn replace(
+        &self,
+        context: &Context<'_>,
+        binding: Valid<Binding>,
+        labels: Option<Valid<Labels>>,
+    ) -> Result<Option<()>> {
+        let there = self.all.iter().filter(|(.., one)| one.to == binding.to);
+        let keys = BTreeSet::from_iter(there.map(|(.., one)| one.rule.key.clone()));
+        let (namespace, deadline) = (Namespace::new(context.namespace)?, context.deadline);
+        let replacing = (context.broker).replace_bindings(
+            namespace,
+            (KEY_PREFIX, keys),
+            binding,
+            labels,
+            deadline,
+        );
+        match replacing.await {
+            Ok(_) => Ok(Some(())),
+            Err(problem) => match problem.reason() {
+                Reason::BindingNotFound | Reason::QueueNotFound | Reason::ExchangeNotFound => {
+                    Ok(None)
+                }
+                _ => Err(problem.into()),
+            },
+        }
+    }
+
+    /// Whether all bindings are of the newest version, and none of them is missing.
+    fn is_intact(&self) -> Result<bool> {
+        let Some((newest, subscription)) = &self.newest else {
+            return Ok(false);
+        };
+        let others = match subscription.is_spread {
+            true => spread_bindings(subscription, *newest)?.map(|(_, others)| others),
+            false => None,
+        };
+        let is_there = |one: &Valid<Binding>| self.all.iter().any(|(.., there)| *there == **one);
+        Ok(others.iter().flatten().all(is_there) && self.all.iter().all(|(it, ..)| it == newest))
+    }
+
+    /// Adds a whole new version, and then removes the older ones. A queue gets a message once however many bindings match.
+    async fn spread(
+        &self,
+        context: &Context<'_>,
+        wanted: &Subscription,
+        (main, others): Spread,
+        labels: Valid<Labels>,
+    ) -> Result<()> {
         let unlabelled = |binding| create(context, binding, Valid::no_labels());
         let others = together(others.into_iter().map(unlabelled).collect());
         let main = create(context, main, labels);
@@ -112,37 +208,8 @@ impl Bound {
             main.await?;
         }
         let now = Self::read(context, &wanted.topic, &wanted.queue).await?;
-        now.remove_outdated(context).await
-    }
-
-    /// Replaces a version that has lost bindings. Adding only those would not do: an `Unsubscribe` may be about to delete the rest.
-    pub(super) async fn repair(&self, context: &Context<'_>) -> Result<()> {
-        match self.subscription() {
-            Some(there) if !self.is_whole()? => self.change_to(context, there).await,
-            _ => self.remove_outdated(context).await,
-        }
-    }
-
-    /// Removes the main bindings last, so that the subscription is listed for as long as it delivers.
-    pub(super) async fn remove(self, context: &Context<'_>) -> Result<()> {
-        self.remove_where(context, |_, is_main| !is_main).await?;
-        self.remove_where(context, |_, is_main| is_main).await?;
-        delete_placeholders(context, self.subscription().cloned().as_slice()).await
-    }
-
-    /// Whether the newest version has all its bindings.
-    fn is_whole(&self) -> Result<bool> {
-        let Some((version, subscription)) = &self.newest else {
-            return Ok(false);
-        };
-        let (_, others) = bindings_of(subscription, *version)?;
-        let is_there = |one: &Valid<Binding>| self.all.iter().any(|(.., there)| *there == **one);
-        Ok(others.iter().all(is_there))
-    }
-
-    async fn remove_outdated(&self, context: &Context<'_>) -> Result<()> {
-        let newest = self.newest.as_ref().map(|(version, _)| *version);
-        self.remove_where(context, |version, _| Some(version) < newest)
+        let newest = now.newest.as_ref().map(|(version, _)| *version);
+        now.remove_where(context, |version, _| Some(version) < newest)
             .await
     }
 
@@ -300,35 +367,40 @@ fn newest(by_queue: BTreeMap<String, Bound>) -> Vec<Subscription> {
     newest.map(|(_, subscription)| subscription).collect()
 }
 
-/// The main binding, and the others. All are checked before any is written.
-fn bindings_of(
-    subscription: &Subscription,
-    version: Version,
-) -> Result<(Valid<Binding>, Vec<Valid<Binding>>)> {
-    let destination = match subscription.lacks_queue {
-        true => {
-            v1::binding::Destination::ToExchange([PLACEHOLDER_PREFIX, &subscription.queue].concat())
-        }
-        false => v1::binding::Destination::Queue(subscription.queue.clone()),
+/// A subscription's binding, without a filter.
+fn binding_of(subscription: &Subscription, version: Version) -> v1::Binding {
+    let queue = subscription.queue.clone();
+    v1::Binding {
+        exchange: subscription.topic.clone(),
+        destination: Some(match subscription.lacks_queue {
+            true => v1::binding::Destination::ToExchange([PLACEHOLDER_PREFIX, &queue].concat()),
+            false => v1::binding::Destination::Queue(queue),
+        }),
+        routing_key: version.routing_key(),
+        ..Default::default()
+    }
+}
+
+/// The main binding, and the others.
+type Spread = (Valid<Binding>, Vec<Valid<Binding>>);
+
+/// `None` if release 0.4.0 has no form for the subscription. All bindings are checked before any is written.
+fn spread_bindings(subscription: &Subscription, version: Version) -> Result<Option<Spread>> {
+    let headers = match subscription.filter()? {
+        Some(filter) => spread::headers(subscription, &filter),
+        None => Some((Vec::new(), Vec::new())),
+    };
+    let (Some((main, others)), None) = (headers, subscription.attribute(FILTER_SCOPE.0)) else {
+        return Ok(None);
     };
     let with = |headers| {
         Valid::binding(Some(v1::Binding {
-            exchange: subscription.topic.clone(),
-            destination: Some(destination.clone()),
-            routing_key: version.routing_key(),
             headers,
-            ..Default::default()
+            ..binding_of(subscription, version)
         }))
     };
-    let Some(filter) = subscription.filter()? else {
-        return Ok((with(Vec::new())?, Vec::new()));
-    };
-    let passed = v1::HeaderMatch {
-        key: subscription.passed_header(),
-        value: None,
-    };
-    let others: Result<_, _> = filter.combinations().into_iter().map(with).collect();
-    Ok((with(vec![passed])?, others?))
+    let others: Result<_, _> = others.into_iter().map(with).collect();
+    Ok(Some((with(main)?, others?)))
 }
 
 async fn create(

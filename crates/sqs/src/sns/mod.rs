@@ -1,14 +1,14 @@
 //! Amazon SNS, with queues as its only subscribers.
 //!
-//! A `topic` is a headers exchange. A `subscription` is a set of `bindings`, which its `filter` determines. `publish` stores a message
+//! A `topic` is a headers exchange. A `subscription` is stored in `bindings`, and `spread` has its form of release 0.4.0. `publish` stores a message
 //! once and raw, and `envelope` wraps it when an SQS client receives it. The other operations are in `topic_calls`, `tags` and
 //! `subscription_calls`.
 
 mod bindings;
 mod envelope;
 mod errors;
-mod filter;
 mod publish;
+mod spread;
 mod subscription;
 mod subscription_calls;
 mod tags;

@@ -2,13 +2,13 @@
 
 use serde_json::{Map, Value as Json};
 use ticketrail_core::Right;
-use ticketrail_proto::v1::{self, header_value::Value};
+use ticketrail_core::version::FILTERS;
+use ticketrail_proto::v1;
 
 use super::envelope::Notification;
 use super::errors::{error, invalid};
-use super::filter::{Offered, escapes_bindings};
 use super::topic::{self, Topic};
-use super::{bindings, topic_attributes};
+use super::{bindings, spread, topic_attributes};
 use crate::context::{Context, sequence_number};
 use crate::error::{Error, Kind, Result};
 use crate::limits::BINDINGS_NOTED_MAX;
@@ -78,17 +78,20 @@ async fn store(
     // The local state will do for good messages. A refusal must not rest on attributes that another node has just changed.
     let known =
         Topic::known(context, name).and_then(|topic| messages(context, &topic, entries).ok());
-    let is_plain = |message: &Result<v1::Message>| {
-        message
-            .as_ref()
-            .is_ok_and(|good| !escapes_bindings(&good.headers))
+    let subscriptions = || bindings::known_subscriptions(context, name, None, usize::MAX);
+    let needs_marks = |messages: &[Result<v1::Message>]| {
+        messages.iter().flatten().any(spread::escapes_bindings)
+            && (!context.broker.is_upgraded_to(FILTERS)
+                || subscriptions().iter().any(|one| one.is_spread))
     };
-    let messages = match known.filter(|messages| messages.iter().all(is_plain)) {
+    let messages = match known.filter(|all| all.iter().all(Result::is_ok) && !needs_marks(all)) {
         Some(messages) => messages,
         None => {
             let topic = Topic::existing(context, name, Right::Publish).await?;
             let mut messages = messages(context, &topic, entries)?;
-            mark_passed(context, name, &mut messages);
+            if needs_marks(&messages) {
+                spread::mark_passed(&subscriptions(), messages.iter_mut().flatten());
+            }
             messages
         }
     };
@@ -185,36 +188,5 @@ fn body_for_queues(structure: &str, message: &str) -> Result<String> {
         false => Err(refusal(
             "the text for queues has characters that SQS forbids",
         )),
-    }
-}
-
-/// Applies the filters to the messages that their bindings cannot judge, and adds a header for each filter that passes.
-/// This node must have caught up, or a new subscription would miss the message.
-fn mark_passed(context: &Context<'_>, topic: &str, messages: &mut [Result<v1::Message>]) {
-    let mut open: Vec<&mut v1::Message> = messages
-        .iter_mut()
-        .flatten()
-        .filter(|good| escapes_bindings(&good.headers))
-        .collect();
-    if open.is_empty() {
-        return;
-    }
-    let subscriptions = bindings::known_subscriptions(context, topic, None, usize::MAX);
-    let filters = subscriptions
-        .iter()
-        .filter_map(|one| Some((one, one.filter().ok()??)));
-    let filters: Vec<_> = filters.collect();
-    for message in &mut open {
-        let offered = Offered::of(&message.headers);
-        let passed = filters
-            .iter()
-            .filter(|(_, filter)| filter.matches(&offered));
-        let headers = passed.map(|(subscription, _)| v1::Header {
-            key: subscription.passed_header(),
-            value: Some(Value::Boolean(true).into()),
-            ..Default::default()
-        });
-        let headers: Vec<_> = headers.collect();
-        message.headers.extend(headers);
     }
 }

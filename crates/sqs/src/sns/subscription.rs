@@ -1,10 +1,11 @@
 //! A subscription and its attributes. A topic has at most one for each queue, as at Amazon.
 
+use ticketrail_core::filter::Filter;
 use ticketrail_core::{Binding, Destination};
+use ticketrail_filters::BODY_POLICY_PREFIX;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::errors::invalid_attribute;
-use super::filter::Filter;
+use super::errors::{invalid, invalid_attribute};
 use super::topic::{ATTRIBUTE_LABEL, Labels};
 use super::topic_attributes::{flag, json_object};
 use crate::context::{Context, name_in_arn};
@@ -17,12 +18,14 @@ pub(super) const RAW: &str = "RawMessageDelivery";
 pub(super) const FILTER_POLICY: &str = "FilterPolicy";
 pub(super) const FILTER_SCOPE: (&str, &str) = ("FilterPolicyScope", "MessageAttributes");
 
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone)]
 pub(super) struct Subscription {
     pub(super) topic: String,
     pub(super) queue: String,
     /// Whether that queue has been deleted.
     pub(super) lacks_queue: bool,
+    /// Whether its filter is stored in the form of [`super::spread`].
+    pub(super) is_spread: bool,
     /// Its endpoint, and the attributes that differ from their defaults.
     pub(super) attributes: Labels,
 }
@@ -45,6 +48,7 @@ impl Subscription {
             topic: binding.exchange.clone(),
             queue: queue.to_owned(),
             lacks_queue: matches!(binding.to, Destination::Exchange(_)),
+            is_spread: !binding.rule.headers.is_empty(),
             attributes,
         })
     }
@@ -64,20 +68,22 @@ impl Subscription {
     }
 
     pub(super) fn filter(&self) -> Result<Option<Filter>> {
-        self.attribute(FILTER_POLICY)
-            .map_or(Ok(None), Filter::parse)
-    }
-
-    /// The header by which a publishing node says that a message has passed this subscription's filter.
-    pub(super) fn passed_header(&self) -> String {
-        format!("AWS.SNS.Passed.{}", id(&self.topic, &self.queue))
+        let Some(policy) = self.attribute(FILTER_POLICY) else {
+            return Ok(None);
+        };
+        let parsed = match self.attribute(FILTER_SCOPE.0) {
+            Some(_) => ticketrail_filters::parse(&format!("{BODY_POLICY_PREFIX} {policy}")),
+            None => ticketrail_filters::parse(policy),
+        };
+        let refusal = |why| invalid(format_args!("{FILTER_POLICY}: {why}"));
+        parsed.map(Some).map_err(refusal)
     }
 
     pub(super) fn arn(&self, context: &Context<'_>) -> String {
         arn(context, &self.topic, &self.queue)
     }
 
-    /// Checks an attribute, and sets it. An empty value means its default.
+    /// Checks an attribute, and sets it. An empty value means its default. [`Self::filter`] checks the policy, which depends on its scope.
     pub(super) fn set(&mut self, name: &str, value: &str) -> Result<()> {
         let refuse = |why: &str| Err(invalid_attribute(name, why));
         let kept = match name {
@@ -92,12 +98,11 @@ impl Subscription {
             {
                 None
             }
-            FILTER_POLICY => Filter::parse(value)?.map(|_| value),
+            FILTER_POLICY => (!json_object(name, value)?.is_empty()).then_some(value),
             "FilterPolicyScope" if value == FILTER_SCOPE.1 => None,
+            "FilterPolicyScope" if value == "MessageBody" => Some(value),
             "FilterPolicyScope" => {
-                return refuse(
-                    "it must be `MessageAttributes`. Ticketrail does not filter by `MessageBody`",
-                );
+                return refuse("it must be `MessageAttributes` or `MessageBody`");
             }
             // It concerns only subscribers over HTTP, at Amazon too.
             "DeliveryPolicy" => json_object(name, value).map(|_| Some(value))?,

@@ -2,6 +2,7 @@
 
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{ExchangeId, Right};
+use ticketrail_proto::error::{Problem, Reason};
 
 use super::bindings::{self, Bound};
 use super::errors::{NOT_FOUND, invalid};
@@ -10,7 +11,7 @@ use super::topic::{self, Labels, Topic};
 use super::topic_attributes::is_same;
 use crate::context::{ACCOUNT, Context, name_in_arn};
 use crate::error::{Error, Result};
-use crate::limits::SNS_PAGE_ITEMS;
+use crate::limits::{SNS_PAGE_ITEMS, SUBSCRIPTION_TRIES_MAX};
 use crate::queues::{Queue, is_fifo};
 use crate::wire::{Params, Writer, page_token};
 
@@ -21,6 +22,13 @@ pub(super) async fn subscribe(
     params: Params<'_>,
     answer: &mut Writer,
 ) -> Result<()> {
+    let arn = until_unopposed(|| try_to_subscribe(context, params)).await?;
+    answer.text("SubscriptionArn", &arn);
+    Ok(())
+}
+
+/// Returns the subscription's ARN.
+async fn try_to_subscribe(context: &Context<'_>, params: Params<'_>) -> Result<Option<String>> {
     let topic = Topic::existing(
         context,
         topic::named_by(params, "TopicArn")?,
@@ -39,12 +47,14 @@ pub(super) async fn subscribe(
         topic: topic.name,
         queue: queue.to_owned(),
         lacks_queue: false,
+        is_spread: false,
         attributes: Labels::from([(ENDPOINT.to_owned(), endpoint.to_owned())]),
     };
     let given = params.text_map("Attributes", "Attributes.entry", ("key", "value"))?;
     for (name, value) in &given {
         wanted.set(name, value)?;
     }
+    wanted.filter()?;
     if is_fifo(queue) && !is_fifo(&wanted.topic) {
         return Err(invalid(
             "Invalid parameter: Endpoint Reason: FIFO SQS Queues can not be subscribed to standard SNS topics",
@@ -72,12 +82,10 @@ pub(super) async fn subscribe(
                 "Attributes Reason: Subscription already exists with different attributes: {name}"
             )));
         }
-        bound.repair(context).await?;
-    } else {
-        bound.change_to(context, &wanted).await?;
+        wanted = there.clone();
     }
-    answer.text("SubscriptionArn", &wanted.arn(context));
-    Ok(())
+    let changed = bound.change_to(context, &wanted).await?;
+    Ok(changed.map(|()| wanted.arn(context)))
 }
 
 pub(super) async fn unsubscribe(
@@ -85,6 +93,10 @@ pub(super) async fn unsubscribe(
     params: Params<'_>,
     _: &mut Writer,
 ) -> Result<()> {
+    until_unopposed(|| try_to_unsubscribe(context, params)).await
+}
+
+async fn try_to_unsubscribe(context: &Context<'_>, params: Params<'_>) -> Result<Option<()>> {
     let (topic, id) = named_by(params)?.ok_or_else(|| {
         invalid("SubscriptionArn Reason: it must be an ARN that Subscribe returned")
     })?;
@@ -126,7 +138,9 @@ pub(super) async fn get_attributes(
             .is_none()
             .then_some((RAW, "false")),
     );
-    all.extend(subscription.attribute(FILTER_POLICY).map(|_| FILTER_SCOPE));
+    if subscription.attribute(FILTER_SCOPE.0).is_none() {
+        all.extend(subscription.attribute(FILTER_POLICY).map(|_| FILTER_SCOPE));
+    }
     all.extend(
         subscription
             .attributes
@@ -142,10 +156,27 @@ pub(super) async fn set_attribute(
     params: Params<'_>,
     _: &mut Writer,
 ) -> Result<()> {
-    let (bound, mut wanted) = existing(context, params).await?;
-    let value = params.text("AttributeValue")?.unwrap_or_default();
-    wanted.set(params.required("AttributeName")?, value)?;
-    bound.change_to(context, &wanted).await
+    until_unopposed(|| async {
+        let (bound, mut wanted) = existing(context, params).await?;
+        let value = params.text("AttributeValue")?.unwrap_or_default();
+        wanted.set(params.required("AttributeName")?, value)?;
+        bound.change_to(context, &wanted).await
+    })
+    .await
+}
+
+/// Repeats a change while it returns `None`, because another one came between its read and its write.
+async fn until_unopposed<T, F>(change: impl Fn() -> F) -> Result<T>
+where
+    F: Future<Output = Result<Option<T>>>,
+{
+    for _ in 0..SUBSCRIPTION_TRIES_MAX {
+        if let Some(done) = change().await? {
+            return Ok(done);
+        }
+    }
+    let why = "other calls keep changing the subscription, or somebody has bound its queue with a key that begins with `sns.`; try again, or delete that binding";
+    Err(Problem::new(Reason::Overloaded, why).into())
 }
 
 pub(super) async fn list(

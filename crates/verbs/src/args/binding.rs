@@ -1,5 +1,6 @@
 //! The arguments of `ticketrail binding`.
 
+use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand};
 use ticketrail_views::settings::HeadersMatch;
 
@@ -12,6 +13,7 @@ pub(crate) enum Binding {
         alias = "declare",
         after_help = "Examples:\n  ticketrail binding create logs errors --key '*.error'\n  \
                       ticketrail binding create events orders --header type=order --header customer\n  \
+                      ticketrail binding create news large --filter \"region = 'eu' AND body.total > 100\"\n  \
                       ticketrail binding create logs audit --key '#' --to-exchange"
     )]
     Create {
@@ -69,6 +71,9 @@ pub(crate) struct BindingOptions {
     /// Whether a message must have all of the headers, or any of them [default: all]
     #[arg(long = "match", value_enum, value_name = "WHICH", requires = "headers")]
     pub(crate) headers_match: Option<HeadersMatch>,
+    /// A condition that a message must meet, too, in the syntax of SQL. A name is a header, and body.NAME is a field of a JSON body
+    #[arg(long, value_name = "CONDITION", value_parser = NonEmptyStringValueParser::new())]
+    pub(crate) filter: Option<String>,
     /// Treat QUEUE as the name of an exchange
     #[arg(long)]
     pub(crate) to_exchange: bool,

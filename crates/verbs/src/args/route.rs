@@ -23,6 +23,9 @@ pub(crate) struct Explain {
     /// The routing key. Fanout and headers exchanges ignore it
     #[arg(default_value = "", hide_default_value = true)]
     pub(crate) key: String,
+    /// The body of the message, for filters that read its JSON
+    #[arg(long, value_name = "TEXT")]
+    pub(crate) body: Option<String>,
     /// A header of the message, such as -H type=order
     #[arg(long = "header", short = 'H', value_name = "KEY=VALUE", value_parser = parse_header)]
     pub(crate) headers: Vec<(String, String)>,

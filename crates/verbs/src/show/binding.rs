@@ -11,14 +11,15 @@ use super::name;
 
 pub(crate) use ticketrail_views::json::binding::{json, match_word, value, with_labels};
 
-pub(crate) const TITLES: [&str; 5] = ["EXCHANGE", "KEY", "TO", "HEADERS", "LABELS"];
+pub(crate) const TITLES: [&str; 6] = ["EXCHANGE", "KEY", "TO", "HEADERS", "FILTER", "LABELS"];
 
-pub(crate) fn row(binding: &Binding) -> [String; 5] {
+pub(crate) fn row(binding: &Binding) -> [String; 6] {
     [
         name(&binding.exchange),
         name(&binding.routing_key),
         destination(binding),
         headers(binding),
+        filter(binding),
         super::labels::in_short(&binding.labels),
     ]
 }
@@ -36,11 +37,19 @@ pub(crate) fn text(binding: &Binding) -> String {
     )
 }
 
-/// What a binding matches: its key and headers; empty if it has neither.
+/// What a binding matches: its key, headers and filter; empty if it has none.
 pub(crate) fn taken(binding: &Binding) -> String {
-    let parts = [name(&binding.routing_key), headers(binding)];
+    let filter = match filter(binding) {
+        none if none.is_empty() => none,
+        filter => format!("where {filter}"),
+    };
+    let parts = [name(&binding.routing_key), headers(binding), filter];
     let parts = parts.into_iter().filter(|part| !part.is_empty());
     parts.collect::<Vec<_>>().join(" ")
+}
+
+fn filter(binding: &Binding) -> String {
+    name(&binding.filter)
 }
 
 fn destination(binding: &Binding) -> String {
@@ -86,6 +95,7 @@ pub(crate) fn are_alike(one: &Binding, other: &Binding) -> bool {
     one.exchange == other.exchange
         && one.destination == other.destination
         && one.routing_key == other.routing_key
+        && one.filter == other.filter
         && match_word(one) == match_word(other)
         && headers(one) == headers(other)
 }

@@ -27,6 +27,14 @@ pub(crate) fn picture(exchange: &str, route: &ExplainRouteResponse) -> String {
     if untold > 0 {
         lines.push(format!("… and {} more bindings", show_count(untold)));
     }
+    if !route.failed_filters.is_empty() {
+        lines.push("\nfilters that it fails:".to_owned());
+    }
+    for failed in &route.failed_filters {
+        let text = failed.binding.as_ref().map(binding::text);
+        let (text, reason) = (text.unwrap_or_default(), name(&failed.reason));
+        lines.push(format!("  {text}\n    {reason}"));
+    }
     if route.queue_count > 0 {
         lines.push(String::new());
         lines.push(queues(route));
@@ -158,6 +166,7 @@ mod tests {
             .map(|hop| RouteStep { step: Some(hop) })
             .collect();
         ExplainRouteResponse {
+            failed_filters: Vec::new(),
             step_count: steps.len() as u64,
             steps,
             queues: queues.iter().map(ToString::to_string).collect(),

@@ -40,6 +40,7 @@ fn declared(options: &BindingOptions) -> Result<proto::Binding> {
         false => Binding::to_queue(exchange, to),
     };
     binding = binding.key(options.key.as_deref().unwrap_or_default());
+    binding = binding.filter(options.filter.as_deref().unwrap_or_default());
     for (key, value) in &options.headers {
         binding = match value {
             Some(value) => binding.header(key, value.as_str()),
@@ -116,7 +117,7 @@ async fn list(context: &Context, exchange: Option<String>, queue: Option<String>
         return Ok(());
     }
     let rows: Vec<_> = bindings.iter().map(show::binding::row).collect();
-    let table = show::table_of(&show::binding::TITLES, &rows, &["LABELS"]);
+    let table = show::table_of(&show::binding::TITLES, &rows, &["FILTER", "LABELS"]);
     Ok(context.show.line(&table)?)
 }
 

@@ -1,7 +1,7 @@
 //! `ticketrail route ...`: shows how a message would be routed and, if it would reach no queue, what is missing.
 
 use ticketrail_client::proto::binding::Destination;
-use ticketrail_client::proto::{Binding, ExplainRouteResponse};
+use ticketrail_client::proto::{Binding, ExplainRouteResponse, FailedFilter};
 use ticketrail_client::{ExchangeType, Message, Publication};
 use ticketrail_views::advice::dead_end::{DeadEnd, Sent, hops, type_of};
 
@@ -19,7 +19,7 @@ pub(super) async fn run(context: &Context, verb: Route) -> Result {
 }
 
 async fn explain(context: &Context, args: &Explain) -> Result {
-    let mut message = Message::default();
+    let mut message = Message::new(args.body.clone().unwrap_or_default());
     for (key, value) in &args.headers {
         message = message.header(key, value.as_str());
     }
@@ -32,15 +32,19 @@ async fn explain(context: &Context, args: &Explain) -> Result {
         return Ok(());
     }
     let mut lines = vec!["no queue would get this message".to_owned()];
+    let reads_body = |failed: &FailedFilter| failed.reason.starts_with("the body");
+    if args.body.is_none() && found.failed_filters.iter().any(reads_body) {
+        lines.push("a filter reads the body: give it with --body".to_owned());
+    }
     lines.extend(ways_out(context, args, &message, &found).await);
     Err(Failure::Refused(lines.join("\n  ")))
 }
 
-/// Whether an exchange has no queue for any message of this key, whatever its headers are.
+/// Whether an exchange has no queue for any message of this key, whatever its content is.
 pub(super) async fn leads_nowhere(context: &Context, exchange: &str, key: &str) -> Result<bool> {
     let publication = Publication::to_exchange(exchange, key, Message::default());
     let found = context.client.explain_route(&publication).await?;
-    if found.queue_count > 0 {
+    if found.queue_count > 0 || !found.failed_filters.is_empty() {
         return Ok(false);
     }
     let reached = hops(&found).into_iter().map(|(_, to)| to);

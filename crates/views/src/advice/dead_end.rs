@@ -48,8 +48,11 @@ impl DeadEnd {
     pub async fn find(client: &Client, sent: Sent<'_>, route: &ExplainRouteResponse) -> Self {
         let end = end_of_route(sent.exchange, route);
         let kind = type_of(client, end).await;
-        let lacks_headers =
-            kind == ExchangeType::Headers && sent.message.headers().next().is_none();
+        // The failed filters explain it better.
+        let is_filtered = !route.failed_filters.is_empty();
+        let lacks_headers = !is_filtered
+            && kind == ExchangeType::Headers
+            && sent.message.headers().next().is_none();
         let mut found = Self {
             exchange: end.to_owned(),
             lacks_headers,
@@ -68,7 +71,7 @@ impl DeadEnd {
                 ..binding_for(sent, kind, &nearest.exchange)
             };
             found.missing = Some((kind, missing));
-        } else if !lacks_headers {
+        } else if !lacks_headers && !is_filtered {
             found.missing = Some((kind, binding_for(sent, kind, end)));
         }
         if kind == ExchangeType::Direct {

@@ -28,6 +28,7 @@ pub fn json(binding: &Binding) -> Value {
         "routing_key": binding.routing_key,
         "headers": wanted.collect::<Vec<_>>(),
         "match": match_word(binding),
+        "filter": super::text(&binding.filter),
     })
 }
 

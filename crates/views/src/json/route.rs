@@ -31,6 +31,9 @@ fn written(
         }),
         Step::DefaultToQueue(queue) => json!({ "default_to_queue": queue }),
     });
+    let failed = route.failed_filters.iter().map(|failed| {
+        json!({ "binding": failed.binding.as_ref().map(binding_json), "reason": failed.reason })
+    });
     json!({
         "exchange": exchange,
         "routing_key": key,
@@ -38,6 +41,7 @@ fn written(
         "queue_count": route.queue_count,
         "steps": hops.collect::<Vec<_>>(),
         "step_count": route.step_count,
+        "failed_filters": failed.collect::<Vec<_>>(),
         "nearest": route.nearest.as_ref().map(binding_json),
     })
 }

@@ -79,6 +79,8 @@ struct RawBinding {
     #[serde(default, rename = "match")]
     headers_match: HeadersMatch,
     #[serde(default)]
+    filter: String,
+    #[serde(default)]
     labels: RawLabels,
 }
 
@@ -270,7 +272,7 @@ impl RawBinding {
                 "`{X_MATCH}` is a setting here: write match = \"any\" below the headers, or nothing for all"
             ));
         }
-        binding = binding.key(self.key);
+        binding = binding.key(self.key).filter(self.filter);
         for (key, text) in self.labels.0 {
             binding = binding.label(key, text);
         }

@@ -307,6 +307,7 @@ fn binding_settings(binding: &Binding) -> Settings {
         ("key", json::text(&binding.routing_key).map(Value::from)),
         ("headers", headers.map(Value::Table)),
         ("match", any.then(|| Value::String("any".to_owned()))),
+        ("filter", json::text(&binding.filter).map(Value::from)),
     ])
 }
 

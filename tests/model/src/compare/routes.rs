@@ -105,7 +105,9 @@ impl Pair {
                 let headers = DrawnHeaders.headers(0, item);
                 let model = self.model.route(exchange, key, &headers);
                 let core = &self.core;
-                let core = core.explain_route(&exchange.namespace, &exchange.name, key, &headers);
+                let field = |field: &_| DrawnHeaders.field(0, item, field);
+                let core =
+                    core.explain_route(&exchange.namespace, &exchange.name, key, &headers, &field);
                 let core = core.map_err(|refused| format!("no way explained: {refused:?}"))?;
                 let queues = model.queues.iter();
                 let queues = queues.map(|id| self.model.queues[id].name.clone());

@@ -1,7 +1,11 @@
 //! Exchanges and bindings, and keys that fit them.
 
+use std::collections::BTreeSet;
+
+use ticketrail_core::Labels;
 use ticketrail_core::command::{
-    Command, CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, UpdateExchange,
+    Command, CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, ReplaceBindings,
+    UpdateExchange,
 };
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch, limits,
@@ -89,7 +93,7 @@ impl Generator {
             true => *self.dice.pick(ExchangeType::ALL),
             false => kind,
         };
-        let binding = Binding {
+        let mut binding = Binding {
             to: match self.dice.below(3) {
                 0 => Destination::Exchange(self.some_exchange(model).1),
                 _ => Destination::Queue(self.queue_in(model, &namespace)),
@@ -97,10 +101,41 @@ impl Generator {
             rule: self.rule(kind),
             exchange,
         };
+        if model.version >= 5 && self.dice.one_in(3) {
+            binding.rule.filter = Some(super::filters::filter(&mut self.dice));
+            binding.rule.headers.retain(|_| self.dice.one_in(3));
+        }
+        if model.version >= 5 && self.dice.one_in(5) {
+            return self.replacement(namespace, binding, known);
+        }
         match self.dice.one_in(12) {
             true => Command::DeleteBinding(DeleteBinding { namespace, binding }),
             false => Command::CreateBinding(CreateBinding { namespace, binding }),
         }
+    }
+
+    /// Mostly replaces the bindings to the destination of a `known` one, with the right keys.
+    fn replacement(&mut self, namespace: String, new: Binding, known: &[Binding]) -> Command {
+        let to = match known.is_empty() || self.dice.one_in(4) {
+            true => new.to,
+            false => self.dice.pick(known).to.clone(),
+        };
+        let key_prefix = self.dice.pick(&["", "", "a"]).to_string();
+        let keys = known
+            .iter()
+            .filter(|it| it.to == to)
+            .map(|it| it.rule.key.clone());
+        let keys = keys.filter(|key| key.starts_with(&key_prefix) && !self.dice.one_in(10));
+        let expected_keys = Vec::from_iter(BTreeSet::from_iter(keys));
+        Command::ReplaceBindings(ReplaceBindings {
+            namespace,
+            exchange: new.exchange,
+            to,
+            key_prefix,
+            expected_keys,
+            rule: (!self.dice.one_in(4)).then_some(new.rule),
+            labels: Labels::from_iter(self.dice.one_in(2).then_some(("owner", "sns"))),
+        })
     }
 
     fn rule(&mut self, kind: ExchangeType) -> BindingRule {
@@ -131,6 +166,7 @@ impl Generator {
             key,
             headers,
             any: kind == ExchangeType::Headers && self.dice.one_in(2),
+            filter: None,
         }
     }
 

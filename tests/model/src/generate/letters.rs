@@ -10,7 +10,7 @@ use ticketrail_core::{
     SessionId, limits,
 };
 
-use super::super::headers::DrawnHeaders;
+use super::super::headers::{DrawnHeaders, fields_of};
 use super::super::jobs::unread;
 use super::super::state::{Model, Phase, Queue};
 use super::Generator;
@@ -172,6 +172,7 @@ impl Generator {
             }
             letter.routing_key = self.key_for(model, exchange);
             letter.headers = DrawnHeaders.headers(0, small(self.dice.below(50)));
+            letter.fields = fields_of(&letter.headers);
         }
     }
 

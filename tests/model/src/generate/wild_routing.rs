@@ -1,7 +1,8 @@
 //! Exchanges and bindings with any values in any field.
 
 use ticketrail_core::command::{
-    Command, CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, UpdateExchange,
+    Command, CreateBinding, CreateExchange, DeleteBinding, DeleteExchange, ReplaceBindings,
+    UpdateExchange,
 };
 use ticketrail_core::{
     Binding, BindingRule, Destination, ExchangeSettings, ExchangeType, HeaderMatch,
@@ -37,6 +38,18 @@ pub(super) fn command(dice: &mut Dice) -> Command {
             namespace: name(dice),
             binding: binding(dice),
         }),
+        5 => {
+            let Binding { exchange, to, rule } = binding(dice);
+            Command::ReplaceBindings(ReplaceBindings {
+                namespace: name(dice),
+                exchange,
+                to,
+                key_prefix: key(dice),
+                expected_keys: (0..dice.below(2)).map(|_| key(dice)).collect(),
+                rule: coin(dice).then_some(rule),
+                labels: Default::default(),
+            })
+        }
         _ => Command::CreateBinding(CreateBinding {
             namespace: name(dice),
             binding: binding(dice),
@@ -65,6 +78,7 @@ fn binding(dice: &mut Dice) -> Binding {
             key: key(dice),
             headers,
             any: coin(dice),
+            filter: None,
         },
     }
 }

@@ -72,6 +72,7 @@ fn binding(from: &str, to: &str) -> Command {
             exchange: from.to_owned(),
             to: Destination::Exchange(to.to_owned()),
             rule: BindingRule {
+                filter: None,
                 key: String::new(),
                 any: !headers.is_empty(),
                 headers,

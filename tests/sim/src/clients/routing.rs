@@ -329,6 +329,7 @@ impl Client {
                 key: key.to_owned(),
                 headers: headers.into_iter().collect(),
                 any: false,
+                filter: None,
             },
         }
     }

@@ -119,6 +119,16 @@ impl Asking {
             binding: binding.clone()
         });
         self.expect(2, "a binding", topology.create_binding(create).await);
+        let filtered = Binding {
+            filter: "never".to_owned(),
+            ..binding.clone()
+        };
+        let created = topology.create_binding(with!(CreateBindingRequest {
+            binding: filtered.clone()
+        }));
+        self.expect(5, "a binding with a filter", created.await);
+        let deleted = topology.delete_binding(with!(DeleteBindingRequest { binding: filtered }));
+        self.expect(5, "a binding with a filter", deleted.await);
         let routed = PublishItem {
             exchange: exchange.clone(),
             ..item("", "routed")

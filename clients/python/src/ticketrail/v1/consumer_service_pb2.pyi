@@ -674,7 +674,9 @@ class ConsumeOutputs(google.protobuf.message.Message):
     like a ConsumeSettlement. The node reads no further frame while 512 KiB of outputs wait for their commit.
 
     An output that cannot be stored is answered with INVALID, and its lease continues. Its `refusal` has the error of SettleWithOutput,
-    such as QUEUE_FULL. Since release 0.5.0.
+    such as QUEUE_FULL. Keep a frame under 1 MiB: one that exceeds the limit of a request ends the subscription.
+
+    Use SettleWithOutput for `result_dropped`, and for the deliveries of an earlier subscription. Since release 0.5.0.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
@@ -695,7 +697,9 @@ global___ConsumeOutputs = ConsumeOutputs
 
 @typing.final
 class ConsumeOutput(google.protobuf.message.Message):
-    """One settlement with its output."""
+    """One settlement with its output. An ACK always stores a result, even an empty one. So use ConsumeSettlement if there is none, or if the
+    delivery lacks `keeps_result`.
+    """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1012,7 +1016,7 @@ global___DeliveryFate = DeliveryFate
 @typing.final
 class SettleException(google.protobuf.message.Message):
     """A range of deliveries, or one item, whose settlement was not OK. An exception that names neither is about the whole frame, such
-    as an empty one.
+    as an empty one, or about a part of it without a `delivery_id`.
     """
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor

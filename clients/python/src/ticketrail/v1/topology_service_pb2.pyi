@@ -1817,6 +1817,7 @@ class Binding(google.protobuf.message.Message):
     HEADERS_FIELD_NUMBER: builtins.int
     MATCH_FIELD_NUMBER: builtins.int
     LABELS_FIELD_NUMBER: builtins.int
+    FILTER_FIELD_NUMBER: builtins.int
     exchange: builtins.str
     """The exchange."""
     queue: builtins.str
@@ -1829,6 +1830,14 @@ class Binding(google.protobuf.message.Message):
     """
     match: global___HeadersMatch.ValueType
     """Whether all of `headers` must match, or any of them. Default ALL. ANY requires `headers`."""
+    filter: builtins.str
+    """A condition that a message must meet, too, on any type of exchange: up to 64 KiB; empty means none. With one, a binding of a
+    headers exchange needs no `headers`. Its text is a part of the binding's identity. The node stores each run of white space
+    outside quotes as one space. Since release 0.5.0.
+
+    It is a condition in the syntax of SQL, such as `region = 'eu' AND body.total > 100`. Or it is a filter policy of Amazon SNS:
+    `{…}` for the headers, and `body: {…}` for a body of JSON. The manual's page "Filters" has the rules.
+    """
     @property
     def headers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___HeaderMatch]:
         """The headers that a message must have: 1..16, each key once, in any order. Only on a headers exchange."""
@@ -1849,9 +1858,10 @@ class Binding(google.protobuf.message.Message):
         headers: collections.abc.Iterable[global___HeaderMatch] | None = ...,
         match: global___HeadersMatch.ValueType = ...,
         labels: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
+        filter: builtins.str = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["destination", b"destination", "queue", b"queue", "to_exchange", b"to_exchange"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["destination", b"destination", "exchange", b"exchange", "headers", b"headers", "labels", b"labels", "match", b"match", "queue", b"queue", "routing_key", b"routing_key", "to_exchange", b"to_exchange"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["destination", b"destination", "exchange", b"exchange", "filter", b"filter", "headers", b"headers", "labels", b"labels", "match", b"match", "queue", b"queue", "routing_key", b"routing_key", "to_exchange", b"to_exchange"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["destination", b"destination"]) -> typing.Literal["queue", "to_exchange"] | None: ...
 
 global___Binding = Binding
@@ -2475,15 +2485,23 @@ class ExplainRouteRequest(google.protobuf.message.Message):
     EXCHANGE_FIELD_NUMBER: builtins.int
     ROUTING_KEY_FIELD_NUMBER: builtins.int
     HEADERS_FIELD_NUMBER: builtins.int
+    BODY_FIELD_NUMBER: builtins.int
+    PROPERTIES_FIELD_NUMBER: builtins.int
     namespace: builtins.str
     """The namespace of the exchange."""
     exchange: builtins.str
     """The exchange. Empty means the default exchange."""
     routing_key: builtins.str
     """The message's routing key."""
+    body: builtins.bytes
+    """The message's body, for filters. Since release 0.5.0."""
     @property
     def headers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[ticketrail.v1.message_pb2.Header]:
-        """The message's headers, for headers exchanges."""
+        """The message's headers, for headers exchanges and filters."""
+
+    @property
+    def properties(self) -> ticketrail.v1.message_pb2.Properties:
+        """The message's properties, for filters. Since release 0.5.0."""
 
     def __init__(
         self,
@@ -2492,8 +2510,11 @@ class ExplainRouteRequest(google.protobuf.message.Message):
         exchange: builtins.str = ...,
         routing_key: builtins.str = ...,
         headers: collections.abc.Iterable[ticketrail.v1.message_pb2.Header] | None = ...,
+        body: builtins.bytes = ...,
+        properties: ticketrail.v1.message_pb2.Properties | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["exchange", b"exchange", "headers", b"headers", "namespace", b"namespace", "routing_key", b"routing_key"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["properties", b"properties"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["body", b"body", "exchange", b"exchange", "headers", b"headers", "namespace", b"namespace", "properties", b"properties", "routing_key", b"routing_key"]) -> None: ...
 
 global___ExplainRouteRequest = ExplainRouteRequest
 
@@ -2508,6 +2529,7 @@ class ExplainRouteResponse(google.protobuf.message.Message):
     QUEUE_COUNT_FIELD_NUMBER: builtins.int
     NEAREST_FIELD_NUMBER: builtins.int
     STEP_COUNT_FIELD_NUMBER: builtins.int
+    FAILED_FILTERS_FIELD_NUMBER: builtins.int
     queue_count: builtins.int
     """The total number of queues that get the message."""
     step_count: builtins.int
@@ -2526,6 +2548,10 @@ class ExplainRouteResponse(google.protobuf.message.Message):
         so there it is the queue with the closest name, shown as if it were bound by its name.
         """
 
+    @property
+    def failed_filters(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___FailedFilter]:
+        """The bindings on the route that would take the message but for their filters: at most 100, the oldest first. Since release 0.5.0."""
+
     def __init__(
         self,
         *,
@@ -2534,11 +2560,37 @@ class ExplainRouteResponse(google.protobuf.message.Message):
         queue_count: builtins.int = ...,
         nearest: global___Binding | None = ...,
         step_count: builtins.int = ...,
+        failed_filters: collections.abc.Iterable[global___FailedFilter] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["nearest", b"nearest"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["nearest", b"nearest", "queue_count", b"queue_count", "queues", b"queues", "step_count", b"step_count", "steps", b"steps"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["failed_filters", b"failed_filters", "nearest", b"nearest", "queue_count", b"queue_count", "queues", b"queues", "step_count", b"step_count", "steps", b"steps"]) -> None: ...
 
 global___ExplainRouteResponse = ExplainRouteResponse
+
+@typing.final
+class FailedFilter(google.protobuf.message.Message):
+    """A binding whose filter a message does not pass."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    BINDING_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    reason: builtins.str
+    """What the message has for the first condition that it fails, for people to read."""
+    @property
+    def binding(self) -> global___Binding:
+        """The binding."""
+
+    def __init__(
+        self,
+        *,
+        binding: global___Binding | None = ...,
+        reason: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["binding", b"binding"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["binding", b"binding", "reason", b"reason"]) -> None: ...
+
+global___FailedFilter = FailedFilter
 
 @typing.final
 class RouteStep(google.protobuf.message.Message):

@@ -8,7 +8,7 @@ use crate::command::PublishRun;
 use crate::data::exchange::MessageHeaders;
 use crate::data::id::{Position, QueueId};
 use crate::data::outcome::Rejection;
-use crate::exchanges::LazyHeaders;
+use crate::exchanges::LazyMessage;
 use crate::state::State;
 use crate::state::namespace::Namespace;
 
@@ -95,10 +95,11 @@ impl Router<'_> {
             return (Err(rejection), count);
         };
         let read = || self.headers.headers(self.at.place, item);
-        let mut headers = LazyHeaders::new(&read);
+        let field = |field: &_| self.headers.field(self.at.place, item, field);
+        let mut message = LazyMessage::new(&read, &field);
         let left = self.hops_left;
         let (from, extra) = ((self.name, exchange), run.options.routing.as_deref());
-        let routed = (self.state).route_with(from, &run.routing_key, extra, &mut headers, left);
+        let routed = (self.state).route_with(from, &run.routing_key, extra, &mut message, left);
         let routed = match routed {
             Ok(routed) => routed,
             Err(rejection) => {
@@ -108,7 +109,7 @@ impl Router<'_> {
             }
         };
         self.hops_left = left.saturating_sub(routed.hops);
-        let alike = if headers.were_asked_for() { 1 } else { count };
+        let alike = if message.was_read() { 1 } else { count };
         (Ok(routed.queues.into()), alike)
     }
 }

@@ -138,6 +138,7 @@ impl Generator {
                 at: found_at(queue, found),
                 routing_key: self.routing_key(),
                 headers: vec![("colour".into(), b"\x01red".to_vec())],
+                fields: Default::default(),
                 routing: None,
                 ttl_ms: None,
             })
@@ -245,6 +246,7 @@ fn letter(at: MessageAt) -> Letter {
         at,
         routing_key: String::new(),
         headers: Vec::new(),
+        fields: Default::default(),
         routing: None,
         ttl_ms: None,
     }

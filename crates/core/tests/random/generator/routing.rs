@@ -69,6 +69,18 @@ impl Generator {
                 namespace: self.namespace(),
                 binding: self.binding(),
             }),
+            7 => {
+                let Binding { exchange, to, rule } = self.binding();
+                Command::ReplaceBindings(ReplaceBindings {
+                    namespace: self.namespace(),
+                    exchange,
+                    to,
+                    key_prefix: String::new(),
+                    expected_keys: Vec::from_iter(self.random.one_in(2).then(|| rule.key.clone())),
+                    rule: self.random.one_in(2).then_some(rule),
+                    labels: Labels::default(),
+                })
+            }
             _ => Command::CreateBinding(CreateBinding {
                 namespace: self.namespace(),
                 binding: self.binding(),
@@ -106,6 +118,7 @@ impl Generator {
                 key: self.random.pick(&PATTERNS).into(),
                 headers,
                 any: self.random.one_in(4),
+                filter: None,
             },
         }
     }

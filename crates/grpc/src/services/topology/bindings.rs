@@ -89,25 +89,33 @@ pub(super) async fn explain_route(
     let (request, deadline, broker) = admitted(&topology.0, request)?;
     let namespace = Namespace::new(&request.namespace)?;
     let (exchange, key) = (&request.exchange, &request.routing_key);
+    let message = v1::Message {
+        body: request.body,
+        headers: request.headers,
+        properties: request.properties,
+    };
     let explained = broker
-        .explain_route(namespace, exchange, key, request.headers, deadline)
+        .explain_route(namespace, exchange, key, &message, deadline)
         .await?;
     let route = explained.route;
-    let mut steps = Vec::with_capacity(route.steps.len());
-    let mut bytes_left = ANSWER_BYTES_MAX - BESIDE_HOPS_BYTES;
-    for step in &route.steps {
-        let step = convert::route_step(step);
-        match bytes_left.checked_sub(step.encoded_len() + FIELD_BYTES) {
-            Some(left) => bytes_left = left,
-            None => break,
-        }
-        steps.push(step);
-    }
+    let mut bytes_left = Some(ANSWER_BYTES_MAX - BESIDE_HOPS_BYTES);
+    let mut fits = |bytes: usize| {
+        bytes_left = bytes_left.and_then(|left| left.checked_sub(bytes + FIELD_BYTES));
+        bytes_left.is_some()
+    };
+    let steps = route.steps.iter().map(convert::route_step);
+    let steps = steps.take_while(|step| fits(step.encoded_len())).collect();
+    let failed = |(binding, reason)| v1::FailedFilter {
+        binding: Some(public::binding(&binding)),
+        reason,
+    };
+    let failed = explained.failed_filters.into_iter().map(failed);
     Ok(v1::ExplainRouteResponse {
         steps,
         queues: route.queues,
         queue_count: route.queue_count,
         nearest: explained.nearest.as_ref().map(public::binding),
         step_count: route.step_count,
+        failed_filters: failed.take_while(|it| fits(it.encoded_len())).collect(),
     })
 }

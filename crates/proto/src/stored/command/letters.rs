@@ -11,7 +11,7 @@ use crate::stored::field::{Decoded, Field, convert};
 
 convert! {
     struct ForwardDeadLetters => store::ForwardDeadLetters { letters }
-    struct Letter => store::Letter { at, routing_key, headers, routing, ttl_ms }
+    struct Letter => store::Letter { at, routing_key, headers, fields, routing, ttl_ms }
     struct StartJob => store::StartJob { namespace, queue, task, filter, rate }
     struct AdvanceJob => store::AdvanceJob { job => job_id, from, to, letters }
     struct ChangeJob => store::ChangeJob { namespace, job => job_id, change }

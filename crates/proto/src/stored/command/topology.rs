@@ -3,7 +3,7 @@
 use ticketrail_core::command::{
     CreateBinding, CreateExchange, CreateLabelled, CreateNamespace, CreateQueue, Creation, Declare,
     DeleteBinding, DeleteExchange, DeleteNamespace, DeleteQueue, PurgeQueue, PurgeRest,
-    UpdateExchange, UpdateLabels, UpdateQueue,
+    ReplaceBindings, UpdateExchange, UpdateLabels, UpdateQueue,
 };
 use ticketrail_core::{ExchangeSettings, Labelled};
 
@@ -30,6 +30,9 @@ convert! {
     }
     struct CreateBinding => store::CreateBinding { namespace, binding }
     struct DeleteBinding => store::DeleteBinding { namespace, binding }
+    struct ReplaceBindings => store::ReplaceBindings {
+        namespace, exchange, to, key_prefix, expected_keys, rule, labels,
+    }
 
     struct CreateLabelled => store::CreateLabelled { creation, labels }
     struct Declare => store::CreateLabelled { creation, labels }

@@ -23,6 +23,7 @@ fn letters() -> BoxedStrategy<Vec<Letter>> {
         at,
         routing_key,
         headers,
+        fields: Default::default(),
         routing: None,
         ttl_ms: None,
     });

@@ -22,6 +22,7 @@ fn letters() -> Vec<Letter> {
         at: at(),
         routing_key: String::new(),
         headers: Vec::new(),
+        fields: Default::default(),
         routing: None,
         ttl_ms: None,
     };
@@ -29,6 +30,7 @@ fn letters() -> Vec<Letter> {
         at: at(),
         routing_key: "kern.error".to_owned(),
         headers: vec![("customer".to_owned(), vec![16, 24])],
+        fields: Default::default(),
         routing: None,
         ttl_ms: None,
     };

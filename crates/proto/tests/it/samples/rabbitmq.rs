@@ -125,6 +125,7 @@ fn extra_routes() -> [(&'static str, Command, Vec<Bytes>); 2] {
         publisher: UserId::ANONYMOUS,
     };
     let letters = vec![Letter {
+        fields: Default::default(),
         at: MessageAt {
             queue: QueueId(90),
             offset: Offset(7),

@@ -134,5 +134,6 @@ pub(super) fn rule() -> BindingRule {
         key: "*.error".to_owned(),
         headers: vec![header("customer", Some(&[16, 24])), header("trace", None)],
         any: true,
+        filter: None,
     }
 }

@@ -1,0 +1,131 @@
+//! Parses the text of a binding's filter into the tree that the state machine evaluates. It uses no IO, and evaluates nothing itself.
+//!
+//! Start at [`parse`]. A file uses only those before it in this table.
+//!
+//! | folder | subject |
+//! | --- | --- |
+//! | `tokens` | the words and symbols of SQL |
+//! | `sql` | conditions of SQL |
+//! | `sns` | policies of SNS |
+//! | `reason` | why a message fails a filter |
+#![cfg_attr(test, allow(clippy::unwrap_used))]
+
+mod reason;
+mod sns;
+mod sql;
+#[cfg(test)]
+mod tests;
+mod tokens;
+
+use ticketrail_core::filter::{Expression, Filter};
+use ticketrail_core::limits::{
+    FILTER_DEPTH_MAX, FILTER_FIELD_BYTES_MAX, FILTER_FIELDS_MAX, FILTER_NODES_MAX,
+    FILTER_TEXT_BYTES_MAX,
+};
+
+pub use self::reason::reason;
+
+/// Before a policy of SNS, it means the scope `MessageBody`.
+pub const BODY_POLICY_PREFIX: &str = "body:";
+
+/// Why a text is no filter, and what to do.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidFilter(String);
+
+type Result<T> = std::result::Result<T, InvalidFilter>;
+
+/// Parses a condition of SQL, or a policy of SNS.
+///
+/// # Errors
+/// The text is neither, or exceeds a limit.
+pub fn parse(text: &str) -> Result<Filter> {
+    if text.len() > FILTER_TEXT_BYTES_MAX {
+        let bytes = text.len();
+        return invalid(format_args!(
+            "it has {bytes} bytes, and may have {FILTER_TEXT_BYTES_MAX}"
+        ));
+    }
+    let trimmed = text.trim_start();
+    let condition = match trimmed.strip_prefix(BODY_POLICY_PREFIX) {
+        Some(policy) => sns::parse(policy, sns::Scope::Body)?,
+        None if trimmed.starts_with('{') => sns::parse(trimmed, sns::Scope::Attributes)?,
+        None => sql::parse(text)?,
+    };
+    if condition.size() > FILTER_NODES_MAX {
+        return invalid(format_args!(
+            "it has more than {FILTER_NODES_MAX} parts: split it over several bindings"
+        ));
+    }
+    let filter = Filter::new(on_one_line(trimmed), shallow(condition)?);
+    if filter.fields().len() > FILTER_FIELDS_MAX {
+        return invalid(format_args!(
+            "it reads more than {FILTER_FIELDS_MAX} fields"
+        ));
+    }
+    Ok(filter)
+}
+
+/// Turns each run of white space outside quotes into one space, so that a filter from a file can be shown and typed again.
+fn on_one_line(text: &str) -> String {
+    let is_json = text.starts_with('{') || text.starts_with(BODY_POLICY_PREFIX);
+    let (mut line, mut quote, mut letters) = (String::new(), None, text.trim_end().chars());
+    while let Some(letter) = letters.next() {
+        if quote.is_none() && letter.is_whitespace() {
+            line.extend((!line.ends_with(' ')).then_some(' '));
+            continue;
+        }
+        line.push(letter);
+        match (letter, quote) {
+            ('\\', _) if is_json => line.extend(letters.next()),
+            ('\'' | '"', None) => quote = Some(letter),
+            _ if quote == Some(letter) => quote = None,
+            _ => {}
+        }
+    }
+    line
+}
+
+fn check_name(name: &str) -> Result<()> {
+    match name.len() <= FILTER_FIELD_BYTES_MAX {
+        true => Ok(()),
+        false => invalid(format_args!(
+            "the name `{}` has more than {FILTER_FIELD_BYTES_MAX} bytes",
+            shortened(name)
+        )),
+    }
+}
+
+fn shallow(expression: Expression) -> Result<Expression> {
+    match expression.depth() <= FILTER_DEPTH_MAX {
+        true => Ok(expression),
+        false => too_deep(),
+    }
+}
+
+fn too_deep<T>() -> Result<T> {
+    invalid(format_args!(
+        "it is nested in more than {FILTER_DEPTH_MAX} levels"
+    ))
+}
+
+fn invalid<T>(why: impl std::fmt::Display) -> Result<T> {
+    Err(InvalidFilter(why.to_string()))
+}
+
+/// The beginning of a user's text, for a message.
+fn shortened(text: &str) -> String {
+    const CHARACTERS_MAX: usize = 40;
+    match text.char_indices().nth(CHARACTERS_MAX) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
+}
+
+/// Adds a character to a pattern of `Operator::Like`, so that it stands for itself.
+fn push_literal(pattern: &mut String, letter: char) {
+    if matches!(letter, '%' | '_' | '\\') {
+        pattern.push('\\');
+    }
+    pattern.push(letter);
+}
