@@ -26,7 +26,7 @@ function whole(of) {
   const content = contentFields();
   const addressed = () => ({ exchange: of.exchange ?? "", routing_key: of.queue ?? key.value, headers: headers.read() });
   const routing = h("div", { class: "form" }, of.exchange && field("Routing key", key), headers.element);
-  const way = foreseenWay(of.namespace, routing, key, () => ({ ...addressed(), body: content.text() }));
+  const way = foreseenWay(of.namespace, routing, key, () => ({ ...addressed(), body: { text: content.text() } }));
   content.body.addEventListener("change", way.again);
   const went = h("div", { class: "went", role: "status" });
   /** The last message that was sent, under which id, and the answer to it. @type {{text: string, id: string, stored: any} | null} */

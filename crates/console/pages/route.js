@@ -28,7 +28,7 @@ export function routeForm(of, params) {
   let isAsked = params.has("key") || params.has("headers");
   const way = foreseenWay(of.namespace, controls, key, () => {
     isAsked = true;
-    return { exchange: of.exchange, routing_key: key.value, headers: headers.read(), body: body.value };
+    return { exchange: of.exchange, routing_key: key.value, headers: headers.read(), body: { text: body.value } };
   });
   controls.addEventListener("input", () => {
     const rows = headers.read().map((one) => [one.key, one.type, one.text]);
@@ -55,7 +55,7 @@ function headersOf(text) {
  * @param {string} namespace
  * @param {Element} controls
  * @param {HTMLInputElement} key gets the key that was probably meant, on request
- * @param {() => {exchange: string, routing_key: string, headers: import("./forms.js").Header[], body?: string}} read
+ * @param {() => {exchange: string, routing_key: string, headers: import("./forms.js").Header[], body?: {text: string}}} read
  */
 export function foreseenWay(namespace, controls, key, read) {
   const shown = foreseen(controls, async () => {

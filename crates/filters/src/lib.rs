@@ -4,12 +4,16 @@
 //!
 //! | folder | subject |
 //! | --- | --- |
+//! | `invalid` | errors and limits |
+//! | `like` | patterns |
 //! | `tokens` | the words and symbols of SQL |
 //! | `sql` | conditions of SQL |
 //! | `sns` | policies of SNS |
 //! | `reason` | why a message fails a filter |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod invalid;
+mod like;
 mod reason;
 mod sns;
 mod sql;
@@ -17,23 +21,15 @@ mod sql;
 mod tests;
 mod tokens;
 
-use ticketrail_core::filter::{Expression, Filter};
-use ticketrail_core::limits::{
-    FILTER_DEPTH_MAX, FILTER_FIELD_BYTES_MAX, FILTER_FIELDS_MAX, FILTER_NODES_MAX,
-    FILTER_TEXT_BYTES_MAX,
-};
+use ticketrail_core::filter::Filter;
+use ticketrail_core::limits::{FILTER_FIELDS_MAX, FILTER_NODES_MAX, FILTER_TEXT_BYTES_MAX};
 
+pub use self::invalid::InvalidFilter;
+use self::invalid::{Result, invalid, shallow};
 pub use self::reason::reason;
 
 /// Before a policy of SNS, it means the scope `MessageBody`.
 pub const BODY_POLICY_PREFIX: &str = "body:";
-
-/// Why a text is no filter, and what to do.
-#[derive(Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct InvalidFilter(String);
-
-type Result<T> = std::result::Result<T, InvalidFilter>;
 
 /// Parses a condition of SQL, or a policy of SNS.
 ///
@@ -84,48 +80,4 @@ fn on_one_line(text: &str) -> String {
         }
     }
     line
-}
-
-fn check_name(name: &str) -> Result<()> {
-    match name.len() <= FILTER_FIELD_BYTES_MAX {
-        true => Ok(()),
-        false => invalid(format_args!(
-            "the name `{}` has more than {FILTER_FIELD_BYTES_MAX} bytes",
-            shortened(name)
-        )),
-    }
-}
-
-fn shallow(expression: Expression) -> Result<Expression> {
-    match expression.depth() <= FILTER_DEPTH_MAX {
-        true => Ok(expression),
-        false => too_deep(),
-    }
-}
-
-fn too_deep<T>() -> Result<T> {
-    invalid(format_args!(
-        "it is nested in more than {FILTER_DEPTH_MAX} levels"
-    ))
-}
-
-fn invalid<T>(why: impl std::fmt::Display) -> Result<T> {
-    Err(InvalidFilter(why.to_string()))
-}
-
-/// The beginning of a user's text, for a message.
-fn shortened(text: &str) -> String {
-    const CHARACTERS_MAX: usize = 40;
-    match text.char_indices().nth(CHARACTERS_MAX) {
-        Some((end, _)) => format!("{}…", &text[..end]),
-        None => text.to_owned(),
-    }
-}
-
-/// Adds a character to a pattern of `Operator::Like`, so that it stands for itself.
-fn push_literal(pattern: &mut String, letter: char) {
-    if matches!(letter, '%' | '_' | '\\') {
-        pattern.push('\\');
-    }
-    pattern.push(letter);
 }

@@ -2,7 +2,7 @@
 
 use ticketrail_core::filter::{Field, FieldReader, Fields, Filter, Value};
 
-use crate::shortened;
+use crate::invalid::shortened;
 
 /// How many fields are named, and how many values of each.
 const NAMED_MAX: usize = 5;

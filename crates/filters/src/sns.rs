@@ -5,7 +5,8 @@ use std::net::IpAddr;
 use serde_json::{Map, Value as Json};
 use ticketrail_core::filter::{Expression, Field, Node, Operator, Value};
 
-use crate::{Result, check_name, invalid, push_literal, shortened};
+use crate::invalid::{Result, check_name, invalid, shortened};
+use crate::like::push_literal;
 
 /// The keys at the top of a policy.
 const KEYS_MAX: usize = 5;

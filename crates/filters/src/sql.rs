@@ -5,8 +5,9 @@
 use ticketrail_core::filter::{Expression, Field, Node, Operator, PROPERTIES, Value};
 use ticketrail_core::limits::FILTER_DEPTH_MAX;
 
+use crate::invalid::{Result, check_name, shallow, too_deep};
+use crate::like::push_literal;
 use crate::tokens::{Kind, Token, token_at};
-use crate::{Result, check_name, push_literal, shallow, too_deep};
 
 const KEYWORDS: [&str; 9] = [
     "AND", "OR", "NOT", "IS", "NULL", "IN", "LIKE", "ESCAPE", "BETWEEN",

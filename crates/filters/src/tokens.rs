@@ -1,6 +1,6 @@
 //! Splits a condition of SQL into tokens.
 
-use crate::{InvalidFilter, Result, shortened};
+use crate::invalid::{InvalidFilter, Result, shortened};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {

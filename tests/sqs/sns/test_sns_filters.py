@@ -70,7 +70,10 @@ def test_a_changed_filter_replaces_the_old_one(topic, queue, cli):
 
 
 def test_operators_read_numbers_and_arrays_and_skip_binary_attributes(topic, queue):
-    policy = {"n": [{"numeric": [">", 1, "<=", 5]}], "$or": [{"tag": [{"anything-but": "x"}]}, {"free": [{"exists": True}]}]}
+    policy = {
+        "n": [{"numeric": [">", 1, "<=", 5]}],
+        "$or": [{"tag": [{"anything-but": "x"}]}, {"free": [{"exists": True}]}],
+    }
     topic.subscribe(queue, RawMessageDelivery=True, FilterPolicy=policy)
     passing = [{"n": number("5.0"), "tag": array("x", "y")}, {"n": array(0, 2), "free": array()}]
     failing = [

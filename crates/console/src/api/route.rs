@@ -9,6 +9,7 @@ use ticketrail_views::advice::dead_end::{DeadEnd, Sent};
 use ticketrail_views::json::{binding, route};
 
 use super::headers::Headers;
+use super::messages::Body;
 use crate::http::answer::Answer;
 use crate::shared::UserState;
 
@@ -27,12 +28,12 @@ struct TrialMessage {
     routing_key: String,
     #[serde(default)]
     headers: Headers,
-    #[serde(default)]
-    body: String,
+    body: Option<Body>,
 }
 
 async fn explain(shared: UserState, Json(trial): Json<TrialMessage>) -> Answer {
-    let message = trial.headers.on(Message::new(trial.body))?;
+    let body = trial.body.map(Body::bytes).transpose()?;
+    let message = trial.headers.on(Message::new(body.unwrap_or_default()))?;
     let (exchange, key) = (&trial.exchange, &trial.routing_key);
     let client = shared.of(&trial.namespace);
     let publication = Publication::to_exchange(exchange, key, message.clone());

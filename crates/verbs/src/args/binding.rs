@@ -13,7 +13,7 @@ pub(crate) enum Binding {
         alias = "declare",
         after_help = "Examples:\n  ticketrail binding create logs errors --key '*.error'\n  \
                       ticketrail binding create events orders --header type=order --header customer\n  \
-                      ticketrail binding create news large --filter \"region = 'eu' AND body.total > 100\"\n  \
+                      ticketrail binding create news large --filter 'floor < 3 AND body.total >= 100'\n  \
                       ticketrail binding create logs audit --key '#' --to-exchange"
     )]
     Create {

@@ -245,7 +245,7 @@ impl Client {
                         names::namespace(""),
                         exchange,
                         ROUTING_KEY,
-                        Vec::new(),
+                        &Default::default(),
                         deadline,
                     )
                     .await
