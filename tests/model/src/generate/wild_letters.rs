@@ -131,8 +131,7 @@ fn letters(dice: &mut Dice) -> Vec<Letter> {
         headers: (0..dice.below(3))
             .map(|_| (name(dice), name(dice).into_bytes()))
             .collect(),
-        // No wild name is one that drawn filters read.
-        fields: super::super::headers::fields_of(&Vec::new()),
+        fields: super::filters::wild_fields(dice),
         routing: None,
         ttl_ms: None,
     });

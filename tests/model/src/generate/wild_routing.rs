@@ -78,7 +78,7 @@ fn binding(dice: &mut Dice) -> Binding {
             key: key(dice),
             headers,
             any: coin(dice),
-            filter: None,
+            filter: dice.maybe(2, super::filters::wild_filter),
         },
     }
 }

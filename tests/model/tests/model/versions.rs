@@ -121,8 +121,10 @@ impl Schema {
         let parts = parts.filter(|(number, _)| **number > 0);
         // Merged calls only wrap other commands. The test `golden` checks their version.
         let parts = parts.filter(|(_, part)| part.kind != "Calls");
+        // The operands of a filter's expression are expressions again.
+        let inner = |part: &Part| (part.kind != owner).then(|| self.parts(&part.kind));
         parts
-            .flat_map(|(_, part)| self.parts(&part.kind).into_iter().chain([&*part.name]))
+            .flat_map(|(_, part)| inner(part).into_iter().flatten().chain([&*part.name]))
             .collect()
     }
 
