@@ -32,14 +32,15 @@ impl Model {
 
     /// Hands out after the first of the entry's `remaining` commands.
     pub(super) fn deal_after(&mut self, remaining: &[Command]) {
+        let is_ack = |range: &ticketrail_core::command::SettleRange| range.kind == SettleKind::Ack;
         let is_routine = |command: &Command| match command {
             Command::Publish(c) => c.takes.is_none(),
-            Command::Settle(c) => c.ranges.iter().all(|range| range.kind == SettleKind::Ack),
+            Command::Settle(c) => c.ranges.iter().all(is_ack),
+            Command::SettleWithOutput(c) => self.version >= 5 && c.settle.ranges.iter().all(is_ack),
             _ => false,
         };
-        self.deal(
-            self.version >= 4 && remaining.len() > 1 && remaining[..2].iter().all(is_routine),
-        );
+        let may_gather = remaining.len() > 1 && remaining[..2].iter().all(is_routine);
+        self.deal(self.version >= 4 && may_gather);
     }
 
     fn gathers(&self, id: QueueId) -> bool {

@@ -39,6 +39,7 @@
 //!   and is not part of a round.
 //! * From version 4 on, a work queue without limits does not hand out between two commands that are each a `Publish` without `takes` or
 //!   a `Settle` of only acks, while fewer than [`crate::data::limits::GATHERED_MESSAGES_MAX`] of its messages are ready and wait for no key.
+//!   From version 5 on, a `SettleWithOutput` of an ack is such a command, too.
 //! * From version 2 on, a consumer that let leases lapse has credit for one message, and gets it only while nobody else is connected and
 //!   holds less than its prefetch. The other consumers are served as if it were not in line.
 //! * From version 2 on, a message that may have crashed its consumers is *granted alone*: to the first consumer in line that holds nothing.

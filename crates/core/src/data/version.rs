@@ -272,3 +272,6 @@ pub const TRANSACTIONAL_PRODUCERS: u32 = RELEASE_0_5_0;
 
 /// A binding can have a filter, and one command can replace bindings.
 pub const FILTERS: u32 = RELEASE_0_5_0;
+
+/// The credit that acks with results free in one entry is filled together, as that of plain acks is.
+pub const GATHERED_RESULTS: u32 = RELEASE_0_5_0;

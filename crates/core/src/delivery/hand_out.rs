@@ -3,7 +3,7 @@
 use crate::command::{Command, SettleKind};
 use crate::data::id::{QueueId, WallTime};
 use crate::data::limits::GATHERED_MESSAGES_MAX;
-use crate::data::version::GATHERED_DELIVERIES;
+use crate::data::version::{GATHERED_DELIVERIES, GATHERED_RESULTS};
 use crate::queue::Queue;
 use crate::state::State;
 
@@ -18,11 +18,21 @@ impl State {
 
     /// Hands out after `command`, unless a queue can gather its messages with those of the `next` one.
     pub(crate) fn hand_out_between(&mut self, command: &Command, next: Option<&Command>) {
-        let is_routine = next.is_some_and(publishes_or_acks) && publishes_or_acks(command);
-        match is_routine && self.has(GATHERED_DELIVERIES) {
+        let is_routine = |command| self.publishes_or_acks(command);
+        match next.is_some_and(is_routine) && is_routine(command) && self.has(GATHERED_DELIVERIES) {
             true => self.hand_out_touched(true),
             false => self.hand_out(),
         }
+    }
+
+    fn publishes_or_acks(&self, command: &Command) -> bool {
+        let settle = match command {
+            Command::Publish(publish) => return publish.takes.is_none(),
+            Command::Settle(settle) => settle,
+            Command::SettleWithOutput(output) if self.has(GATHERED_RESULTS) => &output.settle,
+            _ => return false,
+        };
+        (settle.ranges.iter()).all(|range| range.kind == SettleKind::Ack)
     }
 
     fn hand_out_touched(&mut self, may_gather: bool) {
@@ -81,17 +91,6 @@ impl State {
         }
         // `retain` normally reschedules the stream. With a saturated clock it removes nothing, so drop the deadline here or it would fire for ever.
         self.context.messages.aging.remove(&(due, id));
-    }
-}
-
-fn publishes_or_acks(command: &Command) -> bool {
-    match command {
-        Command::Publish(publish) => publish.takes.is_none(),
-        Command::Settle(settle) => settle
-            .ranges
-            .iter()
-            .all(|range| range.kind == SettleKind::Ack),
-        _ => false,
     }
 }
 

@@ -52,6 +52,26 @@ impl Script {
 }
 
 #[test]
+fn acks_with_results_in_one_entry_are_followed_by_one_grant() {
+    let mut script = Script::newest_with(with_results(impatient()));
+    script.run(publish("q", 6));
+    script.run(attach("q", 1, 3));
+    let ack = |offset| {
+        let Command::Settle(settle) = settle(vec![range(offset, 1, offset + 1, ACK)]) else {
+            unreachable!("`settle` makes a Settle");
+        };
+        Command::SettleWithOutput(SettleWithOutput {
+            settle,
+            bytes: 100,
+            result_dropped: false,
+        })
+    };
+    script.entry(Stamps::default(), (0..3).map(ack).collect());
+    assert_eq!(script.events.len(), 1, "{:?}", script.events);
+    assert_eq!(script.counts("q"), [0, 0, 3, 0]);
+}
+
+#[test]
 fn a_result_is_stored_once_and_a_late_one_counts() {
     let mut script = Script::newest_with(with_results(impatient()));
     script.run(publish("q", 1));
