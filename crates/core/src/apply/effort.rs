@@ -290,7 +290,11 @@ impl State {
         let group = &queue.group;
         let others = (group.sessions.len() + group.attempts.len()) as u64;
         let bindings = self.effort_to_unbind(RouteTarget::Queue(queue.id));
-        let statuses = self.context.statuses.of(queue.id).map_or(0, |it| it.count);
+        let statuses = self
+            .context
+            .statuses
+            .of(queue.id)
+            .map_or(0, |it| it.indexes.count);
         group
             .messages()
             .saturating_add(others + bindings + statuses)

@@ -32,7 +32,10 @@ impl State {
 
     pub(crate) fn delete_some_statuses(&mut self, id: QueueId) -> Option<Outcome> {
         let context = &mut self.context;
-        context.statuses.of(id).filter(|all| all.count > PART)?;
+        context
+            .statuses
+            .of(id)
+            .filter(|all| all.indexes.count > PART)?;
         (context.statuses).forget_first(id, PART, &mut context.messages);
         Some(deleted(0, 0))
     }

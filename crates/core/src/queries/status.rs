@@ -145,7 +145,8 @@ impl State {
             return Search::Gone(id);
         };
         let messages = &self.context.messages[queue.source];
-        let (recorded, departed) = statuses.map_or((0, 0), |all| (all.count, all.departed));
+        let (recorded, departed) =
+            statuses.map_or((0, 0), |all| (all.indexes.count, all.indexes.departed));
         if recorded == messages.next_offset.0 {
             return Search::NeverPublished;
         }
@@ -286,7 +287,7 @@ impl State {
         let kept = self.context.statuses.of(queue).zip(self.queues.get(&queue));
         kept.map_or((0, 0), |(statuses, queue)| {
             (
-                statuses.departed,
+                statuses.indexes.departed,
                 self.context.messages[queue.source].output_bytes,
             )
         })

@@ -200,7 +200,7 @@ impl Queue {
         end: Offset,
         context: &ApplyContext,
     ) -> Option<Offset> {
-        let cancelled = &context.statuses.of(self.id)?.cancelled;
+        let cancelled = &context.statuses.of(self.id)?.indexes.cancelled;
         cancelled.range(first..end).next().copied()
     }
 
@@ -227,7 +227,7 @@ impl Queue {
         let is_leased = |at: &Offset| self.group.lease_of(*at).is_some();
         self.is_work_queue()
             && open.all(|(at, _)| self.has_offset(&context.messages, at))
-            && statuses.cancelled.iter().all(is_leased)
+            && statuses.indexes.cancelled.iter().all(is_leased)
     }
 }
 

@@ -1,8 +1,9 @@
 //! The status records of neighbouring offsets.
 
 use alloc::vec::Vec;
+use core::mem;
 
-use crate::data::id::{MessageId, Offset, WallTime};
+use crate::data::id::{MessageId, Offset, UserId, WallTime};
 use crate::data::limits::STATUS_CHUNK;
 use crate::data::status::StatusRecord;
 
@@ -40,22 +41,43 @@ impl Chunk {
         self.records.get(rank).filter(|_| self.present & bit != 0)
     }
 
-    pub(super) fn take(&mut self, at: Offset) -> Option<StatusRecord> {
+    /// Replaces the record at an offset by what `change` makes of it, and keeps [`Self::keys`] current.
+    pub(super) fn change(
+        &mut self,
+        at: Offset,
+        change: impl FnOnce(Option<StatusRecord>) -> Option<StatusRecord>,
+    ) {
         let (bit, rank) = self.locate(at);
         let is_present = self.present & bit != 0;
-        self.present &= !bit;
-        is_present.then(|| self.records.remove(rank))
-    }
-
-    /// Adds a record at an offset that has none.
-    pub(super) fn put(&mut self, at: Offset, record: StatusRecord) {
-        let (bit, rank) = self.locate(at);
-        self.present |= bit;
-        self.records.insert(rank, record);
+        // A placeholder keeps the slot, so that the records behind it need not move twice.
+        let placeholder = || StatusRecord::new(MessageId(0), UserId::NOBODY);
+        let old = is_present.then(|| mem::replace(&mut self.records[rank], placeholder()));
+        let was_due = old.as_ref().and_then(due_of);
+        let new = change(old);
+        let due = new.as_ref().and_then(due_of);
+        match new {
+            Some(new) if is_present => self.records[rank] = new,
+            Some(new) => {
+                self.present |= bit;
+                self.records.insert(rank, new);
+            }
+            None if is_present => {
+                self.present &= !bit;
+                self.records.remove(rank);
+                self.shrink();
+            }
+            None => {}
+        }
+        let first = self.records.iter().find(|record| !record.is_out_of_order());
+        self.keys.first_id = first.map(|record| record.message_id);
+        self.keys.due = match was_due.is_some() && was_due == self.keys.due {
+            true => self.records.iter().filter_map(due_of).min(),
+            false => self.keys.due.into_iter().chain(due).min(),
+        };
     }
 
     /// A long-lived record must not keep the memory of all its neighbours allocated.
-    pub(super) fn shrink(&mut self) {
+    fn shrink(&mut self) {
         if self.records.len() < self.records.capacity() / 4 {
             self.records.shrink_to_fit();
         }
@@ -67,19 +89,13 @@ impl Chunk {
         slots.map(move |slot| start.plus(slot)).zip(&self.records)
     }
 
-    /// The keys under which the chunk should be indexed.
-    pub(super) fn current_keys(&self) -> ChunkKeys {
-        let first = self.records.iter().find(|record| !record.is_out_of_order());
-        let departures = self.records.iter().filter_map(|record| record.departure);
-        ChunkKeys {
-            first_id: first.map(|record| record.message_id),
-            due: departures.map(|departure| departure.until).min(),
-        }
-    }
-
     /// Returns (the offset's bit, the number of records before it).
     fn locate(&self, at: Offset) -> (u64, usize) {
         let bit = 1 << (at.0 % STATUS_CHUNK);
         (bit, (self.present & (bit - 1)).count_ones() as usize)
     }
+}
+
+fn due_of(record: &StatusRecord) -> Option<WallTime> {
+    record.departure.map(|departure| departure.until)
 }

@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use self::chunk::{Chunk, start_of};
+use self::chunk::{Chunk, ChunkKeys, start_of};
 use crate::collections::tally::Tally;
 use crate::collections::tracked::Tracked;
 use crate::data::id::{DeduplicationHash, MessageId, Offset, QueueId, WallTime};
@@ -37,6 +37,12 @@ pub(crate) struct QueueStatuses {
     source: Source,
     namespace: Box<str>,
     chunks: Tracked<Offset, Chunk>,
+    pub(crate) indexes: Indexes,
+}
+
+/// What is derived from the records of one queue.
+#[derive(Default)]
+pub(crate) struct Indexes {
     /// Each chunk, by the id of its first record that is in order.
     chunks_by_id: BTreeMap<MessageId, Offset>,
     out_of_order: BTreeSet<(MessageId, Offset)>,
@@ -55,7 +61,7 @@ impl Statuses {
     #[inline]
     pub(crate) fn of(&self, queue: QueueId) -> Option<&QueueStatuses> {
         let statuses = self.queues.get(&queue)?;
-        (statuses.count > 0).then_some(statuses)
+        (statuses.indexes.count > 0).then_some(statuses)
     }
 
     pub(crate) fn get(&self, queue: QueueId, at: Offset) -> Option<&StatusRecord> {
@@ -74,22 +80,28 @@ impl Statuses {
         let statuses = self.queues.entry(queue);
         let statuses = statuses.or_insert_with(|| QueueStatuses::new(source, namespace));
         let start = start_of(at);
-        let old = statuses.chunks.get_mut(&start).and_then(|it| it.take(at));
-        if let Some(old) = &old {
-            self.note_bytes.take(&statuses.namespace, old.note_bytes());
-            statuses.unindex(at, old, store);
-        }
-        if let Some(new) = change(old) {
+        let mut new_chunk = None;
+        let chunk = match statuses.chunks.get_mut(&start) {
+            Some(chunk) => chunk,
+            None => new_chunk.insert(Chunk::default()),
+        };
+        let (old_keys, indexes) = (chunk.keys, &mut statuses.indexes);
+        chunk.change(at, |old| {
+            if let Some(old) = &old {
+                self.note_bytes.take(&statuses.namespace, old.note_bytes());
+                indexes.remove(at, old, statuses.source, store);
+            }
+            let new = change(old)?;
             self.note_bytes.add(&statuses.namespace, new.note_bytes());
-            statuses.index(at, &new, store);
-            if statuses.chunks.get(&start).is_none() {
-                statuses.chunks.insert(start, Chunk::default());
-            }
-            if let Some(chunk) = statuses.chunks.get_unmarked(&start) {
-                chunk.put(at, new);
-            }
+            indexes.add(at, &new, statuses.source, store);
+            Some(new)
+        });
+        indexes.move_chunk((queue, start), old_keys, chunk.keys, &mut self.due);
+        match (chunk.is_empty(), new_chunk) {
+            (true, None) => drop(statuses.chunks.remove(&start)),
+            (false, Some(chunk)) => drop(statuses.chunks.insert(start, chunk)),
+            _ => {}
         }
-        statuses.index_chunk(queue, start, &mut self.due);
     }
 
     /// The wall time at which a log entry is next needed to forget records.
@@ -205,12 +217,12 @@ impl Statuses {
         let mut chunk = Chunk::default();
         for (at, record) in records {
             self.note_bytes.add(namespace, record.note_bytes());
-            statuses.index(at, &record, store);
-            chunk.put(at, record);
+            statuses.indexes.add(at, &record, source, store);
+            chunk.change(at, |_| Some(record));
         }
-        let is_new = statuses.chunks.load(start, chunk);
-        statuses.index_chunk(queue, start, &mut self.due);
-        is_new
+        let none = ChunkKeys::default();
+        (statuses.indexes).move_chunk((queue, start), none, chunk.keys, &mut self.due);
+        statuses.chunks.load(start, chunk)
     }
 }
 
@@ -220,12 +232,7 @@ impl QueueStatuses {
             source,
             namespace: namespace.into(),
             chunks: Tracked::new(),
-            chunks_by_id: BTreeMap::new(),
-            out_of_order: BTreeSet::new(),
-            by_deduplication_id: BTreeSet::new(),
-            cancelled: BTreeSet::new(),
-            count: 0,
-            departed: 0,
+            indexes: Indexes::default(),
         })
     }
 
@@ -243,10 +250,11 @@ impl QueueStatuses {
     /// The offset of the newest record of a message.
     pub(crate) fn find_id(&self, id: MessageId) -> Option<Offset> {
         let mut later = self
+            .indexes
             .out_of_order
             .range((id, Offset(0))..=(id, Offset(u64::MAX)));
         later.next_back().map(|(_, at)| *at).or_else(|| {
-            let (_, start) = self.chunks_by_id.range(..=id).next_back()?;
+            let (_, start) = self.indexes.chunks_by_id.range(..=id).next_back()?;
             let mut records = self.chunks.get(start)?.iter(*start);
             let (at, _) = records.find(|(_, record)| record.message_id == id)?;
             Some(at)
@@ -257,16 +265,18 @@ impl QueueStatuses {
     pub(crate) fn find_deduplication_id(&self, hash: DeduplicationHash) -> Option<Offset> {
         let half = hash.get() as u64;
         let keys = (half, MessageId(0), Offset(0))..=(half, MessageId(u64::MAX), Offset(u64::MAX));
-        let alike = self.by_deduplication_id.range(keys);
+        let alike = self.indexes.by_deduplication_id.range(keys);
         let has_it = |at: &Offset| self.get(*at).and_then(deduplication_id) == Some(hash);
         alike.rev().map(|(.., at)| *at).find(has_it)
     }
+}
 
-    fn index(&mut self, at: Offset, record: &StatusRecord, store: &mut MessageStore) {
+impl Indexes {
+    fn add(&mut self, at: Offset, record: &StatusRecord, source: Source, store: &mut MessageStore) {
         self.count += 1;
         self.departed += u64::from(record.departure.is_some());
         for output in record.outputs() {
-            store.hold_output(self.source, output);
+            store.hold_output(source, output);
         }
         if record.is_out_of_order() {
             self.out_of_order.insert((record.message_id, at));
@@ -280,11 +290,17 @@ impl QueueStatuses {
         }
     }
 
-    fn unindex(&mut self, at: Offset, record: &StatusRecord, store: &mut MessageStore) {
+    fn remove(
+        &mut self,
+        at: Offset,
+        record: &StatusRecord,
+        source: Source,
+        store: &mut MessageStore,
+    ) {
         self.count -= 1;
         self.departed -= u64::from(record.departure.is_some());
         for output in record.outputs() {
-            store.release_output(self.source, output);
+            store.release_output(source, output);
         }
         if record.is_out_of_order() {
             self.out_of_order.remove(&(record.message_id, at));
@@ -296,18 +312,14 @@ impl QueueStatuses {
         self.cancelled.remove(&at);
     }
 
-    /// Updates the index entries of a chunk that has changed, and removes the chunk if it is empty.
-    fn index_chunk(
+    /// Updates the index entries of a chunk whose keys have changed.
+    fn move_chunk(
         &mut self,
-        queue: QueueId,
-        start: Offset,
+        (queue, start): (QueueId, Offset),
+        old: ChunkKeys,
+        new: ChunkKeys,
         due: &mut BTreeSet<(WallTime, QueueId, Offset)>,
     ) {
-        let Some(chunk) = self.chunks.get_unmarked(&start) else {
-            return;
-        };
-        let new = chunk.current_keys();
-        let old = core::mem::replace(&mut chunk.keys, new);
         if old.first_id != new.first_id {
             if let Some(id) = old.first_id {
                 self.chunks_by_id.remove(&id);
@@ -319,10 +331,6 @@ impl QueueStatuses {
                 due.remove(&(until, queue, start));
             }
             due.extend(new.due.map(|until| (until, queue, start)));
-        }
-        match chunk.is_empty() {
-            true => drop(self.chunks.remove(&start)),
-            false => chunk.shrink(),
         }
     }
 }
