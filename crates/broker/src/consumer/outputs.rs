@@ -1,4 +1,4 @@
-//! Settlements with a result or a traceback, by delivery id. Each is a command of its own, and those that arrive together share an entry.
+//! Settlements with a result or a traceback, by delivery id. Each is a command of its own, and those that arrive together are submitted together.
 
 use bytes::Bytes;
 use futures::future::join_all;
@@ -6,6 +6,7 @@ use ticketrail_core::command::{SettleKind, SettleWithOutput};
 use ticketrail_core::outcome::SettleException;
 use ticketrail_core::{Command, Outcome, Position, SettleFate};
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::stored::StoredCommand;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::settle_with_output_request::Output;
 use tokio::time::Instant;
@@ -79,7 +80,12 @@ impl Consumer {
                 bytes: stored.len() as u32,
                 result_dropped: false,
             };
-            (Command::SettleWithOutput(command), [stored])
+            StoredCommand {
+                origin: None,
+                command: Command::SettleWithOutput(command),
+                messages: vec![stored],
+                act: None,
+            }
         };
         let (commands, broker) = (
             Vec::from_iter(each.into_iter().map(command)),
@@ -87,36 +93,39 @@ impl Consumer {
         );
         async move {
             let deadline = Instant::now() + limits::STREAM_COMMAND_WAIT_MAX;
-            let applied = commands.iter().map(|(command, stored)| {
-                broker
-                    .log()
-                    .applied(None, command, stored, urgency, deadline)
-            });
+            let parts = commands.chunks(limits::OUTPUTS_TOGETHER_MAX);
+            let submit = |part| broker.log().outcomes_of(part, urgency, deadline);
+            let answers = join_all(parts.clone().map(submit)).await;
             let mut all = Settled {
                 position: Position::default(),
                 exceptions: Vec::new(),
                 fates: Vec::new(),
             };
-            for (range, applied) in (0..).zip(join_all(applied).await) {
-                match applied {
-                    Ok((position, Outcome::Settled { exceptions, fates })) => {
-                        all.position = all.position.max(position);
-                        all.exceptions.extend(
-                            exceptions
-                                .into_iter()
-                                .map(|it| SettleException { range, ..it }),
-                        );
-                        all.fates
-                            .extend(fates.into_iter().map(|it| SettleFate { range, ..it }));
-                    }
-                    Ok((_, Outcome::Rejected(rejection))) => {
-                        batch.refuse_part(range, broker.output_refusal(&rejection))
-                    }
-                    Ok((_, other)) => return Err(unexpected(&other)),
+            let firsts = (0..).step_by(limits::OUTPUTS_TOGETHER_MAX);
+            for ((first, part), answer) in firsts.zip(parts).zip(answers) {
+                let (position, outcomes) = match answer {
                     Err(problem) if problem.reason() == Reason::NotYet => {
-                        batch.refuse_part(range, problem)
+                        for range in (first..).take(part.len()) {
+                            batch.refuse_part(range, problem.clone());
+                        }
+                        continue;
                     }
-                    Err(problem) => return Err(problem),
+                    answer => answer?,
+                };
+                for (range, outcome) in (first..).zip(outcomes) {
+                    match outcome {
+                        Outcome::Settled { exceptions, fates } => {
+                            all.position = all.position.max(position);
+                            let exception = |it| SettleException { range, ..it };
+                            all.exceptions.extend(exceptions.into_iter().map(exception));
+                            let fate = |it| SettleFate { range, ..it };
+                            all.fates.extend(fates.into_iter().map(fate));
+                        }
+                        Outcome::Rejected(rejection) => {
+                            batch.refuse_part(range, broker.output_refusal(&rejection));
+                        }
+                        other => return Err(unexpected(&other)),
+                    }
                 }
             }
             let settled = Some(all).filter(|all| all.position != Position::default());

@@ -1,7 +1,8 @@
 //! How a call follows its commands that stay together, while their entry is applied.
 
-use std::sync::Arc;
+use std::mem;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 
 use ticketrail_core::{Outcome, State};
 use ticketrail_raft::{Observer, Origin};
@@ -16,19 +17,52 @@ pub(crate) trait Witness: Send + Sync {
     fn commands(&self) -> usize;
 
     /// Whether it needs [`Self::between`].
-    fn reads(&self) -> bool;
+    fn reads(&self) -> bool {
+        false
+    }
 
     /// The waiter in whose turn the commands are sent.
-    fn ticket(&self) -> Option<Ticket>;
+    fn ticket(&self) -> Option<Ticket> {
+        None
+    }
 
     /// Whether the commands may still be sent to the leader. This one is called without the state.
-    fn is_wanted(&self) -> bool;
+    fn is_wanted(&self) -> bool {
+        true
+    }
 
     /// Sees the state after the first `done` commands, for each `done` from none to all.
-    fn between(&self, state: &State, done: usize);
+    fn between(&self, _state: &State, _done: usize) {}
 
     /// Gets the outcomes, and the state after their entry.
     fn applied(&self, state: &State, outcomes: &[Outcome]);
+}
+
+/// A witness that only keeps the outcomes.
+pub(crate) struct Outcomes {
+    commands: usize,
+    kept: Mutex<Vec<Outcome>>,
+}
+
+impl Outcomes {
+    pub(crate) fn of(commands: usize) -> Self {
+        let kept = Mutex::default();
+        Self { commands, kept }
+    }
+
+    pub(crate) fn take(&self) -> Vec<Outcome> {
+        mem::take(&mut lock(&self.kept))
+    }
+}
+
+impl Witness for Outcomes {
+    fn commands(&self) -> usize {
+        self.commands
+    }
+
+    fn applied(&self, _: &State, outcomes: &[Outcome]) {
+        *lock(&self.kept) = outcomes.to_vec();
+    }
 }
 
 /// While this exists, the hub looks for witnesses that read. Otherwise an entry costs it one atomic load.

@@ -142,6 +142,8 @@ pub(crate) const FLOW_AGAIN: Duration = Duration::from_secs(1);
 pub(crate) const SETTLEMENTS_WAITING_MAX: usize = 32;
 /// The same for the bytes of results and tracebacks, since they take the memory that is reserved for all settlements.
 pub(crate) const OUTPUTS_WAITING_BYTES_MAX: usize = 512 << 10;
+/// How many results and tracebacks are submitted together. So many of the largest size make an entry of the usual bound.
+pub(crate) const OUTPUTS_TOGETHER_MAX: usize = 32;
 /// How long to wait for the last settlements of a client that has disconnected.
 pub(crate) const LAST_SETTLEMENTS_WAIT_MAX: Duration = Duration::from_secs(2);
 /// How long a `Consume` stream tries to release its unsent messages when the node shuts down.

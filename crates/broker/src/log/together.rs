@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use ticketrail_core::version::LISTS_AND_NAMES;
+use ticketrail_core::{Outcome, Position};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::StoredCommand;
 use tokio::time::Instant;
@@ -13,21 +14,22 @@ use tokio::time::Instant;
 use super::Log;
 use super::route::Urgency;
 use super::submit::Attempt;
-use crate::hub::witness::Witness;
+use crate::hub::witness::{Outcomes, Witness};
 
 /// The maximum size of commands that stay together: the largest batch with many names, and less than Raft accepts.
 const TOGETHER_BYTES_MAX: usize = 24 << 20;
 
 impl Log {
-    /// Like [`Self::submit`], for commands that stay together. The witness gets their outcomes.
+    /// Like [`Self::submit`], for commands that stay together. The witness gets their outcomes. Returns the position of the last.
     pub(crate) async fn submit_together(
         &self,
         commands: &[StoredCommand],
         witness: Arc<dyn Witness>,
+        urgency: Urgency,
         deadline: Instant,
-    ) -> Result<(), Problem> {
+    ) -> Result<Position, Problem> {
         let Some((last, before)) = commands.split_last() else {
-            return Ok(());
+            return Ok(Position::default());
         };
         let since = Instant::now();
         for stored in commands {
@@ -41,22 +43,35 @@ impl Log {
         }
         self.check_size(commands)?;
         let _observing = witness.reads().then(|| self.hub.observe());
-        loop {
+        let position = loop {
             if !witness.is_wanted() {
                 return Err(Problem::new(Reason::NotProposed, "the call was withdrawn"));
             }
             let (before, last) = (before.to_vec(), Box::new(last.clone()));
             let witness = Some(Arc::clone(&witness));
-            let attempt = self.attempt_all(before, last, witness, Urgency::Now, None, deadline);
-            if let Attempt::Applied(_) = attempt.await? {
-                break;
+            let attempt = self.attempt_all(before, last, witness, urgency, None, deadline);
+            if let Attempt::Applied(applied) = attempt.await? {
+                break applied.position;
             }
             self.before_again(deadline).await?;
-        }
+        };
         for stored in commands {
             self.hub.counts.note_confirm(&stored.command, since);
         }
-        Ok(())
+        Ok(position)
+    }
+
+    /// Like [`Self::submit_together`], for a caller that needs only the outcomes.
+    pub(crate) async fn outcomes_of(
+        &self,
+        commands: &[StoredCommand],
+        urgency: Urgency,
+        deadline: Instant,
+    ) -> Result<(Position, Vec<Outcome>), Problem> {
+        let witness = Arc::new(Outcomes::of(commands.len()));
+        let submitted =
+            self.submit_together(commands, Arc::clone(&witness) as _, urgency, deadline);
+        Ok((submitted.await?, witness.take()))
     }
 
     /// An entry that the leader cannot store would leave its callers waiting until their deadline.

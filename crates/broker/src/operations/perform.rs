@@ -18,6 +18,7 @@ use crate::broker::authorized::AuthorizedBroker;
 use crate::input::batch::MessageLimits;
 use crate::input::names::Namespace;
 use crate::log::lane::Lane;
+use crate::log::route::Urgency;
 use crate::log::submit::log_act;
 
 type Answers = Vec<Result<Answer, Problem>>;
@@ -309,7 +310,12 @@ impl AuthorizedBroker {
         removals.iter_mut().for_each(|line| line.begin());
         let submitted = self
             .log()
-            .submit_together(&commands, Arc::clone(&transcript) as _, deadline)
+            .submit_together(
+                &commands,
+                Arc::clone(&transcript) as _,
+                Urgency::Now,
+                deadline,
+            )
             .await;
         removals
             .iter_mut()
