@@ -3,14 +3,16 @@
 
 use std::fs::{self, File};
 use std::process::Stdio;
+use std::time::Instant;
 
 use rustix::fs::{Advice, fadvise};
 use serde_json::Value;
+use ticketrail_tests::cluster::producer::{item, publish};
 use ticketrail_tests::cluster::streams::EARLIEST;
-use ticketrail_tests::cluster::{Cluster, Program, Traffic, secs};
+use ticketrail_tests::cluster::{Cluster, Producer, Program, Traffic, millis, secs};
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::Command;
-use tokio::time::timeout;
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::load::{Messages, fill};
 use crate::number;
@@ -37,6 +39,48 @@ async fn a_stream_is_replayed_from_the_disk_beside_other_traffic() {
     let messages = fill_and_read(&cluster, &format!("{READER} --group replay")).await;
     let stats = cluster.group("old", "replay").await.stats.unwrap();
     assert_eq!(stats.acknowledged, messages);
+}
+
+/// The reader is the bottleneck, so cores and disks are idle.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "it measures a rate, with a release build"]
+async fn a_backlog_that_delays_no_publish_keeps_its_speed() {
+    let cluster = Cluster::builder().alone().start().await;
+    cluster.queue("old").create().await;
+    cluster.queue("new").create().await;
+    fill(&cluster, &Messages::to("old", BODY_BYTES, 50), 400_000).await;
+    let mut reader = command(&cluster, READER);
+    let mut reader = reader.stdout(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(reader.stdout.take().unwrap()).lines();
+    let mut time_for = async |count| {
+        let (began, mut turns) = (Instant::now(), interval(millis(10)));
+        turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        for read in 0..count {
+            if read % 100 == 0 {
+                turns.tick().await;
+            }
+            let line = timeout(secs(60), lines.next_line()).await;
+            line.unwrap().unwrap().expect("the backlog has more");
+        }
+        began.elapsed()
+    };
+    let (mut producer, nodes) = (Producer::open(&cluster, "").await, [cluster.on(1)]);
+    let mut publish_for_ever = async || {
+        let mut turns = interval(millis(10));
+        loop {
+            turns.tick().await;
+            publish(&nodes, &producer.batch(vec![item("new", "light")])).await;
+        }
+    };
+
+    let alone = time_for(100_000).await;
+    let beside = tokio::select! {
+        time = time_for(100_000) => time,
+        () = publish_for_ever() => unreachable!(),
+    };
+    let speed = alone.div_duration_f64(beside);
+    println!("beside 100 publishes a second the backlog keeps {speed:.2} of its speed");
+    assert!(speed > 0.8, "{alone:?} alone, {beside:?} beside publishes");
 }
 
 /// Returns the number of messages, all of which the command `reader` has printed.
