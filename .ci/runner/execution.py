@@ -14,6 +14,8 @@ from report import Stage
 from suites import Suite, Test
 
 README_COMMAND = "cargo test --workspace"
+# A broken fixture fails hundreds of tests.
+FAILURES_NAMED_MAX = 5
 
 
 def lacks(suite: Suite) -> list[str]:
@@ -35,11 +37,18 @@ def run_suite(stage: Stage, suite: Suite, tests: list[Test]) -> None:
             return
     for _, of_target in itertools.groupby(tests, lambda test: test.target):
         run_tests(stage, cargo_test(list(of_target)), env, suite.counts_messages)
-    with tempfile.NamedTemporaryFile("r") as flaky, tempfile.NamedTemporaryFile("r") as ignored:
-        env.update(TICKETRAIL_FLAKY_FILE=flaky.name, TICKETRAIL_IGNORED_FILE=ignored.name)
+    with (
+        tempfile.NamedTemporaryFile("r") as flaky,
+        tempfile.NamedTemporaryFile("r") as ignored,
+        tempfile.NamedTemporaryFile("r") as failed,
+    ):
+        env.update(
+            TICKETRAIL_FLAKY_FILE=flaky.name, TICKETRAIL_IGNORED_FILE=ignored.name, TICKETRAIL_FAILED_FILE=failed.name
+        )
         for line in suite.commands:
             if not Command(line, env, in_background=suite.side_by_side or suite.in_background).wait():
-                stage.failed.append(line)
+                named = failed.read().splitlines()[:FAILURES_NAMED_MAX]
+                stage.failed += [f"{line}: {test}" for test in named] or [line]
         stage.flaky += flaky.read().splitlines()
         stage.ignored += ignored.read().splitlines()
 

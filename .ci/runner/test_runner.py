@@ -150,6 +150,10 @@ class Resuming(unittest.TestCase):
         (self.checkout / "new").unlink()
         self.assertEqual(self.full(), (0, ["one", "two"]))
 
+    def test_a_failed_command_names_its_failed_tests(self):
+        self.full(then="echo test_close: timed out >>$TICKETRAIL_FAILED_FILE; false")
+        self.assertRegex(self.output, r"FAILED .*: test_close: timed out")
+
     def test_a_flaky_outside_test_is_reported_and_recorded(self):
         self.full(then="echo pika: test_close >>$TICKETRAIL_FLAKY_FILE")
         self.assertIn("FLAKY    pika: test_close", self.output)

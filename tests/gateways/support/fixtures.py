@@ -11,6 +11,7 @@ from support.cluster import Cluster
 from support.outside import Judge
 
 OPTIONAL_PORTS = ("kafka", "redis", "sqs")
+FAILED_FILE = os.environ.get("TICKETRAIL_FAILED_FILE")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -32,6 +33,15 @@ def pytest_runtest_setup(item: pytest.Function) -> None:
     needs_ticketrail = item.get_closest_marker("differs") or {"cluster", "new_cluster"} & set(item.fixturenames)
     if needs_ticketrail and item.config.getoption("original"):
         pytest.skip("only for Ticketrail")
+
+
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    """Names a failure in the gate's summary, which may be all that is kept of a run."""
+    if report.failed and FAILED_FILE:
+        crash = getattr(report.longrepr, "reprcrash", None)
+        why = f"{os.path.basename(crash.path)}:{crash.lineno}: {' '.join(crash.message.split())}" if crash else ""
+        with open(FAILED_FILE, "a") as failed:
+            print(report.nodeid, why[:300], file=failed)
 
 
 def ports(config: pytest.Config) -> dict[str, Any]:
