@@ -10,7 +10,6 @@ from batches import CODECS, TIME_MS, Record, batch, encode, numbers, sized, vari
 from members import Member, form
 from raw import PATIENCE_MS, Error, frame, ok
 
-# The batches that a node unpacks at one time may take 64 MiB, in buffers that grow by doubling.
 GROWTH_MAX = 128 << 20
 MOST = 2**31 - 1
 GOOD = batch([b"a", b"b"])
@@ -134,9 +133,12 @@ def test_batches_that_unpack_to_a_thousand_times_their_size_are_refused(connect,
     size = 20 << 20
     bomb, senders = batch([bytes(size)], codec), [connect(node) for _ in range(48)]
     assert 1000 * len(bomb) < size
+    before = node.peak_bytes()
     for raw in senders:
         raw.send_produce(topic, {0: bomb})
     assert {raw.produced()[0].error_code for raw in senders} == {Error.MESSAGE_SIZE_TOO_LARGE}
+    print("GROWTH", (node.peak_bytes() - before) >> 20)
+    assert node.peak_bytes() - before < GROWTH_MAX // 2
 
 
 def test_a_request_that_is_cut_off_does_nothing(connect, node, topic):

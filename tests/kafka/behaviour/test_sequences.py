@@ -5,6 +5,7 @@ import signal
 import pytest
 from batches import batch, numbers
 from raw import Error, ok
+from support import wait_for
 
 GAP, FENCED, UNKNOWN = Error.OUT_OF_ORDER_SEQUENCE_NUMBER, Error.INVALID_PRODUCER_EPOCH, Error.UNKNOWN_PRODUCER_ID
 
@@ -89,7 +90,7 @@ def test_batches_behind_one_that_exceeds_the_quota_are_told_whether_they_are_sto
     full = (Error.NOT_ENOUGH_REPLICAS, -1)
     assert [(part.error_code, part.base_offset) for part in raw.produced()] == [full, (0, 0), full]
     assert [connect(*cluster.nodes).bounds(topic, partition) for partition in range(3)] == [(0, 1), (0, 1), (0, 0)]
-    assert "has reached its quota of 102400 bytes" in raw.node.log()
+    wait_for(lambda: "has reached its quota of 102400 bytes" in raw.node.log())
 
 
 def test_a_forgotten_producer_keeps_its_order_at_a_full_quota(new_cluster, connect):

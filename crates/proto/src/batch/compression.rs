@@ -12,6 +12,9 @@ const DAMAGED: BatchError = BatchError::Malformed("its compressed records cannot
 const SNAPPY_BLOCKS: &[u8] = b"\x82SNAPPY\0";
 /// The size of such a block, as Java's client has it.
 const SNAPPY_BLOCK_BYTES: usize = 32 << 10;
+/// A batch is unpacked twice if it exceeds both this ratio and this size.
+const USUAL_RATIO_MAX: usize = 16;
+const USUAL_BYTES_MAX: usize = 1 << 20;
 
 /// Uses the fastest level, since a fetch may wait for it.
 pub(super) fn pack(codec: u16, records: &[u8], out: &mut Vec<u8>) -> io::Result<()> {
@@ -43,25 +46,54 @@ pub(super) fn pack(codec: u16, records: &[u8], out: &mut Vec<u8>) -> io::Result<
 }
 
 pub(super) fn unpack(codec: u16, packed: Bytes, bytes_max: usize) -> Result<Bytes, BatchError> {
-    let (mut input, mut out) = (&packed[..], Vec::new());
-    let mut read = |from: &mut dyn Read| {
-        out.reserve(bytes_max.min(4 * packed.len()));
-        match from.take(bytes_max as u64 + 1).read_to_end(&mut out) {
-            Ok(bytes) if bytes > bytes_max => Err(BatchError::TooLarge(bytes_max)),
-            read => read.map(drop).map_err(|_| DAMAGED),
-        }
-    };
+    let mut out = Vec::new();
     match codec {
         0 if packed.len() > bytes_max => return Err(BatchError::TooLarge(bytes_max)),
         0 => return Ok(packed),
-        1 => read(&mut flate2::bufread::GzDecoder::new(&mut input))?,
-        2 => snappy(std::mem::take(&mut input), bytes_max, &mut out)?,
-        3 => read(&mut lz4_flex::frame::FrameDecoder::new(&mut input))?,
-        4 => read(&mut zstd::Decoder::with_buffer(&mut input).map_err(|_| DAMAGED)?)?,
-        other => return Err(BatchError::Codec(other)),
+        2 => snappy(&packed, bytes_max, &mut out)?,
+        _ => {
+            // What unpacks to more than usual is only counted at first. So a batch that is refused for its size takes little memory, and the
+            // allocator is not left with every size of a buffer that doubled, once for each thread that unpacks.
+            let usual_max = (USUAL_RATIO_MAX * packed.len()).max(USUAL_BYTES_MAX);
+            out.reserve(bytes_max.min(4 * packed.len()));
+            let bytes = stream(codec, &packed, bytes_max, usual_max, &mut out)?;
+            if bytes > out.len() {
+                out = Vec::with_capacity(bytes);
+                stream(codec, &packed, bytes_max, bytes, &mut out)?;
+            }
+        }
     }
-    // Consumers might read more records from a rest than were checked here.
-    input.is_empty().then(|| out.into()).ok_or(DAMAGED)
+    Ok(out.into())
+}
+
+/// Returns the unpacked size, and keeps only the first `kept_max` bytes.
+fn stream(
+    codec: u16,
+    mut input: &[u8],
+    bytes_max: usize,
+    kept_max: usize,
+    out: &mut Vec<u8>,
+) -> Result<usize, BatchError> {
+    let mut read = |from: &mut dyn Read| -> io::Result<usize> {
+        let mut from = from.take(bytes_max as u64 + 1);
+        let kept = (&mut from).take(kept_max as u64).read_to_end(out)?;
+        if kept < kept_max {
+            return Ok(kept);
+        }
+        Ok(kept + io::copy(&mut from, &mut io::sink())? as usize)
+    };
+    let bytes = match codec {
+        1 => read(&mut flate2::bufread::GzDecoder::new(&mut input)),
+        3 => read(&mut lz4_flex::frame::FrameDecoder::new(&mut input)),
+        4 => zstd::Decoder::with_buffer(&mut input).and_then(|mut zstd| read(&mut zstd)),
+        other => return Err(BatchError::Codec(other)),
+    };
+    match bytes {
+        Ok(bytes) if bytes > bytes_max => Err(BatchError::TooLarge(bytes_max)),
+        // Consumers might read more records from a rest than were checked here.
+        Ok(bytes) if input.is_empty() => Ok(bytes),
+        _ => Err(DAMAGED),
+    }
 }
 
 fn snappy(packed: &[u8], bytes_max: usize, out: &mut Vec<u8>) -> Result<(), BatchError> {

@@ -90,6 +90,14 @@ fn unpacking_stops_at_the_bound() {
 }
 
 #[test]
+fn a_batch_with_an_unusual_ratio_is_unpacked_whole() {
+    let plain = written(&[&vec![7; 3 << 20], b"last"]);
+    for batch in compressed(&plain) {
+        assert_eq!(read(batch, 4 << 20), read(plain.clone(), 4 << 20));
+    }
+}
+
+#[test]
 fn a_wrong_count_or_bytes_after_the_records_are_refused() {
     for batch in compressed(&written(&[b"one", b"two"])) {
         for count in [0, 1, 3, 1 << 31] {
