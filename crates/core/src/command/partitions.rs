@@ -94,11 +94,17 @@ impl BatchSequence {
     /// The low bits of a producer's id, which make it unique. Those above are the wall time at which it was given out.
     pub const SERIAL_BITS: u32 = 21;
 
-    /// When the producer got its id. Release 0.4.0 gave out random ids, so one from the future counts as the oldest.
+    /// When the producer got its id. Release 0.4.0 gave out random ids, so one from the future counts as the oldest, unless a node's clock may
+    /// be that far ahead of the leader's.
     #[must_use]
     pub fn began_at(&self, now: WallTime) -> WallTime {
+        const CLOCK_SKEW_MS_MAX: u64 = 60_000;
         let time = WallTime(self.producer >> Self::SERIAL_BITS);
-        if time <= now { time } else { WallTime(0) }
+        if time <= now.plus_ms(CLOCK_SKEW_MS_MAX) {
+            time
+        } else {
+            WallTime(0)
+        }
     }
 }
 

@@ -259,6 +259,9 @@ fn only_a_producer_that_may_have_been_forgotten_begins_anywhere() {
     script.state = State::restore(script.state.rows()).unwrap();
     assert_eq!(script.state.sequences(), 0);
     assert_eq!(script.refused(by(new, 1)), Rejection::UnknownProducer);
+    // The node that gave out this id has a clock ahead of the leader's.
+    let ahead = by(new.plus_ms(1_000), 1);
+    assert_eq!(script.refused(ahead), Rejection::UnknownProducer);
     script.run(by(old, 1));
     let expected = Rejection::OutOfSequence { expected: 2 };
     assert_eq!(script.refused(by(old, 3)), expected);

@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn only_bodies_that_go_on_from_where_they_was_read_pass() {
+    fn bodies_must_continue_from_the_position_that_was_read() {
         assert_eq!(check_bodies(&piece(&[5, 9], 10), 5), Ok(()));
         assert!(check_bodies(&piece(&[5, 9], 10), 6).is_err());
         assert!(check_bodies(&piece(&[9, 5], 10), 5).is_err());
