@@ -137,7 +137,6 @@ def test_batches_that_unpack_to_a_thousand_times_their_size_are_refused(connect,
     for raw in senders:
         raw.send_produce(topic, {0: bomb})
     assert {raw.produced()[0].error_code for raw in senders} == {Error.MESSAGE_SIZE_TOO_LARGE}
-    print("GROWTH", (node.peak_bytes() - before) >> 20)
     assert node.peak_bytes() - before < GROWTH_MAX // 2
 
 
