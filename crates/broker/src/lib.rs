@@ -107,6 +107,7 @@ pub use consuming::workers::{
 pub use contents::filter::MessageFilter;
 pub use contents::leases::LeaseHolders;
 pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
+pub use contents::picker::Picker;
 pub use contents::reader::PeekFilter;
 pub use contents::search::{Offered, SearchCursor, SearchProgress, SearchScope};
 pub use dead_letters::{

@@ -42,7 +42,7 @@ pub use command::{Origin, StoredCommand, encode_command};
 pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};
-pub use filter::field_values;
+pub use filter::{field_values, passes_filter};
 pub use kept_bodies::{Items, check_items, decode_bodies, keep_bodies, may_have_batches};
 pub use message::{
     adopt_message, correction_of, decode_message, encode_corrected, encode_message,

@@ -2,9 +2,10 @@
 
 use ticketrail_core::command::{AttachConsumer, Fetch};
 use ticketrail_core::outcome::{Outcome, Rejection};
-use ticketrail_core::{Grant, Offset, QueueId, SessionId};
+use ticketrail_core::{Grant, Offset, OnKeyFailure, QueueId, SessionId, limits, version};
 
 use super::Answer;
+use super::normal::invalid;
 use super::state::{Model, Phase, Session};
 
 impl Model {
@@ -66,24 +67,52 @@ impl Model {
 
     pub(super) fn fetch(&mut self, c: &Fetch) -> Answer {
         let id = self.connected(c.session, c.owner)?.queue;
+        let is_of_group = self.queues[&id].group.is_some() && !c.offsets.is_empty();
+        if is_of_group || c.offsets.len() > limits::FETCH_OFFSETS_MAX {
+            return Err(invalid("offsets"));
+        }
         self.use_queue(id);
         self.cut_for_group(id);
-        let next = self.next_to_fetch(id);
-        if let Some((offset, alone)) = next {
+        let mut granted = false;
+        if c.offsets.is_empty()
+            && let Some((offset, alone)) = self.next_to_fetch(id)
+        {
             self.reached(match alone {
                 true => "fetched what is granted alone",
                 false => "fetched",
             });
-            self.deliver(c.session, (alone, 1), |_: &Self, _: &[Grant]| vec![offset]);
-            for held in self.queues[&id].held_by(c.session) {
-                self.queue_mut(id).message_mut(held).alone = false;
-            }
-            self.line_up(Some(c.session));
+            self.deliver_fetched(c.session, offset, alone);
+            granted = true;
         }
-        Ok(Outcome::Fetched {
-            granted: next.is_some(),
-            ready: self.queues[&id].count(|phase| *phase == Phase::Ready),
-        })
+        for &offset in &c.offsets {
+            let message = self.queues[&id].message(offset);
+            if message.is_some_and(|m| m.is_ready() && !m.is_aside())
+                && self.next_to_fetch(id).is_some()
+            {
+                let alone_next = self.queues[&id].alone_next;
+                self.deliver_fetched(c.session, offset, false);
+                self.queue_mut(id).alone_next = alone_next;
+                granted = true;
+            }
+        }
+        let ready = self.queues[&id].count(|phase| *phase == Phase::Ready);
+        Ok(Outcome::Fetched { granted, ready })
+    }
+
+    fn deliver_fetched(&mut self, session: SessionId, offset: Offset, alone: bool) {
+        let id = self.sessions[&session].queue;
+        self.deliver(session, (alone, 1), |_: &Self, _: &[Grant]| vec![offset]);
+        for held in self.queues[&id].held_by(session) {
+            self.queue_mut(id).message_mut(held).alone = false;
+        }
+        self.line_up(Some(session));
+    }
+
+    /// Whether a reject by this holder leaves the leases behind it in their line.
+    pub(super) fn rejects_without_recall(&self, id: QueueId, holder: Option<SessionId>) -> bool {
+        self.version >= version::REJECTS_WITHOUT_RECALL
+            && self.queues[&id].settings.on_key_failure == OnKeyFailure::GoOn
+            && holder.is_some_and(|holder| self.sessions[&holder].mode.bound)
     }
 
     /// The message that a `Receive` would get first, and whether it is granted alone.

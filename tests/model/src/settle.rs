@@ -118,7 +118,8 @@ impl Model {
         if self.settle_reservation(id, offset, kind) {
             return Ok(());
         }
-        if !matches!(kind, SettleKind::Ack | SettleKind::Extend { .. }) {
+        let is_alone = kind == SettleKind::Reject && self.rejects_without_recall(id, holder);
+        if !matches!(kind, SettleKind::Ack | SettleKind::Extend { .. }) && !is_alone {
             self.recall(id, offset);
         }
         match kind {

@@ -27,7 +27,7 @@ use self::commands::{Commands, Done};
 use self::ending::Ending;
 pub use self::open::OpenedConsumer;
 use crate::broker::AuthorizedBroker;
-use crate::consuming::attachment::{Attachment, AttachmentEvent};
+use crate::consuming::attachment::{Attachment, AttachmentEvent, AttachmentHandle};
 use crate::consuming::batch::DeliveryBatch;
 use crate::consuming::deliver::Delivery;
 use crate::consuming::delivery_ids::{Answer, Gathered, Settlements};
@@ -232,6 +232,11 @@ impl Consumer {
                 has_delivery_limit: queue.settings.deliveries_max() > 0,
             })
         })
+    }
+
+    /// What a task needs to fetch for this consumer.
+    pub(crate) fn handles(&self) -> (AuthorizedBroker, AttachmentHandle) {
+        (self.broker.clone(), self.attachment.handle.clone())
     }
 
     /// Whether the client has closed and expects no more deliveries. An auto-ack client may keep reading after it closes, until drained.

@@ -2,7 +2,7 @@
 //! history. `leases` lists and ends leases, `delayed` cancels delayed messages, and `removal` and `replace` change individual messages.
 //!
 //! Start at `peek`. It scans a queue with `reader` and selects messages with `filter`; the dead-letter code uses both modules too.
-//! `partition_offsets` finds where Kafka's clients see a message.
+//! `partition_offsets` finds where Kafka's clients see a message. `picker` reads ahead for a consumer that takes only some messages.
 
 mod death_headers;
 pub(crate) mod delayed;
@@ -13,6 +13,7 @@ pub(crate) mod keys;
 pub(crate) mod leases;
 mod partition_offsets;
 pub(crate) mod peek;
+pub(crate) mod picker;
 pub(crate) mod reader;
 mod removal;
 pub(crate) mod replace;

@@ -36,13 +36,16 @@ impl ServerName {
         }
     }
 
-    pub(crate) fn with(self, random: u128) -> String {
+    /// The name of this kind with these bits.
+    #[must_use]
+    pub fn with(self, random: u128) -> String {
         format!("{}{random:032x}", self.prefix())
     }
 }
 
 /// Whether a queue has a [`ServerName`], which nobody can guess or grant a permission on beforehand.
-pub(crate) fn is_server_named(queue: &str) -> bool {
+#[must_use]
+pub fn is_server_named(queue: &str) -> bool {
     // Only AMQP reserves `amq.`, so the prefix alone does not rule out a name that a user chose.
     let is_random = |rest: &str| rest.len() == 32 && rest.bytes().all(|c| c.is_ascii_hexdigit());
     let is = |kind: ServerName| queue.strip_prefix(kind.prefix()).is_some_and(is_random);

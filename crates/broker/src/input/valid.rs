@@ -65,6 +65,15 @@ impl Valid<QueueChanges> {
             ..QueueChanges::default()
         })
     }
+
+    /// The change that lets only one consumer at a time get messages.
+    #[must_use]
+    pub fn single_active_consumer() -> Self {
+        Self(QueueChanges {
+            single_active_consumer: Some(true),
+            ..QueueChanges::default()
+        })
+    }
 }
 
 /// A validated page size: the maximum number of items on a page.

@@ -6,12 +6,12 @@ use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, COMPACTION, CREDENTIAL_CHANGES, DEDUPLICATION,
-    DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES, FILTERS,
-    GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES, LETTERS_BY_FAILURE,
-    LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES, QUEUE_RETENTION,
-    RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS,
-    SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS, TIMES_AND_LIMITS,
-    TRANSACTIONAL_PRODUCERS, TRANSACTIONS, USERS, WRAPPING_RANGES,
+    DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
+    FETCHED_OFFSETS, FILTERS, GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES,
+    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES,
+    QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES,
+    RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS,
+    TIMES_AND_LIMITS, TRANSACTIONAL_PRODUCERS, TRANSACTIONS, USERS, WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -99,7 +99,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
 
         Command::AttachConsumer(attach) => of_consumer(attach),
         Command::SetPrefetch(SetPrefetch { session: _, owner: _, prefetch: _, prefetch_bytes, passive }) => PREFETCH_BYTES.when(prefetch_bytes.is_some()).and(A_MODE.when(*passive)),
-        Command::Fetch(Fetch { session: _, owner: _ }) => A_MODE,
+        Command::Fetch(Fetch { session: _, owner: _, offsets }) => A_MODE.and(since(FETCHED_OFFSETS, "a selector on a queue").when(!offsets.is_empty())),
         // `consuming/settle.rs` sets `session` and `owner` only in versions that know them, and versions before 3 ignore `reasons`.
         Command::Settle(Settle { session: _, owner: _, ranges, reasons: _ }) => each(ranges, of_range),
         Command::EndLeases(EndLeases { namespace: _, queue, holder }) => of_name(queue).and(ENDING_LEASES).and(each(holder, kinds::holder)),

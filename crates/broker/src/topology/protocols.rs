@@ -18,8 +18,8 @@ use super::describe;
 use super::group_queues::may_name_group;
 use crate::access::Resource;
 use crate::broker::authorized::AuthorizedBroker;
-pub use crate::input::names::ServerName;
-use crate::input::names::{Name, Namespace, QueueName, is_server_named};
+use crate::input::names::{Name, Namespace, QueueName};
+pub use crate::input::names::{ServerName, is_server_named};
 use crate::input::valid::Valid;
 
 /// Marks a binding whose rule its exchange accepts only from AMQP, so that an exported topology can create it again.
@@ -146,6 +146,15 @@ impl AuthorizedBroker {
             self.require(Right::Watch, namespace, name).await?;
         }
         Ok(found)
+    }
+
+    /// Whether this node's state has a queue. One that the caller may not see counts as missing, unless a node made up its name.
+    #[must_use]
+    pub fn knows_queue(&self, queue: Name<'_>) -> bool {
+        let (namespace, name) = queue.parts();
+        let exists = |state: &State| state.queue(namespace, name).is_some();
+        (is_server_named(name) || self.visibility().sees(namespace, name))
+            && self.replica().with_state(exists)
     }
 
     /// Whether a queue has consumers in this node's state, and none of their processes is known to have run `since` then. With

@@ -174,6 +174,7 @@ impl State {
             Command::NodeBooted(_) | Command::SessionsLost(_) | Command::RetireNode(_) => {
                 self.context.sessions.len() as u64
             }
+            Command::Fetch(fetch) => fetch.offsets.len() as u64,
             Command::Bootstrap(_)
             | Command::SetVersion(_)
             | Command::SetTlsPolicy(_)
@@ -192,7 +193,6 @@ impl State {
             | Command::CreateNamespace(_)
             | Command::NoteDeclaration(_)
             | Command::CreateExchange(_)
-            | Command::Fetch(_)
             | Command::TrimStream(_)
             | Command::Expire(_)
             | Command::StartJob(_)

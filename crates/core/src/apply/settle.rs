@@ -134,7 +134,7 @@ impl State {
                         // A cancelled message is settled by itself, since it leaves while its neighbours may be retried.
                         let cancelled = queue.first_cancelled(at, stop, &self.context);
                         stop = cancelled.map_or(stop, |first| first.max(at.plus(1)));
-                        let next = self.recall_for(range.queue, at, stop, None);
+                        let next = self.recall_to_settle(range.queue, at, stop, range.kind);
                         stop = next.map_or(stop, |next| next.end());
                     }
                     let count = saturating_u32(stop.0.saturating_sub(at.0));
@@ -181,7 +181,7 @@ impl State {
         }
         let mut start = queue.group.lease_of(at).map_or(at, |(start, _)| *start);
         if !matches!(range.kind, SettleKind::Ack | SettleKind::Extend { .. })
-            && let Some(ending) = self.recall_for(range.queue, at, at.plus(1), None)
+            && let Some(ending) = self.recall_to_settle(range.queue, at, at.plus(1), range.kind)
         {
             start = ending.start;
         }

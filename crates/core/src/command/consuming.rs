@@ -128,13 +128,17 @@ pub struct SetPrefetch {
 /// does not block it. A session that gets a message is no longer held up by one that it was granted alone before.
 /// The message counts towards [`crate::limits::HANDED_OUT_PER_ENTRY_MAX`], but is granted beyond that limit, too.
 ///
-/// Fails with `SessionNotFound` as [`SetPrefetch`] does, then with `InvalidField`: `session` must "hold fewer than 65,536 messages".
+/// Fails with `SessionNotFound` as [`SetPrefetch`] does, then with `InvalidField`: `session` must "hold fewer than 65,536 messages" before
+/// each grant, and `offsets` must "be at most 256, and none for a group".
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fetch {
     /// The session.
     pub session: SessionId,
     /// The process and connection that serve the session.
     pub owner: Owner,
+    /// If there are any, the session gets these messages instead, in this order: each that is ready and does not wait for its key, while a
+    /// `Receive` would get any message. They are no turns. Requires state version 5.
+    pub offsets: Vec<Offset>,
 }
 
 /// Reports that a consumer's connection ended. With `release`, the session ends, and its messages are requeued at once without counting as

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 
 /// The names that a [`Field::Property`] can have, as in `message.proto`.
-pub const PROPERTIES: [&str; 9] = [
+pub const PROPERTIES: [&str; 11] = [
     "priority",
     "group_key",
     "content_type",
@@ -19,6 +19,8 @@ pub const PROPERTIES: [&str; 9] = [
     "message_id",
     "type",
     "app_id",
+    "transient",
+    "record_time_ms",
 ];
 
 /// A condition, and the text that it was parsed from. The text alone identifies it, so it can be deleted whatever a later parser makes of it.

@@ -107,6 +107,8 @@ pub const RECEIVE_BYTES_MAX: u64 = 4 << 20;
 pub const RECEIVE_MESSAGE_BYTES: u64 = 256;
 /// Most unsettled deliveries that one consumer may hold.
 pub const PREFETCH_MAX: u32 = 65_536;
+/// Maximum number of offsets that one `Fetch` names.
+pub const FETCH_OFFSETS_MAX: usize = 256;
 /// How far a consumer's priority may be from 0, up or down.
 pub const CONSUMER_PRIORITY_MAX: i32 = 1_000;
 /// Longest lease, 12 h in ms.

@@ -275,3 +275,9 @@ pub const FILTERS: u32 = RELEASE_0_5_0;
 
 /// The credit that acks with results free in one entry is filled together, as that of plain acks is.
 pub const GATHERED_RESULTS: u32 = RELEASE_0_5_0;
+
+/// A session can fetch messages by their offsets.
+pub const FETCHED_OFFSETS: u32 = RELEASE_0_5_0;
+
+/// A bound session's reject recalls no other lease of its key.
+pub const REJECTS_WITHOUT_RECALL: u32 = RELEASE_0_5_0;

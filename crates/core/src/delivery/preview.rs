@@ -48,7 +48,9 @@ impl SettlementPreview {
                 };
             }
             Some((_, lease)) => {
-                if kind != SettleKind::Ack {
+                let is_alone = kind == SettleKind::Ack
+                    || is_final && queue.rejects_without_recall(at, &state.context);
+                if !is_alone {
                     self.recall_behind(state, queue, at);
                 }
                 lease.delivery_count

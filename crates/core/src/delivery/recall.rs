@@ -1,5 +1,8 @@
 //! When a keyed message returns to its queue, the later leased messages of its key return, too: rule 10 of `group/keys.rs`.
 
+use alloc::vec::Vec;
+
+use crate::command::SettleKind;
 use crate::data::id::{Offset, Owner, QueueId, saturating_u32};
 use crate::state::State;
 
@@ -35,6 +38,28 @@ impl State {
         end: Offset,
         owner: Option<Owner>,
     ) -> Option<EndingLeases> {
+        self.recall_before(id, from, end, owner, false)
+    }
+
+    /// Like `recall_for`, for leases that a settlement of this kind ends.
+    pub(crate) fn recall_to_settle(
+        &mut self,
+        id: QueueId,
+        from: Offset,
+        end: Offset,
+        kind: SettleKind,
+    ) -> Option<EndingLeases> {
+        self.recall_before(id, from, end, None, kind == SettleKind::Reject)
+    }
+
+    fn recall_before(
+        &mut self,
+        id: QueueId,
+        from: Offset,
+        end: Offset,
+        owner: Option<Owner>,
+        is_reject: bool,
+    ) -> Option<EndingLeases> {
         let queue = self.queues.get(&id).filter(|_| from < end)?;
         let leased = queue.group.leased_at_or_after(from);
         let (start, count) = leased.filter(|(start, _)| *start < end)?;
@@ -45,9 +70,12 @@ impl State {
             _ => store[queue.source].key_part(first, end),
         };
         let (end, behind) = match keyed {
-            Some(part) if part.first == first => (first.plus(1), queue.leased_behind(store, first)),
-            Some(part) => (part.first, alloc::vec::Vec::new()),
-            None => (end, alloc::vec::Vec::new()),
+            Some(part) if part.first > first => (part.first, Vec::new()),
+            Some(_) if is_reject && queue.rejects_without_recall(first, &self.context) => {
+                (first.plus(1), Vec::new())
+            }
+            Some(_) => (first.plus(1), queue.leased_behind(store, first)),
+            None => (end, Vec::new()),
         };
         for at in &behind {
             self.recall(id, *at, owner);

@@ -38,7 +38,8 @@
 //! 10. Just before a lease ends otherwise than by an ack, a seek or the queue's deletion, the leases behind it in its line are *recalled*, in
 //!     the order of the line: released without a delay, not counted, and told as lost. Commands and timers end leases one by one, so what was
 //!     recalled is not leased any more when its turn comes. Recalled leases count as ended by that command or timer, but are no lapses.
-//!     A lease does not expire while one behind it is [reserved](crate::row::Reservation).
+//!     A lease does not expire while one behind it is [reserved](crate::row::Reservation). From version 5 on, a reject recalls nothing if the
+//!     lease is a [bound](crate::SessionMode::bound) session's and the message will not be held.
 //! 11. The last lease of a message that stays a follower is not remembered: a late settlement of any kind says `LeaseLost`. For a message
 //!     with a key, the older lease of a consumer that has got it again counts only if that consumer's `key_prefetch` is 1.
 //!

@@ -76,6 +76,14 @@ impl Ready {
         all.map(|(first, span)| (first, span.count))
     }
 
+    /// The first of those ranges at or after `at`.
+    pub(crate) fn grantable_from(&self, at: Offset) -> Option<(Offset, u64)> {
+        let levels = self.levels();
+        let kinds = levels.flat_map(|(_, level)| [level.of(false), level.of(true)]);
+        let found = kinds.filter_map(|spans| spans.at_or_after(at));
+        found.map(|(first, span)| (first, span.count)).min()
+    }
+
     /// The highest priority among the messages that must be delivered alone (if `alone`), or else among the ordinary deliverable ones.
     pub(crate) fn highest(&self, alone: bool) -> Option<u8> {
         let usual = self.usual.has(alone).then_some(PRIORITY_DEFAULT);

@@ -28,8 +28,8 @@ pub(crate) struct Turn {
 }
 
 impl Turn {
-    /// The turn used to give a consumer further messages of the keys that it already holds.
-    pub(crate) const OF_FOLLOWERS: Self = Self {
+    /// The turn for messages that need not be next: further ones of the keys that a consumer holds, and those that it fetches by offset.
+    pub(crate) const OUT_OF_ORDER: Self = Self {
         alone: false,
         least_priority: 0,
     };

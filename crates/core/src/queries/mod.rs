@@ -206,6 +206,14 @@ impl State {
         })
     }
 
+    /// The first consecutive messages of a work queue, from an offset on, that a `Fetch` may name and would get.
+    #[must_use]
+    pub fn fetchable(&self, queue: QueueId, from: Offset) -> Option<core::ops::Range<Offset>> {
+        let queue = self.queues.get(&queue)?;
+        let (first, count) = queue.group.ready.grantable_from(from)?;
+        (queue.is_receivable(&self.context)).then(|| first..first.plus(count))
+    }
+
     /// Up to `limit` messages of a queue from offset `from`, in order, optionally `only` those in one state. Empty if the queue is gone.
     /// For a stream, returns the retained messages, or the delayed ones if `only` is `Delayed`.
     #[must_use]

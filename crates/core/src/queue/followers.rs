@@ -7,6 +7,8 @@ use crate::data::grant::Grant;
 use crate::data::id::{KeyHash, LeaseTime, Offset, SessionId};
 use crate::data::limits::LEASED_FOLLOWERS_MAX;
 use crate::data::row::Alone;
+use crate::data::settings::OnKeyFailure;
+use crate::data::version::REJECTS_WITHOUT_RECALL;
 use crate::group::settled::fence_minus_offset;
 use crate::group::turns::Turn;
 use crate::messages::store::MessageStore;
@@ -73,7 +75,7 @@ impl Queue {
             && session.row.turn.is_some()
             && session.row.alone == Alone::No
         {
-            let mut credit = Credit::of_consumer(Turn::OF_FOLLOWERS, session);
+            let mut credit = Credit::of_consumer(Turn::OUT_OF_ORDER, session);
             self.limit_turn(&mut credit, context);
             let followers = match self.behind(head, session.row.key_prefetch, context) {
                 AvailableFollowers::Next(followers) => followers,
@@ -212,6 +214,15 @@ impl Queue {
         let found = followers.iter().position(|follower| *follower == at);
         let leased = followers.iter().take(self.leased_followers(key));
         leased.skip(found.map_or(0, |k| k + 1)).copied().collect()
+    }
+
+    /// Whether a reject of the lease at `at` leaves the leases behind it. A bound session's protocol cannot take a delivery back.
+    pub(crate) fn rejects_without_recall(&self, at: Offset, context: &ApplyContext) -> bool {
+        let holder = self.group.lease_of(at).and_then(|(_, lease)| lease.session);
+        let session = holder.and_then(|id| context.sessions.get(&id));
+        context.has(REJECTS_WITHOUT_RECALL)
+            && self.settings.on_key_failure == OnKeyFailure::GoOn
+            && session.is_some_and(|session| session.row.mode.bound)
     }
 
     /// Returns `settler` if it may settle the message at `at` under an older lease, and how many of `max` messages share that result. It may

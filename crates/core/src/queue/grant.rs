@@ -209,6 +209,22 @@ impl Queue {
         Some(grant)
     }
 
+    /// Grants the message of a work queue `at` this offset, which must be ready and not wait for its key.
+    pub(crate) fn grant_at(
+        &mut self,
+        at: Offset,
+        credit: &mut Credit,
+        deadline: LeaseTime,
+        session: SessionId,
+        context: &mut ApplyContext,
+    ) -> Option<Grant> {
+        let (grant, lease) = self.next_grant(at, 1, credit, deadline, Some(session), context)?;
+        self.group.ready.remove(at, at.plus(1));
+        self.begin_lease(at, lease, context);
+        self.note_heads(at, at.plus(1), context);
+        Some(grant)
+    }
+
     /// Builds one grant from up to `max` ready messages at `first`, and charges `credit`. The caller must begin the returned lease.
     #[inline]
     pub(super) fn next_grant(

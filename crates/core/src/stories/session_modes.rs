@@ -26,9 +26,14 @@ pub(super) fn cancel(id: u64) -> Command {
 }
 
 fn fetch(id: u64) -> Command {
+    fetch_at(id, &[])
+}
+
+fn fetch_at(id: u64, offsets: &[u64]) -> Command {
     Command::Fetch(Fetch {
         session: SessionId(id.into()),
         owner: owner(id),
+        offsets: offsets.iter().copied().map(Offset).collect(),
     })
 }
 
@@ -151,6 +156,36 @@ fn a_passive_session_gets_only_what_it_fetches() {
     assert_eq!(script.events, ["s1 gets 0@1 x1"]);
     assert_eq!(script.queue("q").consumers, 0);
     assert_eq!(script.refused(fetch(2)), Rejection::SessionNotFound);
+}
+
+#[test]
+fn a_fetch_by_offsets_passes_other_messages_and_keeps_the_order_of_keys() {
+    let mut script = Script::newest_with(impatient());
+    let fetched = |granted, ready| Outcome::Fetched { granted, ready };
+    script.run(attach_with(1, |c| c.mode.passive = true));
+    script.run(crate::stories::keys::keyed("q", "aa--"));
+    assert_eq!(script.run(fetch_at(1, &[3, 1, 3, 9])), fetched(true, 3));
+    assert_eq!(script.events, ["s1 gets 3@1 x1"]);
+    assert_eq!(script.run(fetch_at(1, &[3])), fetched(false, 3));
+    let fetchable = |from| script.state.fetchable(script.queue("q").id, Offset(from));
+    assert_eq!(fetchable(1), Some(Offset(2)..Offset(3)));
+    assert_eq!(fetchable(3), None);
+    let refused = script.refused(fetch_at(1, &[0; limits::FETCH_OFFSETS_MAX + 1]));
+    assert!(matches!(refused, Rejection::InvalidField { .. }));
+}
+
+#[test]
+fn a_bound_session_keeps_the_other_messages_of_a_key_when_it_rejects_one() {
+    let mut script = Script::newest_with(impatient());
+    script.run(attach_with(1, |c| {
+        (c.mode.bound, c.key_prefetch) = (true, 9)
+    }));
+    script.run(crate::stories::keys::keyed("q", "aaaa"));
+    let reject = |at| range(at, 1, at + 1, SettleKind::Reject);
+    assert!(script.settle(vec![reject(0), reject(2)]).is_empty());
+    assert_eq!(script.counts("q"), [0, 0, 2, 0]);
+    let ack = |at| range(at, 1, at + 1, SettleKind::Ack);
+    assert!(script.settle(vec![ack(1), ack(3)]).is_empty());
 }
 
 #[test]

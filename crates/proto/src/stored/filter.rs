@@ -131,6 +131,13 @@ pub fn field_values(message: &v1::Message, field: &Part) -> FieldValues {
     }
 }
 
+/// Whether a message passes a filter, for those that no binding has.
+#[must_use]
+pub fn passes_filter(message: &v1::Message, filter: &ticketrail_core::filter::Filter) -> bool {
+    let read = |field: &Part| field_values(message, field);
+    (filter.first_failure(&read, &mut Default::default())).is_none()
+}
+
 /// SQS's arrays, and those of its numbers that have an unusual spelling, are stored as text with a label.
 fn header_values(header: &v1::Header) -> Vec<Value> {
     use v1::header_value::Value as Given;
@@ -162,12 +169,14 @@ fn property(properties: Option<&v1::Properties>, name: &str) -> Option<Value> {
         let default = ticketrail_core::limits::PRIORITY_DEFAULT.into();
         return Some(Value::Integer(priority.unwrap_or(default).into()));
     }
-    let (properties, extra) = (properties?, properties?.extra.as_ref());
+    let extra = properties.and_then(|properties| properties.extra.as_ref());
     let text = match name {
-        "group_key" => &properties.group_key,
-        "content_type" => &properties.content_type,
-        "correlation_id" => &properties.correlation_id,
-        "reply_to" => &properties.reply_to,
+        "transient" => return Some(Value::Boolean(extra.is_some_and(|it| it.transient))),
+        "record_time_ms" => return extra?.record_time_ms.map(Value::Integer),
+        "group_key" => &properties?.group_key,
+        "content_type" => &properties?.content_type,
+        "correlation_id" => &properties?.correlation_id,
+        "reply_to" => &properties?.reply_to,
         "content_encoding" => &extra?.content_encoding,
         "message_id" => &extra?.message_id,
         "type" => &extra?.r#type,

@@ -473,7 +473,16 @@ fn consuming() -> impl Strategy<Value = Command> {
                 in_order,
             })
         }),
-        (session(), owner()).prop_map(|(session, owner)| Command::Fetch(Fetch { session, owner })),
+        (
+            session(),
+            owner(),
+            proptest::collection::vec(any::<u64>().prop_map(Offset), 0..3)
+        )
+            .prop_map(|(session, owner, offsets)| Command::Fetch(Fetch {
+                session,
+                owner,
+                offsets
+            })),
         settle().prop_map(Command::Settle),
     ]
 }

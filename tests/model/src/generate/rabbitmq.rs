@@ -3,7 +3,7 @@
 use ticketrail_core::command::{
     AttachConsumer, Command, Declare, Fetch, QueueDeclaration, UpdateQueue,
 };
-use ticketrail_core::version::{RABBITMQ_RULES, RUN_OPTIONS};
+use ticketrail_core::version::{FETCHED_OFFSETS, RABBITMQ_RULES, RUN_OPTIONS};
 use ticketrail_core::{
     BindingRule, DeadLetter, HeaderMatch, QueueKind, QueueSettings, SessionId, SessionMode, limits,
 };
@@ -27,7 +27,22 @@ impl Generator {
         let more = match self.dice.below(16) {
             0 | 1 if !model.sessions.is_empty() => {
                 let (session, owner) = self.served(model);
-                Some(Command::Fetch(Fetch { session, owner }))
+                let queue = model
+                    .sessions
+                    .get(&session)
+                    .map(|it| &model.queues[&it.queue]);
+                let names = model.version >= FETCHED_OFFSETS && self.dice.one_in(2);
+                let messages = queue
+                    .filter(|_| names)
+                    .into_iter()
+                    .flat_map(|it| &it.messages);
+                let named = messages.rev().take(12).filter(|_| self.dice.one_in(3));
+                let offsets = named.map(|message| message.offset).collect();
+                Some(Command::Fetch(Fetch {
+                    session,
+                    owner,
+                    offsets,
+                }))
             }
             2 if !model.forwarding().is_empty() => Some(self.forward(model)),
             _ => None,

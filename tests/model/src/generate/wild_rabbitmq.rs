@@ -25,7 +25,15 @@ pub(super) fn change(dice: &mut Dice, command: &mut Command) {
         Command::SetPrefetch(c) if coin(dice) => c.passive = coin(dice),
         Command::SetPrefetch(c) => {
             let (session, owner) = (c.session, c.owner);
-            *command = Command::Fetch(Fetch { session, owner });
+            let count = *dice.pick(&[0, 0, 1, 3, 300]);
+            let offsets = (0..count)
+                .map(|_| ticketrail_core::Offset(number(dice)))
+                .collect();
+            *command = Command::Fetch(Fetch {
+                session,
+                owner,
+                offsets,
+            });
         }
         Command::DeleteQueue(c) => (c.if_unused, c.ignores_leased) = (coin(dice), coin(dice)),
         Command::DeleteExchange(c) => c.with_sources = coin(dice),

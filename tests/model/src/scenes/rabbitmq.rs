@@ -41,8 +41,15 @@ pub(super) fn plain_turns() -> Played {
         disconnect(8),
         Command::AttachConsumer(passive("orders", 9)),
     ])?;
-    let (session, owner) = (SessionId(9), owner(1));
-    stage.play(vec![Command::Fetch(Fetch { session, owner }); 2])?;
+    let (session, owner, offsets) = (SessionId(9), owner(1), vec![]);
+    stage.play(vec![
+        Command::Fetch(Fetch {
+            session,
+            owner,
+            offsets
+        });
+        2
+    ])?;
     assert_eq!(held(&stage, 9), [0, 1]);
     stage.end()
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ticketrail_core::command::{DetachConsumer, Fetch, SetPrefetch, SettleRange};
-use ticketrail_core::{Command, Outcome, Owner, QueueId, SessionId, State};
+use ticketrail_core::{Command, Offset, Outcome, Owner, QueueId, SessionId, State};
 use ticketrail_proto::error::Problem;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -124,7 +124,7 @@ impl AttachmentHandle {
 
     /// Has one message granted, if there is one. Returns how many are ready after that.
     pub(crate) async fn fetch(&self, deadline: Instant) -> Result<u64, Problem> {
-        let (log, session, owner) = (&self.deliverer.log, self.session, self.owner);
+        let log = &self.deliverer.log;
         // Programs poll empty queues in tight loops. That writes nothing, unless it keeps the queue from expiring.
         let has_no_effect = |state: &State| {
             let queue = state.queue_by_id(self.queue);
@@ -136,9 +136,23 @@ impl AttachmentHandle {
                 return Ok(0);
             }
         }
-        let command = Command::Fetch(Fetch { session, owner });
-        match log.submit(&command, deadline).await?.1 {
-            Outcome::Fetched { ready, .. } => Ok(ready),
+        Ok(self.fetch_at(Vec::new(), deadline).await?.1)
+    }
+
+    /// Submits a [`Fetch`]. Returns whether it granted anything, and how many messages are ready after that.
+    pub(crate) async fn fetch_at(
+        &self,
+        offsets: Vec<Offset>,
+        deadline: Instant,
+    ) -> Result<(bool, u64), Problem> {
+        let (session, owner) = (self.session, self.owner);
+        let command = Command::Fetch(Fetch {
+            session,
+            owner,
+            offsets,
+        });
+        match self.deliverer.log.submit(&command, deadline).await?.1 {
+            Outcome::Fetched { granted, ready } => Ok((granted, ready)),
             other => Err(unexpected(&other)),
         }
     }

@@ -14,9 +14,16 @@ impl Generator {
         let sessions: Vec<SessionView> = state.sessions().collect();
         if !sessions.is_empty() && self.random.one_in(5) {
             let SessionView { session, owner, .. } = self.random.pick(&sessions);
-            entry
-                .commands
-                .push(Command::Fetch(Fetch { session, owner }));
+            let found = state.session(session).map(|it| it.queue);
+            let messages = state.peek(found.unwrap_or(QueueId(0)), None, Offset(0), 20);
+            let names = state.version() >= version::FETCHED_OFFSETS && self.random.one_in(2);
+            let named = messages.iter().filter(|_| names && self.random.one_in(3));
+            let offsets = named.map(|message| message.offset).collect();
+            entry.commands.push(Command::Fetch(Fetch {
+                session,
+                owner,
+                offsets,
+            }));
         }
     }
 

@@ -59,6 +59,6 @@ pub(super) fn attach_from(c: store::AttachConsumer) -> Result<AttachConsumer, De
 convert! {
     struct QueueDeclaration => store::QueueDeclaration { settings, labels }
     struct SetPrefetch => store::SetPrefetch { session, owner, prefetch, prefetch_bytes, passive }
-    struct Fetch => store::Fetch { session, owner }
+    struct Fetch => store::Fetch { session, owner, offsets }
     struct DetachConsumer => store::DetachConsumer { session, owner, release, in_order }
 }

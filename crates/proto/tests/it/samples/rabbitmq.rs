@@ -71,10 +71,18 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         with_bindings: true,
         with_sources: true,
     };
+    let fetch = |offsets| {
+        Command::Fetch(Fetch {
+            session,
+            owner,
+            offsets,
+        })
+    };
     let all = [
         ("attach_with_a_mode", Command::AttachConsumer(attach)),
         ("set_prefetch_passive", Command::SetPrefetch(cancel)),
-        ("fetch", Command::Fetch(Fetch { session, owner })),
+        ("fetch", fetch(vec![])),
+        ("fetch_offsets", fetch(vec![Offset(3), Offset(300)])),
         ("declare", Command::Declare(declare)),
         ("delete_queue_if_unused", Command::DeleteQueue(unused)),
         (
