@@ -1,7 +1,7 @@
-//! Why a filter is refused, and the limits that both syntaxes check.
+//! Why a filter is refused, and the limits that all syntaxes check.
 
 use ticketrail_core::filter::Expression;
-use ticketrail_core::limits::{FILTER_DEPTH_MAX, FILTER_FIELD_BYTES_MAX};
+use ticketrail_core::limits::{FILTER_DEPTH_MAX, FILTER_FIELD_BYTES_MAX, FILTER_TEXT_BYTES_MAX};
 
 /// Why a text is no filter, and what to do.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -9,6 +9,15 @@ use ticketrail_core::limits::{FILTER_DEPTH_MAX, FILTER_FIELD_BYTES_MAX};
 pub struct InvalidFilter(pub(crate) String);
 
 pub(crate) type Result<T> = std::result::Result<T, InvalidFilter>;
+
+pub(crate) fn check_length(text: &str) -> Result<()> {
+    match text.len() {
+        ..=FILTER_TEXT_BYTES_MAX => Ok(()),
+        bytes => invalid(format_args!(
+            "it has {bytes} bytes, and may have {FILTER_TEXT_BYTES_MAX}"
+        )),
+    }
+}
 
 pub(crate) fn check_name(name: &str) -> Result<()> {
     match name.len() <= FILTER_FIELD_BYTES_MAX {

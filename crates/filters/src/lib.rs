@@ -8,6 +8,7 @@
 //! | `like` | patterns |
 //! | `tokens` | the words and symbols of SQL |
 //! | `sql` | conditions of SQL |
+//! | `selector` | ActiveMQ's selectors |
 //! | `sns` | policies of SNS |
 //! | `reason` | why a message fails a filter |
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -15,6 +16,7 @@
 mod invalid;
 mod like;
 mod reason;
+mod selector;
 mod sns;
 mod sql;
 #[cfg(test)]
@@ -22,31 +24,30 @@ mod tests;
 mod tokens;
 
 use ticketrail_core::filter::Filter;
-use ticketrail_core::limits::{FILTER_FIELDS_MAX, FILTER_NODES_MAX, FILTER_TEXT_BYTES_MAX};
+use ticketrail_core::limits::{FILTER_FIELDS_MAX, FILTER_NODES_MAX};
 
 pub use self::invalid::InvalidFilter;
-use self::invalid::{Result, invalid, shallow};
+use self::invalid::{Result, check_length, invalid, shallow};
 pub use self::reason::reason;
+pub use self::selector::Dialect;
 
 /// Before a policy of SNS, it means the scope `MessageBody`.
 pub const BODY_POLICY_PREFIX: &str = "body:";
 
-/// Parses a condition of SQL, or a policy of SNS.
+/// Parses a condition of SQL, a selector behind `jms:` or `stomp:`, or a policy of SNS.
 ///
 /// # Errors
-/// The text is neither, or exceeds a limit.
+/// The text is none of these, or exceeds a limit.
 pub fn parse(text: &str) -> Result<Filter> {
-    if text.len() > FILTER_TEXT_BYTES_MAX {
-        let bytes = text.len();
-        return invalid(format_args!(
-            "it has {bytes} bytes, and may have {FILTER_TEXT_BYTES_MAX}"
-        ));
-    }
+    check_length(text)?;
     let trimmed = text.trim_start();
-    let condition = match trimmed.strip_prefix(BODY_POLICY_PREFIX) {
-        Some(policy) => sns::parse(policy, sns::Scope::Body)?,
-        None if trimmed.starts_with('{') => sns::parse(trimmed, sns::Scope::Attributes)?,
-        None => sql::parse(text)?,
+    let as_selector = |dialect: Dialect| Some((trimmed.strip_prefix(dialect.prefix())?, dialect));
+    let selector = as_selector(Dialect::Jms).or_else(|| as_selector(Dialect::Stomp));
+    let condition = match (trimmed.strip_prefix(BODY_POLICY_PREFIX), selector) {
+        (Some(policy), _) => sns::parse(policy, sns::Scope::Body)?,
+        (_, Some((selector, dialect))) => selector::parse(selector, dialect)?,
+        _ if trimmed.starts_with('{') => sns::parse(trimmed, sns::Scope::Attributes)?,
+        _ => sql::parse(text, sql::Syntax::Ours)?,
     };
     if condition.size() > FILTER_NODES_MAX {
         return invalid(format_args!(

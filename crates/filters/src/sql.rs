@@ -13,13 +13,22 @@ const KEYWORDS: [&str; 9] = [
     "AND", "OR", "NOT", "IS", "NULL", "IN", "LIKE", "ESCAPE", "BETWEEN",
 ];
 
-pub(crate) fn parse(text: &str) -> Result<Expression> {
+/// Whose rules apply to names and numbers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Syntax {
+    Ours,
+    /// No paths, a minus without spaces, and numbers in octal and hexadecimal.
+    Selector,
+}
+
+pub(crate) fn parse(text: &str, syntax: Syntax) -> Result<Expression> {
     let (next, end) = token_at(text, 0)?;
     let mut parser = Parser {
         text,
         next,
         end,
         depth: 0,
+        syntax,
     };
     let condition = parser.condition(Parser::or)?;
     let expected = match parser.next.source {
@@ -39,6 +48,7 @@ struct Parser<'a> {
     /// Where `next` ends.
     end: usize,
     depth: usize,
+    syntax: Syntax,
 }
 
 type Rule<'a> = fn(&mut Parser<'a>) -> Result<Expression>;
@@ -185,7 +195,7 @@ impl<'a> Parser<'a> {
             // `content-type = 'a'` would be valid, and would match nothing.
             let is_joined =
                 follows_name && self.text[..self.end - self.next.source.len()].ends_with('-');
-            if is_joined && self.next.kind == Kind::Word {
+            if is_joined && self.next.kind == Kind::Word && self.syntax == Syntax::Ours {
                 return symbol
                     .refuse("put a name with a hyphen in double quotes, or spaces around a minus");
             }
@@ -237,7 +247,13 @@ impl<'a> Parser<'a> {
     fn number(&mut self, sign: &str) -> Result<Expression> {
         let token = self.advance()?;
         let digits = token.source.trim_end_matches(['l', 'L']);
-        match Value::number(&format!("{sign}{digits}")) {
+        let in_base = |digits, base| i64::from_str_radix(&format!("{sign}{digits}"), base).ok();
+        let other = match digits.split_at_checked(2) {
+            _ if self.syntax == Syntax::Ours => None,
+            Some(("0x" | "0X", digits)) => in_base(digits, 16),
+            _ => digits.strip_prefix('0').and_then(|it| in_base(it, 8)),
+        };
+        match (other.map(Value::Integer)).or_else(|| Value::number(&format!("{sign}{digits}"))) {
             Some(number) => Ok(number.into()),
             None => token.refuse("this is no decimal number; a text needs single quotes"),
         }
@@ -246,12 +262,17 @@ impl<'a> Parser<'a> {
     fn field(&mut self) -> Result<Field> {
         let start = self.next.clone();
         let (first, mut path) = (self.name()?, String::new());
-        while self.take(".")? {
+        if self.next.is("(") || matches!(self.next.kind, Kind::Text(_)) && start.is("XPATH") {
+            return start.refuse("functions and XPath are not supported: compare properties");
+        }
+        while self.syntax == Syntax::Ours && self.take(".")? {
             path = path + "." + &self.name()?;
         }
         check_name(&first).and(check_name(&path))?;
         Ok(match (start.source, path.strip_prefix('.')) {
-            ("body", None) => return start.refuse("name a field of the body, such as body.total"),
+            ("body", None) if self.syntax == Syntax::Ours => {
+                return start.refuse("name a field of the body, such as body.total");
+            }
             (_, None) => Field::Header(first),
             ("body", _) => Field::Body(path),
             ("properties", Some(name)) if PROPERTIES.contains(&name) => {
@@ -333,7 +354,7 @@ fn as_condition(expression: Expression, start: &Token<'_>) -> Result<Expression>
 }
 
 /// Whether it has no condition in it.
-fn is_arithmetic(expression: &Expression) -> bool {
+pub(crate) fn is_arithmetic(expression: &Expression) -> bool {
     use Operator::{Add, Convert, Divide, Multiply, Remainder, Subtract};
     match expression.node {
         Node::Literal(_) | Node::Field(_) => true,

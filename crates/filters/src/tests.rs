@@ -263,3 +263,36 @@ fn json_is_read_as_serde_json_reads_it() {
     assert!(found > 10_000, "{found}");
     assert_eq!(json_values("[".repeat(1 << 20).as_bytes(), ""), []);
 }
+
+#[test]
+#[rustfmt::skip]
+fn selectors_follow_activemq() {
+    check(&[
+        ("jms:a > 9", json!([10, 9.5]), json!(["10", 9, ""])),
+        ("stomp:a > 9", json!([10, "10"]), json!(["9", ""])),
+        ("jms:NOT a", json!([false, "true"]), json!([true, ""])),
+        ("jms:a = missing", json!([""]), json!([1])),
+        ("jms:a <> missing", json!([1]), json!([""])),
+        ("jms:a NOT IN ('x')", json!(["y"]), json!(["x", 1, ""])),
+        ("jms:a = 0x10 OR a = 010 OR a-b = 1", json!([16, 8, 3]), json!([10])),
+    ]);
+}
+
+#[test]
+fn a_selector_loses_its_comments_and_cannot_escape_its_parentheses() {
+    let filter = Dialect::Jms.filter("a = '--' -- why\n/* ) */", Some("o'x"));
+    let expected =
+        "jms:(a = '--'   ) AND (JMSXProducerClientID IS NULL OR JMSXProducerClientID <> 'o''x')";
+    assert_eq!(filter.as_deref(), Ok(expected));
+    assert!(parse(expected).is_ok());
+    for (selector, why) in [
+        ("a) OR (b", "AND, OR or the end"),
+        ("XPATH '//a'", "XPath"),
+        ("REGEX('a', b)", "functions"),
+        ("JMSRedelivered", "not supported"),
+        ("JMSDeliveryMode = 2", "'PERSISTENT'"),
+    ] {
+        let error = Dialect::Jms.filter(selector, Some("x")).unwrap_err();
+        assert!(error.to_string().contains(why), "{selector}: {error}");
+    }
+}
