@@ -23,9 +23,6 @@ pub(crate) const SILENT_HALVES_MAX: u32 = 4;
 pub(crate) const LOGIN_WAIT_MAX: Duration = Duration::from_secs(3);
 /// How long a request waits for a leader or for capacity.
 pub(crate) const CALL_WAIT_MAX: Duration = Duration::from_secs(30);
-/// How long a request waits for the end of a session that is in its way and may be dead, and how often it looks.
-pub(crate) const DEAD_OWNER_WAIT_MAX: Duration = Duration::from_secs(5);
-pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How often a channel that waits for a quota looks for room, and how often it tries again even without seeing any.
 pub(crate) const QUOTA_LOOK_EVERY: Duration = Duration::from_millis(20);
 pub(crate) const QUOTA_RETRY_EVERY: Duration = Duration::from_secs(1);

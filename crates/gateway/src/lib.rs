@@ -27,6 +27,7 @@
 //! | `connection` | reading and writing within the node's memory, and the orderly close |
 //! | `cluster` | what the gateway needs of the server |
 //! | `gateway` | [`Gateway`]: the gate, health, the phases of a stop, calls about the cluster |
+//! | `sessions` | exclusive queues and other sessions that end with their connection |
 //! | `http` | the server of HTTP/1.1 |
 //! | `protocol` | [`Protocol`], and serving its ports |
 //!
@@ -44,6 +45,7 @@ pub mod listen;
 pub mod metrics;
 mod protocol;
 pub mod runtime;
+pub mod sessions;
 pub mod tls;
 
 pub use gateway::{

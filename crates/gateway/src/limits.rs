@@ -59,6 +59,9 @@ pub(crate) const HTTP_BODY_BYTES_SKIPPED_MAX: u64 = 64 << 20;
 /// The time for sending a body.
 pub const HTTP_BODY_WAIT_MAX: Duration = Duration::from_secs(30);
 
+/// How long a request waits for the end of a session that is in its way and may be dead, and how often it looks.
+pub(crate) const DEAD_OWNER_WAIT_MAX: Duration = Duration::from_secs(5);
+pub(crate) const OWNER_LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Deadline of a call whose client did not set one.
 pub const DEADLINE_DEFAULT: Duration = Duration::from_secs(30);
 /// The time after which an unanswered call is cut off, whatever it waits for: the backstop for a

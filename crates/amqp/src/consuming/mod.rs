@@ -8,7 +8,6 @@ mod prefetch;
 mod requeue;
 mod stream;
 mod subscription;
-mod woken;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::mem;
@@ -17,6 +16,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use ticketrail_gateway::runtime::Woken;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -27,7 +27,6 @@ pub(crate) use self::ledger::Unsettled;
 use self::prefetch::Prefetch;
 use self::subscription::{Event, Phase, Subscription};
 pub(crate) use self::subscription::{Name, Verdict};
-use self::woken::Woken;
 use crate::exception::{Code, Exception};
 use crate::limits::REQUEUES_PER_SECOND;
 use crate::message::{self, Outgoing};

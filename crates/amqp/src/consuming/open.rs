@@ -4,6 +4,7 @@ use ticketrail_broker::{AuthorizedBroker, CallKind, Consumer, ConsumerOptions, g
 use ticketrail_core::SessionMode;
 use ticketrail_core::limits::{LEASE_MS_MAX, PREFETCH_MAX};
 use ticketrail_gateway::Admitted;
+use ticketrail_gateway::sessions::ConnectionHost;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::{public, v1};
 use ticketrail_rabbitmq::QueueType;
@@ -15,7 +16,6 @@ use super::{Consuming, Get, Key};
 use crate::exception::{Code, Exception};
 use crate::limits::{IDLE_GETTERS_MAX, NO_ACK_PREFETCH};
 use crate::notices;
-use crate::shared::ChannelHost;
 use crate::topology::{DIRECT_REPLY_TO, QueueInfo, Topology};
 use crate::wire::ShortString;
 use crate::wire::method::BasicConsume;
@@ -87,7 +87,8 @@ impl Consuming<'_> {
             let topology = &shared.topology;
             let attaching = || attach(topology, &admitted.broker, &info, open.clone(), mode);
             match topology
-                .despite_dead_consumers(&admitted.broker, &queue, attaching)
+                .exclusive
+                .despite_dead_consumers(&admitted.broker, (topology.namespace(), &queue), attaching)
                 .await
             {
                 Err(problem) if problem.reason() == Reason::QueueInUse => {
@@ -278,7 +279,7 @@ async fn attach(
         queue_owner: queue.owner,
         declaration: None,
     };
-    let host = ChannelHost::of_consumer(topology.gateway());
+    let host = ConnectionHost::of_consumer(topology.gateway());
     let opening = broker.consumer_with(open, options, topology.client(), host);
     Ok(Box::new(opening.await?.consumer))
 }

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use ticketrail_broker::{Buffered, Consumer, ConsumerEnd, ConsumerEvent, Holding, Step};
 use ticketrail_core::limits::SETTLE_RANGES_MAX;
+use ticketrail_gateway::runtime::Signal;
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::{public, v1};
 
 use super::Unsettled;
 use super::stream::StreamReader;
-use super::woken::Signal;
 use crate::limits::REQUEUE_DELAY;
 use crate::message::Outgoing;
 use crate::shared::Output;

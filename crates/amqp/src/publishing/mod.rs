@@ -23,6 +23,7 @@ use ticketrail_core::Rejection;
 use ticketrail_core::command::RunOptions;
 use ticketrail_core::version::RUN_OPTIONS;
 use ticketrail_gateway::metrics::OpenCall;
+use ticketrail_gateway::sessions::ConnectionHost;
 use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1;
 use tokio::time::{Instant, Sleep, sleep};
@@ -36,7 +37,7 @@ pub(crate) use self::transaction::Transaction;
 use crate::exception::{Code, Exception};
 use crate::limits::{BACKLOG_BYTES_MAX, PUBLISHER_LOOK_EVERY, REQUEST_OVERHEAD_BYTES};
 use crate::notices;
-use crate::shared::{ChannelHost, Counted, Shared, count_failure};
+use crate::shared::{Counted, Shared, count_failure};
 
 /// The broker's limits count stored bytes, and a tiny header is up to this many times larger there than on the wire.
 const GROWTH_MAX: usize = 4;
@@ -322,7 +323,7 @@ impl Open<'_> {
                 namespace: shared.topology.namespace().to_owned(),
                 ..Default::default()
             };
-            let host = ChannelHost::of_publisher(&shared.gateway);
+            let host = ConnectionHost::of_publisher(&shared.gateway);
             let publisher = admitted.broker.replying_publisher(&open, host).await?;
             Ok::<_, Exception>((publisher, admitted))
         };

@@ -4,11 +4,11 @@ use ticketrail_broker::{AuthorizedBroker, PublisherEvent, Trace};
 use ticketrail_core::Rejection;
 use ticketrail_core::command::{Allowance, RunOptions};
 use ticketrail_core::version::RUN_OPTIONS;
+use ticketrail_gateway::sessions::ConnectionHost;
 use ticketrail_proto::v1;
 
 use super::content::{Checker, Content};
 use crate::exception::Exception;
-use crate::shared::ChannelHost;
 use crate::topology::Topology;
 
 /// Returns whether the message has reached a queue. What a channel would answer with a nack is an error.
@@ -24,7 +24,7 @@ pub(crate) async fn publish_one(
         namespace: namespace.to_owned(),
         ..Default::default()
     };
-    let host = ChannelHost::of_publisher(gateway);
+    let host = ConnectionHost::of_publisher(gateway);
     let mut publisher = broker.replying_publisher(&open, host).await?;
     let mut checker = Checker::new(broker.clone());
     let checked = checker.item(topology, login, &content).await?;

@@ -1,7 +1,6 @@
 //! What the channels of a connection share. They all run in the connection's task, so no lock here is ever contended.
 
 mod gauge;
-mod host;
 mod login;
 mod output;
 
@@ -15,7 +14,6 @@ use ticketrail_gateway::{Admitted, Call, Gateway};
 use ticketrail_proto::peer::OpenConnection;
 
 pub(crate) use self::gauge::{Counted, Gauge, Neighbours, QuotaWaits};
-pub(crate) use self::host::ChannelHost;
 pub(crate) use self::login::{Login, MECHANISMS};
 pub(crate) use self::output::Output;
 use crate::exception::Exception;

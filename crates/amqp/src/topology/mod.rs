@@ -4,9 +4,7 @@
 
 mod arguments;
 mod bindings;
-mod dead_sessions;
 mod exchanges;
-mod exclusive;
 mod queues;
 
 use std::sync::Arc;
@@ -15,13 +13,13 @@ use futures::TryFutureExt;
 use ticketrail_broker::{AuthorizedBroker, ClientInfo, Name, Namespace};
 use ticketrail_core::Right;
 use ticketrail_gateway::Gateway;
+use ticketrail_gateway::sessions::ExclusiveQueues;
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_rabbitmq::{Inequivalent, namespace_of, virtual_host_of};
 use tokio::time::Instant;
 
 pub(crate) use self::arguments::json as argument_json;
 pub(crate) use self::bindings::Binding;
-use self::exclusive::ExclusiveQueues;
 pub(crate) use self::queues::{DIRECT_REPLY_TO, QueueInfo, queue_name};
 use crate::exception::{Code, Exception, patiently};
 use crate::wire::Method;
@@ -33,7 +31,7 @@ use crate::wire::method::{
 /// The virtual host of one connection, with the exclusive queues that the connection has there.
 pub(crate) struct Topology {
     namespace: String,
-    exclusive: ExclusiveQueues,
+    pub(crate) exclusive: ExclusiveQueues,
 }
 
 impl Topology {
@@ -128,7 +126,12 @@ impl Topology {
 
     /// Resolves if the connection loses an exclusive queue that was not deleted. Must be polled while the connection is open. Cancel safe.
     pub(crate) async fn lost(&self) -> Exception {
-        self.exclusive.lost().await
+        let problem = self.exclusive.lost().await;
+        let text = format!(
+            "an exclusive queue of this connection has ended; connect and declare it again. The cause: {}",
+            problem.message()
+        );
+        Exception::from(Problem::new(problem.reason(), text)).with_code(Code::ConnectionForced)
     }
 
     /// Deletes the exclusive queues. Dropping does so, too, but does not wait.

@@ -171,11 +171,19 @@ impl Topology {
         // RabbitMQ leaves unacknowledged messages out of its answer, and of `if_empty`.
         let in_flight = found.stats.in_flight;
         let queue = self.valid_queue(name)?.into();
-        let deleted = self.despite_dead_consumers(broker, name, || {
-            patiently(move |deadline| {
-                broker.delete_queue_if(queue, request.if_empty, request.if_unused, true, deadline)
-            })
-        });
+        let deleted =
+            self.exclusive
+                .despite_dead_consumers(broker, (&self.namespace, name), || {
+                    patiently(move |deadline| {
+                        broker.delete_queue_if(
+                            queue,
+                            request.if_empty,
+                            request.if_unused,
+                            true,
+                            deadline,
+                        )
+                    })
+                });
         let problem = match deleted.await {
             Ok(deleted) => {
                 let message_count = count(deleted.value.messages.saturating_sub(in_flight));
@@ -316,6 +324,15 @@ impl Topology {
     ) -> Result<Option<FoundQueue>, Problem> {
         let queue = self.valid_queue(name)?;
         patiently(|deadline| broker.find_queue(queue, deadline)).await
+    }
+
+    async fn find_after_dead_owner(
+        &self,
+        broker: &AuthorizedBroker,
+        name: &str,
+    ) -> Result<Option<FoundQueue>, Problem> {
+        let queue = (&*self.namespace, name);
+        self.exclusive.find_after_dead_owner(broker, queue).await
     }
 
     /// Returns whether the queue is new.

@@ -5,9 +5,11 @@ mod log_throttle;
 mod notices;
 mod patience;
 mod stall;
+mod woken;
 
 pub use cancellable::Cancellable;
 pub use log_throttle::{LogThrottle, LogThrottles};
 pub use notices::Notices;
 pub use patience::patiently_for;
 pub use stall::Stall;
+pub use woken::{Signal, Woken};

@@ -1,4 +1,4 @@
-//! Which subscriptions of a channel have news, so that a channel with thousands of them polls only those.
+//! Which subscriptions of a task have news, so that a task with thousands of them polls only those.
 
 use std::mem;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -7,23 +7,25 @@ use std::task::{Context, Wake, Waker};
 
 use futures::task::AtomicWaker;
 
-use super::Key;
+type Key = u64;
 
+/// The subscriptions that were woken, each by a number that the protocol chooses.
 #[derive(Default)]
-pub(super) struct Woken {
+pub struct Woken {
     keys: Mutex<Vec<Key>>,
-    channel: AtomicWaker,
+    task: AtomicWaker,
 }
 
 /// The waker of one subscription.
-pub(super) struct Signal {
+pub struct Signal {
     key: Key,
     is_listed: AtomicBool,
     woken: Arc<Woken>,
 }
 
 impl Woken {
-    pub(super) fn signal(self: &Arc<Self>, key: Key) -> Arc<Signal> {
+    /// The waker for a new subscription.
+    pub fn signal(self: &Arc<Self>, key: Key) -> Arc<Signal> {
         Arc::new(Signal {
             key,
             is_listed: AtomicBool::new(false),
@@ -31,9 +33,9 @@ impl Woken {
         })
     }
 
-    /// The subscriptions to poll. The channel is woken for any later one.
-    pub(super) fn take(&self, cx: &Context<'_>) -> Vec<Key> {
-        self.channel.register(cx.waker());
+    /// The subscriptions to poll. The task is woken for any later one.
+    pub fn take(&self, cx: &Context<'_>) -> Vec<Key> {
+        self.task.register(cx.waker());
         mem::take(&mut self.keys())
     }
 
@@ -44,14 +46,14 @@ impl Woken {
 
 impl Signal {
     /// Lists the subscription for a poll that follows anyway.
-    pub(super) fn list(&self) {
+    pub fn list(&self) {
         if !self.is_listed.swap(true, Ordering::AcqRel) {
             self.woken.keys().push(self.key);
         }
     }
 
     /// The waker for a poll that begins now.
-    pub(super) fn begin_poll(self: &Arc<Self>) -> Waker {
+    pub fn begin_poll(self: &Arc<Self>) -> Waker {
         self.is_listed.swap(false, Ordering::AcqRel);
         Waker::from(Arc::clone(self))
     }
@@ -60,6 +62,6 @@ impl Signal {
 impl Wake for Signal {
     fn wake(self: Arc<Self>) {
         self.list();
-        self.woken.channel.wake();
+        self.woken.task.wake();
     }
 }

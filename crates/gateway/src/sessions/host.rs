@@ -1,21 +1,23 @@
-//! The node, as the broker's consumers and publishers of a channel see it. At a stop, the connection ends them itself, in order.
+//! The node, as the broker's consumers and publishers of one connection see it. At a stop, the connection ends them itself, in order.
 
 use std::future::pending;
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
 use ticketrail_broker::{Host, MessageLimits};
-use ticketrail_gateway::Gateway;
 use ticketrail_proto::error::Problem;
 
-pub(crate) struct ChannelHost {
+use crate::gateway::Gateway;
+
+/// The [`Host`] for a protocol whose connection has many consumers or publishers.
+pub struct ConnectionHost {
     gateway: Arc<Gateway>,
     drains: bool,
 }
 
-impl ChannelHost {
+impl ConnectionHost {
     /// A consumer gets no more messages once the node drains.
-    pub(crate) fn of_consumer(gateway: &Arc<Gateway>) -> Arc<dyn Host> {
+    pub fn of_consumer(gateway: &Arc<Gateway>) -> Arc<dyn Host> {
         let gateway = Arc::clone(gateway);
         Arc::new(Self {
             gateway,
@@ -24,7 +26,7 @@ impl ChannelHost {
     }
 
     /// A publisher goes on while the node drains, since workers publish their results before they acknowledge.
-    pub(crate) fn of_publisher(gateway: &Arc<Gateway>) -> Arc<dyn Host> {
+    pub fn of_publisher(gateway: &Arc<Gateway>) -> Arc<dyn Host> {
         let gateway = Arc::clone(gateway);
         Arc::new(Self {
             gateway,
@@ -33,7 +35,7 @@ impl ChannelHost {
     }
 }
 
-impl Host for ChannelHost {
+impl Host for ConnectionHost {
     fn draining(self: Arc<Self>) -> BoxFuture<'static, ()> {
         match self.drains {
             true => Arc::clone(&self.gateway).draining(),
@@ -41,7 +43,7 @@ impl Host for ChannelHost {
         }
     }
 
-    /// The connection watches for a lost quorum, once for all of its channels.
+    /// The connection watches for a lost quorum, once for all of them.
     fn interrupted(self: Arc<Self>) -> BoxFuture<'static, Problem> {
         Box::pin(pending())
     }

@@ -14,20 +14,23 @@ use ticketrail_broker::{
     Valid,
 };
 use ticketrail_core::{Labels, QueueSettings, SessionId, SessionMode};
-use ticketrail_gateway::{Gateway, Route};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::exception::{Code, Exception, patiently};
-use crate::limits::OWNER_LOOK_EVERY;
+use crate::gateway::{Gateway, Route};
+use crate::limits::{DEADLINE_DEFAULT, OWNER_LOOK_EVERY};
+use crate::runtime::patiently_for;
 
-pub(super) struct ExclusiveQueues {
-    pub(super) gateway: Arc<Gateway>,
-    pub(super) client: ClientInfo,
+/// The exclusive queues of one connection. Dropping this deletes them, without waiting.
+pub struct ExclusiveQueues {
+    /// The connection's node.
+    pub gateway: Arc<Gateway>,
+    /// What the lists of workers show of the connection.
+    pub client: ClientInfo,
     owners: Mutex<Owners>,
-    /// Wakes [`Self::lost`] when a queue is added.
+    /// Wakes [`Self::ended`] when a queue is added.
     added: AtomicWaker,
     closing: watch::Sender<()>,
 }
@@ -35,12 +38,13 @@ pub(super) struct ExclusiveQueues {
 #[derive(Default)]
 struct Owners {
     sessions: BTreeSet<SessionId>,
-    /// One for each session. It resolves when the session ends, with the cause if that is a loss.
+    /// One for each session. It resolves when the session ends, with the cause unless the connection closes.
     ends: FuturesUnordered<BoxFuture<'static, (SessionId, Option<Problem>)>>,
 }
 
 impl ExclusiveQueues {
-    pub(super) fn new(gateway: Arc<Gateway>, client: ClientInfo) -> Self {
+    /// A connection without queues.
+    pub fn new(gateway: Arc<Gateway>, client: ClientInfo) -> Self {
         Self {
             gateway,
             client,
@@ -51,12 +55,12 @@ impl ExclusiveQueues {
     }
 
     /// Whether a queue with this owner is one of these.
-    pub(super) fn contains(&self, owner: SessionId) -> bool {
+    pub fn contains(&self, owner: SessionId) -> bool {
         self.owners().sessions.contains(&owner)
     }
 
     /// Creates a queue unless one has its name, and returns whether it is new. It counts towards the node's limit on consumers.
-    pub(super) async fn create(
+    pub async fn create(
         &self,
         broker: &AuthorizedBroker,
         namespace: &str,
@@ -81,7 +85,7 @@ impl ExclusiveQueues {
             queue_owner: None,
             declaration: Some(declaration),
         };
-        let opening = patiently(|_| {
+        let opening = patiently_for(DEADLINE_DEFAULT, |_| {
             let host = Arc::clone(&self.gateway);
             broker.consumer_with(open.clone(), options.clone(), self.client.clone(), host)
         });
@@ -118,22 +122,29 @@ impl ExclusiveQueues {
         }
     }
 
-    pub(super) async fn lost(&self) -> Exception {
-        let problem = poll_fn(|cx| self.poll_lost(cx)).await;
-        let text = format!(
-            "an exclusive queue of this connection has ended; connect and declare it again. The cause: {}",
-            problem.message()
-        );
-        Exception::from(Problem::new(problem.reason(), text)).with_code(Code::ConnectionForced)
+    /// Resolves when a queue ends, also by a deletion. This or [`Self::lost`] must be polled while the connection is open. Cancel safe.
+    pub async fn ended(&self) -> Problem {
+        poll_fn(|cx| self.poll_ended(cx)).await
     }
 
-    pub(super) async fn close(&self) {
+    /// Like [`Self::ended`], for a queue that was not deleted.
+    pub async fn lost(&self) -> Problem {
+        loop {
+            let problem = self.ended().await;
+            if problem.reason() != Reason::QueueNotFound {
+                return problem;
+            }
+        }
+    }
+
+    /// Deletes the queues.
+    pub async fn close(&self) {
         self.closing.send_replace(());
         let owners = std::mem::take(&mut *self.owners());
         owners.ends.count().await;
     }
 
-    fn poll_lost(&self, cx: &mut Context<'_>) -> Poll<Problem> {
+    fn poll_ended(&self, cx: &mut Context<'_>) -> Poll<Problem> {
         self.added.register(cx.waker());
         let mut owners = self.owners();
         while let Poll::Ready(Some((session, loss))) = owners.ends.poll_next_unpin(cx) {
@@ -169,9 +180,7 @@ async fn ended(owner: &mut Consumer) -> Option<Problem> {
             }
             ConsumerEvent::Ended(
                 ConsumerEnd::Cancelled(problem) | ConsumerEnd::Failed(problem),
-            ) => {
-                return (problem.reason() != Reason::QueueNotFound).then_some(problem);
-            }
+            ) => return Some(problem),
             _ => {}
         }
     }
