@@ -6,7 +6,8 @@
 # node serves any call. For nodes on machines of their own, use the same image and `serve` as in docs/clusters.md.
 # Kafka's clients use 127.0.0.1:9092 outside and node-1:9092 on the same network. A node tells each the addresses that it can reach.
 # This file alone encrypts nothing: compose.secure.yaml adds TLS and authentication, and compose.tls.yaml only TLS.
-# compose.amqp.yaml opens the ports for RabbitMQ's clients, compose.redis.yaml those for Redis's, and compose.sqs.yaml those for SQS's.
+# compose.amqp.yaml opens the ports for RabbitMQ's clients, compose.redis.yaml those for Redis's, compose.sqs.yaml those for SQS's,
+# and compose.activemq.yaml those for ActiveMQ's.
 #
 # TICKETRAIL_IMAGE            the image [ticketrail]
 # TICKETRAIL_PORT_1, _2, _3   the ports that clients outside use [7400, 7401, 7402]

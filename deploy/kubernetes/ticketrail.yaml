@@ -44,6 +44,9 @@ spec:
     # - {name: sqs, port: 9324}
     # For Kafka's clients, uncomment this port and TICKETRAIL_KAFKA_LISTEN below:
     # - {name: kafka, port: 9092}
+    # For JMS and STOMP, uncomment these ports and the TICKETRAIL_ACTIVEMQ variables below:
+    # - {name: openwire, port: 61616}
+    # - {name: stomp, port: 61613}
 ---
 # A drain of machines takes one node at a time, and none while another is away.
 apiVersion: policy/v1
@@ -124,6 +127,9 @@ spec:
             # And for Kafka's. They are told the names of the pods, or with the second line only that address, such as a load balancer's:
             # - {name: TICKETRAIL_KAFKA_LISTEN, value: "0.0.0.0:9092"}
             # - {name: TICKETRAIL_KAFKA_SHARED_ADDRESS, value: "ticketrail.$(POD_NAMESPACE).svc:9092"}
+            # And for ActiveMQ's:
+            # - {name: TICKETRAIL_ACTIVEMQ_LISTEN, value: "0.0.0.0:61616"}
+            # - {name: TICKETRAIL_ACTIVEMQ_STOMP_LISTEN, value: "0.0.0.0:61613"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}

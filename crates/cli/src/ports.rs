@@ -1,14 +1,17 @@
 //! The client ports of a node, each with its protocol. The fault tester's `faulty-node` compiles this file, too.
 
 use ticketrail_amqp::{Amqp, Management};
+use ticketrail_destinations::ActiveMq;
 use ticketrail_gateway::Protocol;
 use ticketrail_gateway::cluster::PortAddress;
 use ticketrail_gateway::listen::Proxies;
 use ticketrail_grpc::Grpc;
 use ticketrail_kafka::Kafka;
+use ticketrail_openwire::OPENWIRE;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{KafkaConfig, Listeners, RunError, ServerConfig};
 use ticketrail_sqs::Sqs;
+use ticketrail_stomp::STOMP;
 
 /// Binds the node's ports, each with its protocol.
 pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
@@ -40,6 +43,18 @@ pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
     let (addresses, proxies) = (&sqs.listen, &sqs.proxy_protocol_from);
     open(&mut listeners, addresses, proxies, || Sqs::new(settings)).await?;
     open_kafka(&mut listeners, config.kafka.clone()).await?;
+    let activemq = &config.activemq;
+    for (wire, addresses, proxies) in [
+        (OPENWIRE, &activemq.listen, &activemq.proxy_protocol_from),
+        (
+            STOMP,
+            &activemq.stomp_listen,
+            &activemq.stomp_proxy_protocol_from,
+        ),
+    ] {
+        let protocol = || ActiveMq::new(wire, &activemq.namespace);
+        open(&mut listeners, addresses, proxies, protocol).await?;
+    }
     Ok(listeners)
 }
 

@@ -30,6 +30,12 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("sqs", &["core", "proto", "broker", "gateway", "filters"]),
     ("kafka", &["core", "proto", "broker", "gateway"]),
     (
+        "destinations",
+        &["core", "proto", "broker", "gateway", "filters", "rabbitmq"],
+    ),
+    ("openwire", &["proto", "destinations"]),
+    ("stomp", &["proto", "destinations"]),
+    (
         "server",
         &[
             "core", "proto", "storage", "raft", "broker", "gateway", "tls", "hints",
@@ -45,14 +51,27 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "cli",
         &[
-            "client", "views", "console", "verbs", "gateway", "grpc", "amqp", "redis", "sqs",
-            "kafka", "server", "hints",
+            "client",
+            "views",
+            "console",
+            "verbs",
+            "gateway",
+            "grpc",
+            "amqp",
+            "redis",
+            "sqs",
+            "kafka",
+            "destinations",
+            "openwire",
+            "stomp",
+            "server",
+            "hints",
         ],
     ),
 ];
 
 /// The crates that each serve one protocol to clients.
-const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs", "kafka"];
+const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs", "kafka", "openwire", "stomp"];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &[

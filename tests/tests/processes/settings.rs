@@ -157,6 +157,7 @@ fn defaults(config: &ServerConfig) -> BTreeMap<&'static str, String> {
             "amqp.enforce_heartbeats",
             config.amqp.enforce_heartbeats.to_string(),
         ),
+        ("activemq.namespace", config.activemq.namespace.clone()),
         ("redis.namespace", config.redis.namespace.clone()),
         ("redis.allow_flush", config.redis.allow_flush.to_string()),
         ("sqs.namespace", config.sqs.namespace.clone()),
@@ -330,7 +331,8 @@ fn setting_of(flag: &str) -> String {
     match words.split_once('_') {
         Some(("log", "level")) => "log.filter".to_owned(),
         Some((
-            section @ ("amqp" | "console" | "kafka" | "log" | "metrics" | "redis" | "sqs" | "tls"),
+            section @ ("activemq" | "amqp" | "console" | "kafka" | "log" | "metrics" | "redis"
+            | "sqs" | "tls"),
             rest,
         )) => {
             format!("{section}.{rest}")

@@ -1,6 +1,7 @@
 //! The configuration: as written in a file or in flags ([`RawConfig`]), and as validated
 //! ([`ServerConfig`]). Only the second one can start a node.
 
+mod activemq;
 mod amqp;
 mod flags;
 mod join_mode;
@@ -20,6 +21,7 @@ mod tracing;
 mod users;
 mod validated;
 
+pub use activemq::{ActiveMqConfig, RawActiveMq};
 pub use amqp::{AmqpConfig, RawAmqp};
 pub use flags::Flags;
 pub use join_mode::{Bootstrap, JoinMode};

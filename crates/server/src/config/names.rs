@@ -3,7 +3,7 @@
 use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
-pub(super) const SECTIONS: [&str; 15] = [
+pub(super) const SECTIONS: [&str; 16] = [
     "",
     "tls",
     "users",
@@ -11,6 +11,7 @@ pub(super) const SECTIONS: [&str; 15] = [
     "redis",
     "sqs",
     "kafka",
+    "activemq",
     "limits",
     "storage",
     "snapshots",

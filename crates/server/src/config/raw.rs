@@ -3,7 +3,8 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::{
-    ConfigError, RawAmqp, RawKafka, RawRedis, RawSnapshots, RawSqs, RawTls, RawTracing, RawUsers,
+    ConfigError, RawActiveMq, RawAmqp, RawKafka, RawRedis, RawSnapshots, RawSqs, RawTls,
+    RawTracing, RawUsers,
 };
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. [`Flags::over_file`](super::Flags::over_file)
@@ -67,6 +68,9 @@ pub struct RawConfig {
     /// The port for [Kafka's clients](migrating/kafka.md).
     #[serde(default)]
     pub kafka: RawKafka,
+    /// Ports for [ActiveMQ's clients](migrating/activemq.md).
+    #[serde(default)]
+    pub activemq: RawActiveMq,
     /// Limits on what clients may send.
     #[serde(default)]
     pub limits: RawLimits,

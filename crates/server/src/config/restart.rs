@@ -60,6 +60,11 @@ impl ServerConfig {
             ("redis.listen", self.redis.listen.as_slice()),
             ("sqs.listen", self.sqs.listen.as_slice()),
             ("kafka.listen", self.kafka.listen.as_slice()),
+            ("activemq.listen", self.activemq.listen.as_slice()),
+            (
+                "activemq.stomp_listen",
+                self.activemq.stomp_listen.as_slice(),
+            ),
         ];
         let mut all = Vec::new();
         for (setting, addresses) in settings {

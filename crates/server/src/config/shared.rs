@@ -31,7 +31,7 @@ impl ServerConfig {
 /// Each value in the form of the configuration file.
 #[rustfmt::skip]
 fn values(config: &ServerConfig) -> Vec<(&'static str, Value)> {
-    let ServerConfig { amqp, redis, sqs, kafka, limits, .. } = config;
+    let ServerConfig { amqp, redis, sqs, kafka, activemq, limits, .. } = config;
     let list = |addresses: &[String]| json!((!addresses.is_empty()).then(|| addresses.join(",")));
     let mut anonymous_names = config.users.anonymous_names.clone();
     anonymous_names.sort();
@@ -64,6 +64,11 @@ fn values(config: &ServerConfig) -> Vec<(&'static str, Value)> {
         ("kafka.default_retention_ms", kafka.default_retention.map_or(json!(FOR_EVER), |time| json!(time.as_millis()))),
         ("kafka.initial_rebalance_delay_ms", json!(kafka.initial_rebalance_delay.as_millis())),
         ("kafka.position_retention_ms", json!(kafka.position_retention.map(|time| time.as_millis()))),
+        ("activemq.listen", list(&activemq.listen)),
+        ("activemq.proxy_protocol_from", json!(activemq.proxy_protocol_from.to_setting())),
+        ("activemq.stomp_listen", list(&activemq.stomp_listen)),
+        ("activemq.stomp_proxy_protocol_from", json!(activemq.stomp_proxy_protocol_from.to_setting())),
+        ("activemq.namespace", json!(activemq.namespace)),
         ("limits.body_bytes_max", json!(limits.body_bytes_max)),
         ("limits.batch_messages_max", json!(limits.batch_messages_max)),
         ("limits.batch_bytes_max", json!(limits.batch_bytes_max)),
@@ -98,7 +103,7 @@ mod tests {
     #[test]
     fn every_setting_of_a_protocol_is_shared() {
         let names: Vec<String> = shared("").into_iter().map(|one| one.name).collect();
-        for section in ["amqp", "redis", "sqs", "kafka"] {
+        for section in ["amqp", "redis", "sqs", "kafka", "activemq"] {
             let error = toml::from_str::<RawConfig>(&format!("{section}.x = 1")).unwrap_err();
             // The parser lists the known keys after the unknown one.
             for key in error.message().split('`').skip(3).step_by(2) {

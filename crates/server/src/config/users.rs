@@ -18,7 +18,7 @@ pub struct RawUsers {
     pub first_admin_token_sha256: Option<String>,
     /// Serves `admin.sock` in the data directory. Anyone who can open it is an administrator (default `true`).
     pub admin_socket: Option<bool>,
-    /// On the ports of `[amqp]` and `[redis]`, these names count as no login, with any password, unless a user has the name
+    /// On the ports of `[amqp]`, `[redis]` and `[activemq]`, these names count as no login, with any password, unless a user has the name
     /// (default `["guest", "default"]`).
     pub anonymous_names: Option<Vec<String>>,
 }

@@ -11,6 +11,7 @@ use ticketrail_gateway::listen::Proxies;
 use ticketrail_raft::{ELECTION_TIMEOUT_DEFAULT, PeerAddress};
 use tracing_subscriber::filter::Directive;
 
+use super::activemq::ActiveMqConfig;
 use super::amqp::AmqpConfig;
 use super::flags::Flags;
 use super::join_mode::{JoinMode, cluster_id};
@@ -78,6 +79,8 @@ pub struct ServerConfig {
     pub sqs: SqsConfig,
     /// The port for Kafka's clients.
     pub kafka: KafkaConfig,
+    /// The ports for ActiveMQ's clients.
+    pub activemq: ActiveMqConfig,
     /// Bounds of what clients may send.
     pub limits: MessageLimits,
     /// Maximum bytes of settled messages that stay on disk because they share a file with live ones.
@@ -254,6 +257,7 @@ impl RawConfig {
             redis: self.redis.validate()?,
             sqs: self.sqs.validate()?,
             kafka: self.kafka.validate()?,
+            activemq: self.activemq.validate()?,
             limits: messages,
             overload: overload_limits(&self.limits, request)?,
             dead_bytes_max: setting!(storage.dead_bytes_max)

@@ -12,7 +12,10 @@ pub(super) struct PortNamespaces(Vec<(&'static str, String)>);
 impl PortNamespaces {
     pub(super) fn of(config: &ServerConfig) -> Self {
         let (redis, sqs, kafka) = (&config.redis, &config.sqs, &config.kafka);
+        let activemq = &config.activemq;
+        let either = [&activemq.listen[..], &activemq.stomp_listen].concat();
         let ports = [
+            ("activemq.namespace", &activemq.namespace, &either),
             ("redis.namespace", &redis.namespace, &redis.listen),
             ("sqs.namespace", &sqs.namespace, &sqs.listen),
             ("kafka.namespace", &kafka.namespace, &kafka.listen),

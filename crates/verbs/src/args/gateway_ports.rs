@@ -11,8 +11,8 @@ pub(crate) struct Protocol {
     pub(crate) title: &'static str,
     /// What its port serves, for help and comments.
     pub(crate) serves: &'static str,
-    /// Its URL scheme, which gains an `s` with TLS. `None` if its clients take a bare address.
-    pub(crate) scheme: Option<&'static str>,
+    /// Its URL schemes, without and with TLS. `None` if its clients take a bare address.
+    pub(crate) schemes: Option<[&'static str; 2]>,
     /// The port at which its clients look by default.
     pub(crate) usual_port: u16,
     /// The section and the key of the setting that opens it.
@@ -20,12 +20,12 @@ pub(crate) struct Protocol {
 }
 
 /// The protocols of one section stand together.
-pub(crate) static PROTOCOLS: [Protocol; 5] = [
+pub(crate) static PROTOCOLS: [Protocol; 7] = [
     Protocol {
         flag: "amqp",
         title: "RabbitMQ clients",
         serves: "RabbitMQ's clients (AMQP 0-9-1)",
-        scheme: Some("amqp"),
+        schemes: Some(["amqp", "amqps"]),
         usual_port: 5672,
         setting: ("amqp", "listen"),
     },
@@ -33,7 +33,7 @@ pub(crate) static PROTOCOLS: [Protocol; 5] = [
         flag: "amqp-management",
         title: "RabbitMQ's HTTP API",
         serves: "a part of RabbitMQ's HTTP API",
-        scheme: Some("http"),
+        schemes: Some(["http", "https"]),
         usual_port: 15_672,
         setting: ("amqp", "management_listen"),
     },
@@ -41,7 +41,7 @@ pub(crate) static PROTOCOLS: [Protocol; 5] = [
         flag: "redis",
         title: "Redis clients",
         serves: "Redis's lists and streams",
-        scheme: Some("redis"),
+        schemes: Some(["redis", "rediss"]),
         usual_port: 6379,
         setting: ("redis", "listen"),
     },
@@ -49,7 +49,7 @@ pub(crate) static PROTOCOLS: [Protocol; 5] = [
         flag: "sqs",
         title: "SQS and SNS clients",
         serves: "the clients of Amazon SQS and SNS",
-        scheme: Some("http"),
+        schemes: Some(["http", "https"]),
         usual_port: 9324,
         setting: ("sqs", "listen"),
     },
@@ -57,9 +57,25 @@ pub(crate) static PROTOCOLS: [Protocol; 5] = [
         flag: "kafka",
         title: "Kafka clients",
         serves: "Kafka's clients",
-        scheme: None,
+        schemes: None,
         usual_port: 9092,
         setting: ("kafka", "listen"),
+    },
+    Protocol {
+        flag: "activemq",
+        title: "ActiveMQ clients",
+        serves: "ActiveMQ's Java client (OpenWire)",
+        schemes: Some(["tcp", "ssl"]),
+        usual_port: 61_616,
+        setting: ("activemq", "listen"),
+    },
+    Protocol {
+        flag: "stomp",
+        title: "STOMP clients",
+        serves: "the clients of STOMP",
+        schemes: None,
+        usual_port: 61_613,
+        setting: ("activemq", "stomp_listen"),
     },
 ];
 

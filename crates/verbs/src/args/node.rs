@@ -44,7 +44,7 @@ impl Dev {
 /// environment overrides the file.
 ///
 /// The key in the file is the name of the flag with underscores, such as `node_id`. Some flags have their keys in sections:
-/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[console]` and `[metrics]`. --log-format and
+/// --tls-ca is `ca` in `[tls]`, and likewise for `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[activemq]`, `[console]` and `[metrics]`. --log-format and
 /// --log-level are `format` and `filter` in `[log]`.
 // A node finds the setting of a field by its serialised name. A `bool` is left out unless it is set, so that the file decides.
 #[derive(Debug, Clone, Args, Serialize)]
@@ -119,7 +119,7 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_REFLECTION", value_name = "BOOL")]
     pub reflection: Option<bool>,
     /// A TOML file with these settings and further ones, in the sections `[tls]`, `[users]`, `[limits]`, `[storage]`, `[snapshots]`, `[stop]`,
-    /// `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
+    /// `[amqp]`, `[redis]`, `[sqs]`, `[kafka]`, `[activemq]`, `[metrics]`, `[console]`, `[log]` and `[tracing]`
     #[arg(long, env = "TICKETRAIL_CONFIG", value_name = "FILE")]
     #[serde(skip)]
     pub config: Option<PathBuf>,
@@ -264,6 +264,29 @@ pub struct Serve {
         value_name = "MS"
     )]
     pub kafka_position_retention_ms: Option<u64>,
+    /// The addresses to serve ActiveMQ's Java client on (OpenWire), separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_ACTIVEMQ_LISTEN", value_name = "LIST")]
+    pub activemq_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --activemq-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_ACTIVEMQ_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub activemq_proxy_protocol_from: Option<String>,
+    /// The addresses to serve STOMP on, separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_ACTIVEMQ_STOMP_LISTEN", value_name = "LIST")]
+    pub activemq_stomp_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --activemq-stomp-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_ACTIVEMQ_STOMP_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub activemq_stomp_proxy_protocol_from: Option<String>,
+    /// The namespace of the queues and topics of OpenWire and STOMP [default: default]
+    #[arg(long, env = "TICKETRAIL_ACTIVEMQ_NAMESPACE", value_name = "NAME")]
+    pub activemq_namespace: Option<String>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach
     /// it, they need the token from the log [default: off]
     #[arg(long, env = "TICKETRAIL_CONSOLE_LISTEN", value_name = "ADDR")]

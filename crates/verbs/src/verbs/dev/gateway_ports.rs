@@ -2,6 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
+use std::ops::Range;
 
 use super::plan::own_ports;
 use crate::args::{Dev, PROTOCOLS, Protocol};
@@ -12,6 +13,8 @@ use crate::failure::{Failure, Result};
 pub(super) struct GatewayPorts {
     protocol: &'static Protocol,
     first: u16,
+    /// The cluster's other ports, with their purposes.
+    used: Vec<(Range<u16>, &'static str)>,
 }
 
 /// A node's port for one protocol, as it was found when the node started.
@@ -34,19 +37,12 @@ impl GatewayPorts {
             let Some(first) = chosen.or(usual) else {
                 continue;
             };
-            let row = first..first + args.nodes;
-            let mut others = used.iter();
-            if let Some((other, purpose)) =
-                others.find(|(other, _)| other.start < row.end && row.start < other.end)
-            {
-                let Protocol { title, flag, .. } = protocol;
-                return Err(Failure::Local(format!(
-                    "port {} for {title} is this cluster's port for {purpose}: choose others with --{flag} PORT",
-                    first.max(other.start)
-                )));
-            }
-            used.push((row, protocol.title));
-            let ports = Self { protocol, first };
+            let ports = Self {
+                protocol,
+                first,
+                used: used.clone(),
+            };
+            used.push((first..first + args.nodes, protocol.title));
             if chosen.is_some()
                 && let Some(why) = (0..args.nodes).find_map(|place| ports.probe(place).why_closed())
             {
@@ -60,10 +56,16 @@ impl GatewayPorts {
     /// Finds out whether a node can have its port now. The first node's `place` is 0.
     pub(super) fn probe(&self, place: u16) -> GatewayPort {
         let number = self.first + place;
+        // The usual ports of STOMP reach OpenWire's at the fourth node.
+        let own = self.used.iter().find(|(row, _)| row.contains(&number));
+        let why = own.map(|(_, purpose)| format!("is this cluster's port for {purpose}"));
         GatewayPort {
             protocol: self.protocol,
             number,
-            addresses: free_addresses(number),
+            addresses: match why {
+                Some(why) => Err(io::Error::new(ErrorKind::AlreadyExists, why)),
+                None => free_addresses(number),
+            },
         }
     }
 }
@@ -78,6 +80,7 @@ impl GatewayPort {
         let error = self.addresses.as_ref().err()?;
         let why = match error.kind() {
             ErrorKind::AddrInUse => "is in use by another program".to_owned(),
+            ErrorKind::AlreadyExists => error.to_string(),
             _ => format!("cannot be opened ({error})"),
         };
         let (number, Protocol { title, flag, .. }) = (self.number, self.protocol);
@@ -89,15 +92,14 @@ impl GatewayPort {
 
 /// A line for each protocol that has an open port, with the URL for its clients.
 pub(super) fn urls(ports: &[&GatewayPort], is_secure: bool) -> Vec<String> {
-    let secure = if is_secure { "s" } else { "" };
-    let line = |Protocol { title, scheme, .. }: &Protocol| {
+    let line = |Protocol { title, schemes, .. }: &Protocol| {
         let open = ports
             .iter()
             .filter(|port| port.protocol.title == *title && port.addresses.is_ok());
         let numbers: Vec<_> = open.map(|port| port.number.to_string()).collect();
         let (first, others) = numbers.split_first()?;
-        let url = match scheme {
-            Some(scheme) => format!("{title}: {scheme}{secure}://127.0.0.1:{first}"),
+        let url = match schemes.map(|both| both[usize::from(is_secure)]) {
+            Some(scheme) => format!("{title}: {scheme}://127.0.0.1:{first}"),
             None if is_secure => format!("{title}: 127.0.0.1:{first} with TLS"),
             None => format!("{title}: 127.0.0.1:{first}"),
         };
@@ -127,16 +129,19 @@ mod tests {
     use super::*;
     use crate::args::ChosenPorts;
 
-    fn first_ports(base_port: u16, amqp: Option<u16>) -> Result<Vec<u16>> {
-        let args = Dev {
+    fn args(base_port: u16, amqp: Option<u16>) -> Dev {
+        Dev {
             nodes: 1,
             base_port,
             gateway_ports: ChosenPorts(Vec::from_iter(amqp.map(|port| (&PROTOCOLS[0], port)))),
             data_dir: "d".into(),
             demo: false,
             secure: false,
-        };
-        Ok(GatewayPorts::plan(&args)?
+        }
+    }
+
+    fn first_ports(base_port: u16, amqp: Option<u16>) -> Result<Vec<u16>> {
+        Ok(GatewayPorts::plan(&args(base_port, amqp))?
             .iter()
             .map(|ports| ports.first)
             .collect())
@@ -146,9 +151,23 @@ mod tests {
     fn only_the_default_cluster_gets_the_usual_ports() {
         assert_eq!(
             first_ports(7400, None).unwrap(),
-            [5672, 15_672, 6379, 9324, 9092]
+            [5672, 15_672, 6379, 9324, 9092, 61_616, 61_613]
         );
         assert!(first_ports(8400, None).unwrap().is_empty());
+    }
+
+    #[test]
+    fn a_node_starts_without_a_usual_port_that_another_protocol_has() {
+        let planned = GatewayPorts::plan(&Dev {
+            nodes: 5,
+            ..args(7400, None)
+        })
+        .unwrap();
+        let why = planned.last().unwrap().probe(3).why_closed().unwrap();
+        assert!(
+            why.contains("61616 for STOMP clients is this cluster's"),
+            "{why}"
+        );
     }
 
     #[test]

@@ -1,0 +1,287 @@
+//! Creates the queues and bindings behind destinations at their first use, as ActiveMQ does, and deletes them.
+
+use std::collections::BTreeMap;
+
+use ticketrail_broker::{FoundQueue, Name, Namespace, Valid};
+use ticketrail_core::limits::PRIORITY_DEFAULT;
+use ticketrail_core::{Binding, Right};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::settings::duration;
+use ticketrail_proto::v1;
+use ticketrail_rabbitmq::Exchange;
+
+use super::{Link, patiently};
+use crate::destination::{
+    DEAD_LETTERS, Destination, DestinationKind, hashed_name, subscription_queue,
+};
+use crate::refusal::{Refusal, RefusalKind};
+
+/// A hash of what a durable subscription was created for.
+const SUBSCRIPTION_LABEL: &str = "tr.jms.subscription";
+
+/// ActiveMQ's defaults. Its clients count failures and wait between them, and priorities have no effect.
+pub(crate) fn queue_settings(on_reject: v1::RejectPolicy) -> v1::QueueSettings {
+    v1::QueueSettings {
+        max_deliveries: Some(0),
+        retry_backoff: Some(v1::RetryBackoff {
+            base: Some(duration(0)),
+            ..Default::default()
+        }),
+        no_isolation: true,
+        max_priority: Some(PRIORITY_DEFAULT.into()),
+        on_reject: on_reject.into(),
+        ..Default::default()
+    }
+}
+
+impl Link {
+    /// Makes sure that a message can be sent there. That writes and waits for nothing if this node knows the destination.
+    pub(crate) async fn prepare(&self, to: &Destination) -> Result<(), Refusal> {
+        let (exchange, key) = to.route();
+        if to.kind != DestinationKind::Topic && !self.broker.knows_queue(self.name(&key)?) {
+            self.queue(to, Right::Publish).await?;
+        }
+        match exchange {
+            "" => Ok(()),
+            exchange => self.create_exchange(exchange, Right::Publish).await,
+        }
+    }
+
+    /// Whether this node knows a temporary destination.
+    pub(crate) fn knows(&self, temporary: &Destination) -> bool {
+        let queue = temporary.queue();
+        self.name(&queue)
+            .is_ok_and(|it| self.broker.knows_queue(it))
+    }
+
+    /// Finds the queue of a destination other than a topic, and creates it if that is due.
+    pub(crate) async fn queue(
+        &self,
+        of: &Destination,
+        needs: Right,
+    ) -> Result<FoundQueue, Refusal> {
+        let name = of.queue();
+        let found = match self.find_queue(&name, needs).await? {
+            Some(found) => found,
+            None if of.has_owner() => {
+                let text = format!("the temporary destination `{of}` does not exist any more");
+                return Err(Problem::new(Reason::QueueNotFound, text).into());
+            }
+            None => self.create_queue(&name, &BTreeMap::new()).await?,
+        };
+        if let Some(topic) = of.virtual_topic() {
+            self.bind(&name, &topic, "").await?;
+        }
+        Ok(found)
+    }
+
+    pub(crate) async fn create(&self, destination: &Destination) -> Result<(), Refusal> {
+        if !destination.is_temporary() {
+            return self.prepare(destination).await;
+        }
+        match self.own(&self.temporary, &destination.to_string()).await? {
+            true => Ok(()),
+            false => Err(foreign(destination)),
+        }
+    }
+
+    /// A topic is only a routing key, so nothing of it is left to delete.
+    pub(crate) async fn delete(&self, destination: &Destination) -> Result<(), Refusal> {
+        let name = destination.queue();
+        if destination.kind == DestinationKind::Topic {
+            return Ok(());
+        }
+        if let Some(found) = self.find_queue(&name, Right::Configure).await? {
+            self.check_owner(destination, &found)?;
+            self.delete_queue(&name, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Refuses a temporary destination of another connection.
+    pub(crate) fn check_owner(&self, of: &Destination, found: &FoundQueue) -> Result<(), Refusal> {
+        match found.owner.is_none_or(|it| self.temporary.contains(it)) {
+            true => Ok(()),
+            false => Err(foreign(of)),
+        }
+    }
+
+    /// Finds or creates the queue of a durable subscription. As in JMS, one with another topic or selector is replaced by an empty one.
+    pub(crate) async fn durable(
+        &self,
+        name: &str,
+        topics: &[Destination],
+        filter: &str,
+    ) -> Result<(String, FoundQueue), Refusal> {
+        let queue = self.durable_queue(name)?;
+        let names = Vec::from_iter(topics.iter().map(|topic| &*topic.name));
+        let wanted = hashed_name(&format!("{}\n{filter}", names.join(",")));
+        // Nothing is deleted for a subscription that would then be refused.
+        for topic in topics {
+            self.binding(&queue, topic, filter)?;
+        }
+        let mut found = self.find_queue(&queue, Right::Consume).await?;
+        let differs = |it: &mut FoundQueue| {
+            it.labels
+                .get(SUBSCRIPTION_LABEL)
+                .is_some_and(|it| *it != wanted)
+        };
+        if found.take_if(differs).is_some() {
+            self.delete_queue(&queue, true).await?;
+        }
+        let labels = BTreeMap::from([(SUBSCRIPTION_LABEL.to_owned(), wanted)]);
+        let found = match found {
+            Some(found) => found,
+            None => self.create_queue(&queue, &labels).await?,
+        };
+        for topic in topics {
+            self.bind(&queue, topic, filter).await?;
+        }
+        Ok((queue, found))
+    }
+
+    pub(crate) async fn delete_durable(&self, name: &str) -> Result<(), Refusal> {
+        let queue = self.durable_queue(name)?;
+        if self.find_queue(&queue, Right::Configure).await?.is_none() {
+            let id = &self.client.client_id;
+            let text = format!("client `{id}` has no durable subscription `{name}`");
+            return Err(Problem::new(Reason::QueueNotFound, text).into());
+        }
+        self.delete_queue(&queue, true).await
+    }
+
+    pub(crate) async fn bind(
+        &self,
+        queue: &str,
+        topic: &Destination,
+        filter: &str,
+    ) -> Result<(), Refusal> {
+        let binding = self.binding(queue, topic, filter)?;
+        self.create_exchange(&binding.exchange, Right::Consume)
+            .await?;
+        let namespace = Namespace::new(self.namespace())?;
+        let binding = |deadline| {
+            self.broker
+                .declare_binding(namespace, binding.clone(), deadline)
+        };
+        Ok(patiently(binding).await?)
+    }
+
+    /// Succeeds if the queue is missing, too.
+    pub(super) async fn delete_queue(&self, name: &str, if_unused: bool) -> Result<(), Refusal> {
+        let (broker, queue) = (&self.broker, self.name(name)?.into());
+        let delete =
+            || patiently(|until| broker.delete_queue_if(queue, false, if_unused, true, until));
+        let named = (self.namespace(), name);
+        match self
+            .temporary
+            .despite_dead_consumers(broker, named, delete)
+            .await
+        {
+            Err(problem) if problem.reason() != Reason::QueueNotFound => Err(problem.into()),
+            _ => Ok(()),
+        }
+    }
+
+    fn binding(
+        &self,
+        queue: &str,
+        topic: &Destination,
+        filter: &str,
+    ) -> Result<Valid<Binding>, Refusal> {
+        let (exchange, routing_key) = topic.pattern()?;
+        Ok(Valid::binding(Some(v1::Binding {
+            exchange: exchange.to_owned(),
+            destination: Some(v1::binding::Destination::Queue(queue.to_owned())),
+            routing_key,
+            filter: filter.to_owned(),
+            ..Default::default()
+        }))?)
+    }
+
+    fn durable_queue(&self, name: &str) -> Result<String, Refusal> {
+        match &*self.client.client_id {
+            "" => Err(Refusal::other(
+                "a durable subscription needs a client id; set one when you connect",
+            )),
+            id => Ok(subscription_queue(id, name)),
+        }
+    }
+
+    async fn find_queue(&self, name: &str, needs: Right) -> Result<Option<FoundQueue>, Refusal> {
+        let queue = self.name(name)?;
+        self.broker.require_any_right(queue, needs).await?;
+        Ok(patiently(|deadline| self.broker.find_queue(queue, deadline)).await?)
+    }
+
+    /// Without the permissions for `ActiveMQ.DLQ`, the queue keeps its dead letters itself.
+    async fn create_queue(
+        &self,
+        name: &str,
+        labels: &BTreeMap<String, String>,
+    ) -> Result<FoundQueue, Refusal> {
+        let mut settings = queue_settings(v1::RejectPolicy::Park);
+        let is_allowed = |declared: Result<(), Refusal>| match declared {
+            Err(refusal) if refusal.is(Reason::NotAllowed) => Ok(false),
+            declared => declared.map(|()| true),
+        };
+        if name != DEAD_LETTERS {
+            let plain = settings.clone();
+            settings.on_reject = Default::default();
+            settings.dead_letter = Some(v1::DeadLetterTarget {
+                exchange: String::new(),
+                routing_key: Some(DEAD_LETTERS.to_owned()),
+            });
+            if !is_allowed(self.declare(name, &settings, labels).await)? {
+                self.declare(name, &plain, labels).await?;
+            } else if !self.broker.knows_queue(self.name(DEAD_LETTERS)?) {
+                is_allowed(self.declare(DEAD_LETTERS, &plain, &BTreeMap::new()).await)?;
+            }
+        } else {
+            self.declare(name, &settings, labels).await?;
+        }
+        let found = self.find_queue(name, Right::Watch).await?;
+        found.ok_or_else(|| Problem::queue_not_found(self.namespace(), name).into())
+    }
+
+    async fn declare(
+        &self,
+        name: &str,
+        settings: &v1::QueueSettings,
+        labels: &BTreeMap<String, String>,
+    ) -> Result<(), Refusal> {
+        let queue = Name::foreign(self.namespace(), name)?;
+        let (settings, labels) = (
+            Valid::queue_settings(Some(settings))?,
+            Valid::labels(labels, "name")?,
+        );
+        let declare = |until| {
+            self.broker
+                .declare_queue(queue, settings.clone(), labels.clone(), until)
+        };
+        Ok(patiently(declare).await.map(drop)?)
+    }
+
+    /// Creates an exchange that is built into RabbitMQ, just as its clients would find it.
+    async fn create_exchange(&self, name: &str, needs: Right) -> Result<(), Refusal> {
+        let (broker, exchange) = (&self.broker, self.name(name)?);
+        if broker.known_exchange(exchange).is_ok() {
+            return Ok(());
+        }
+        broker.require_any_right(exchange, needs).await?;
+        let built_in = Exchange::built_in(name).and_then(|it| it.translate().ok());
+        let built_in = built_in.expect("topics use only built-in exchanges");
+        let settings = Valid::exchange_settings(Some(&built_in.settings))?;
+        let labels = Valid::labels(&built_in.labels, "name")?;
+        let declare = |until| {
+            broker.declare_exchange(exchange, settings.clone(), labels.clone(), true, until)
+        };
+        Ok(patiently(declare).await.map(drop)?)
+    }
+}
+
+fn foreign(destination: &Destination) -> Refusal {
+    let text =
+        format!("`{destination}` belongs to another connection, which alone can read or delete it");
+    Refusal::new(RefusalKind::Destination, text)
+}

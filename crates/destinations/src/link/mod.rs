@@ -1,0 +1,214 @@
+//! A client that has logged in. `destinations` creates and deletes the queues and bindings that it needs.
+
+mod destinations;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use ticketrail_broker::limits::PROPERTY_BYTES_MAX;
+use ticketrail_broker::{AuthorizedBroker, CallKind, Credentials, Name, Namespace, Valid};
+use ticketrail_core::version::FILTERS;
+use ticketrail_gateway::listen::Connection;
+use ticketrail_gateway::runtime::patiently_for;
+use ticketrail_gateway::sessions::ExclusiveQueues;
+use ticketrail_gateway::{Admitted, Call, Gateway, Route};
+use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+pub(crate) use self::destinations::queue_settings;
+use crate::codec::Connect;
+use crate::destination::hashed_name;
+use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, ID_BYTES_MAX};
+use crate::refusal::{Refusal, RefusalKind};
+
+/// Says which connection an exclusive queue belongs to, as a hash of its id.
+const CONNECTION_LABEL: &str = "tr.jms.connection";
+/// Says what an exclusive queue stands for.
+const PURPOSE_LABEL: &str = "tr.jms.for";
+
+/// Where a client has arrived.
+#[derive(Clone)]
+pub(crate) struct Port {
+    pub(crate) gateway: Arc<Gateway>,
+    pub(crate) connection: Arc<Connection>,
+    pub(crate) protocol: &'static str,
+    pub(crate) namespace: Arc<str>,
+}
+
+pub(crate) struct Link {
+    pub(crate) port: Port,
+    pub(crate) client: Connect,
+    pub(crate) broker: AuthorizedBroker,
+    /// The queues of its temporary destinations.
+    pub(crate) temporary: ExclusiveQueues,
+    /// The empty queue that keeps other connections from its client id.
+    lock: ExclusiveQueues,
+}
+
+impl Port {
+    pub(crate) fn method(&self, name: &str) -> String {
+        format!("{}/{name}", self.protocol)
+    }
+
+    async fn admit(
+        &self,
+        client: &Connect,
+        method: &str,
+        kind: CallKind,
+    ) -> Result<Admitted, Problem> {
+        let (user, password) = (&*client.user, &*client.password);
+        let credentials = match (user, password) {
+            ("", "") => Credentials::None,
+            _ => Credentials::Password { user, password },
+        };
+        let method = self.method(method);
+        let mut call = Call::new(&method, kind, credentials);
+        call.namespace = &self.namespace;
+        self.gateway.admit(&self.connection, &call).await
+    }
+}
+
+impl Link {
+    pub(crate) async fn open(port: Port, client: Connect) -> Result<Self, Refusal> {
+        if let Some(listed) = &port.connection.client {
+            let name = if has_chosen_id(&client) {
+                &client.client_id
+            } else {
+                ""
+            };
+            listed.rename(format!("{name} {}", client.program).trim());
+        }
+        check_id("client id", client.client_id.as_bytes())?;
+        // A client should try another node rather than wait for one that is cut off.
+        port.gateway.admit_work(Route::Quorum)?;
+        let admitting = |_| port.admit(&client, "connect", CallKind::Read);
+        let broker = patiently_for(BUSY_WAIT_MAX, admitting).await?.broker;
+        let namespace = Namespace::new(&port.namespace)?;
+        patiently(|deadline| broker.enter_namespace(namespace, deadline)).await?;
+        if !broker.is_upgraded_to(FILTERS) {
+            return Err(Problem::being_upgraded("a client of ActiveMQ").into());
+        }
+        let queues =
+            || ExclusiveQueues::new(Arc::clone(&port.gateway), port.connection.client_info());
+        let (temporary, lock) = (queues(), queues());
+        let link = Self {
+            port,
+            client,
+            broker,
+            temporary,
+            lock,
+        };
+        let id = &link.client.client_id;
+        let purpose = format!("client id {id}");
+        if has_chosen_id(&link.client) && !link.own(&link.lock, &purpose).await? {
+            let text = format!(
+                "client `{id}` is already connected; give each connection its own client id"
+            );
+            return Err(Refusal::new(RefusalKind::ClientId, text));
+        }
+        Ok(link)
+    }
+
+    /// Passes the gate with the connection's login.
+    pub(crate) async fn admit(&self, method: &str, kind: CallKind) -> Result<Admitted, Problem> {
+        self.port.admit(&self.client, method, kind).await
+    }
+
+    pub(crate) fn namespace(&self) -> &str {
+        &self.port.namespace
+    }
+
+    /// What marks the messages that this connection sends to topics, for `noLocal`.
+    pub(crate) fn sender_id(&self) -> &str {
+        match self.client.client_id.len() {
+            1..=PROPERTY_BYTES_MAX => &self.client.client_id,
+            _ => &self.client.connection_id,
+        }
+    }
+
+    pub(crate) fn name<'a>(&'a self, queue: &'a str) -> Result<Name<'a>, Refusal> {
+        let name = Name::new(self.namespace(), queue, "destination");
+        name.map_err(|problem| Refusal::from(problem).with_kind(RefusalKind::Destination))
+    }
+
+    /// Resolves when the client has lost its login, its client id or a temporary destination. Must be polled while it is connected.
+    pub(crate) async fn lost(self: Arc<Self>) -> Refusal {
+        let lost = |what: &str, problem: Problem| {
+            let text = format!("this connection has lost {what}: {}", problem.message());
+            Refusal::from(Problem::new(problem.reason(), text))
+        };
+        tokio::select! {
+            problem = self.broker.caller().shut_out() => problem.into(),
+            problem = self.lock.ended() => lost("its client id", problem),
+            problem = self.temporary.lost() => lost("a temporary destination", problem),
+        }
+    }
+
+    pub(crate) async fn close(&self) {
+        tokio::join!(self.temporary.close(), self.lock.close());
+    }
+
+    /// Creates the exclusive queue for a purpose. Returns `false` if another connection has it. A client with `failover:` takes it from its
+    /// earlier connection, whose node may not have noticed the end of that.
+    async fn own(&self, queues: &ExclusiveQueues, purpose: &str) -> Result<bool, Refusal> {
+        let (broker, namespace, name) = (&self.broker, self.namespace(), hashed_name(purpose));
+        let connection = hashed_name(&self.client.connection_id);
+        let labels = [(CONNECTION_LABEL, &*connection), (PURPOSE_LABEL, purpose)];
+        let labels = BTreeMap::from(labels.map(|(key, text)| (key.to_owned(), text.to_owned())));
+        let settings = queue_settings(v1::RejectPolicy::Park);
+        let declaration = (
+            Valid::queue_settings(Some(&settings))?,
+            Valid::labels(&labels, "name")?,
+        );
+        if queues
+            .create(broker, namespace, &name, declaration.clone())
+            .await?
+        {
+            return Ok(true);
+        }
+        let queue = self.name(&name)?;
+        let is_earlier =
+            |labels: &BTreeMap<_, _>| labels.get(CONNECTION_LABEL) == Some(&connection);
+        match patiently(|deadline| broker.find_queue(queue, deadline)).await? {
+            Some(found) if found.owner.is_some_and(|owner| queues.contains(owner)) => {
+                return Ok(true);
+            }
+            Some(found) if is_earlier(&found.labels) => self.delete_queue(&name, false).await?,
+            _ => drop(
+                queues
+                    .find_after_dead_owner(broker, (namespace, &name))
+                    .await?,
+            ),
+        }
+        Ok(queues.create(broker, namespace, &name, declaration).await?)
+    }
+}
+
+/// Java makes up a unique id for a connection that has none. It needs no lock.
+fn has_chosen_id(client: &Connect) -> bool {
+    !client.client_id.is_empty() && !client.client_id.starts_with("ID:")
+}
+
+/// Bounds an id that the connection keeps.
+pub(crate) fn check_id(what: &str, id: &[u8]) -> Result<(), Refusal> {
+    match id.len() <= ID_BYTES_MAX {
+        true => Ok(()),
+        false => Err(Refusal::other(format!(
+            "a {what} may have {ID_BYTES_MAX} bytes"
+        ))),
+    }
+}
+
+/// Makes a call that may take effect twice. It is repeated while there is no leader or no capacity, and when its outcome is unknown.
+pub(crate) async fn patiently<T, F>(mut call: impl FnMut(Instant) -> F) -> Result<T, Problem>
+where
+    F: Future<Output = Result<T, Problem>>,
+{
+    let repeatable = |problem: Problem| match problem.reason() {
+        Reason::OutcomeUnknown => Problem::new(Reason::NoLeader, problem.message()),
+        _ => problem,
+    };
+    let call = |deadline| futures::TryFutureExt::map_err(call(deadline), repeatable);
+    patiently_for(CALL_WAIT_MAX, call).await
+}
