@@ -5,8 +5,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from adapters import PROTOCOLS, Access, Client
-from relay import Relay
 from support import Cluster, Node
+from support.relay import Relay
 
 pytest.register_assert_rewrite("steps")
 

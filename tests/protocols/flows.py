@@ -12,8 +12,10 @@ from adapters import Access, Client
 from adapters.amqp import Amqp
 from adapters.grpc import Grpc
 from adapters.kafka import Kafka
+from adapters.openwire import OpenWire
 from adapters.redis import Redis
 from adapters.sqs import Sqs
+from adapters.stomp import Stomp
 from confluent_kafka import KafkaException
 from support.threads import Threads
 
@@ -90,7 +92,7 @@ class KafkaMember(Kafka):
                 raise KafkaException(partition.error)
 
 
-KINDS: list[type[Client]] = [Grpc, Amqp, RedisGroup, RedisReader, Sqs, KafkaMember]
+KINDS: list[type[Client]] = [Grpc, Amqp, RedisGroup, RedisReader, Sqs, KafkaMember, OpenWire, Stomp]
 
 
 class Program:

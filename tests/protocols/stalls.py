@@ -6,8 +6,8 @@ from concurrent.futures import Future, ThreadPoolExecutor
 import grpc
 from adapters import Access, Client, new_name
 from adapters.client import BATCH_MAX
-from relay import Relay
 from support import PATIENCE_S, Cluster, Node, wait_for
+from support.relay import Relay
 from ticketrail.v1.cluster_service_pb2 import ListClientsRequest
 from ticketrail.v1.cluster_service_pb2_grpc import ClusterServiceStub
 

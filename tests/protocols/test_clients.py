@@ -1,8 +1,8 @@
 """The list of clients says who does what, and an operator can close each connection."""
 
 from adapters import Access
-from relay import Relay
 from support import objects, wait_for
+from support.relay import Relay
 
 
 def listed(cluster, *options):

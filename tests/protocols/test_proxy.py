@@ -11,11 +11,11 @@ import struct
 import pytest
 from adapters import PROTOCOLS, Access, new_name
 from adapters.kafka import Kafka
-from relay import Relay
 from steps import refused, remaining, round_trip
 from support import PATIENCE_S, Cluster, Process, Site, objects, wait_for
 from support.fixtures import ports
 from support.process import HOST
+from support.relay import Relay
 
 # 127.0.0.2 is listed as an address, and 127.0.0.5 as part of a network.
 PROXY, OTHER_PROXY, LISTED = "127.0.0.2", "127.0.0.5", "127.0.0.2,127.0.0.4/30"

@@ -5,10 +5,10 @@ import contextlib
 import pytest
 from adapters import Access, new_name
 from adapters.client import WAIT_S
-from relay import Relay
 from steps import refused, remaining, wait_in_receive
 from support import Site, wait_for
 from support.fixtures import ports
+from support.relay import Relay
 
 RIGHTS = "configure,publish,consume,peek"
 

@@ -78,6 +78,7 @@ class Node(Server):
         self.env = {**NODE_ENV, "TICKETRAIL_WORKER_THREADS": worker_threads(node_id), **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
         self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
+        self.openwire_port, self.stomp_port = self.reserve_port(), self.reserve_port()
         self.kafka_address = f"{HOST}:{self.kafka_port}"
         self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
@@ -154,8 +155,8 @@ class Node(Server):
 class Cluster:
     """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`.
 
-    It runs inside a `with`, which fails if a node panics. `redis`, `sqs` and `kafka` open the nodes' ports of those
-    names. `kafka` may also be the settings of `[kafka]`, where None leaves the node's default.
+    It runs inside a `with`, which fails if a node panics. `activemq`, `redis`, `sqs` and `kafka` open the nodes' ports
+    of those names. `kafka` may also be the settings of `[kafka]`, where None leaves the node's default.
     """
 
     def __init__(
@@ -165,6 +166,7 @@ class Cluster:
         config: str = "",
         flags: Sequence[str] = (),
         env: Mapping[str, str] | None = None,
+        activemq: bool = False,
         redis: bool = False,
         sqs: bool = False,
         kafka: bool | Mapping[str, object] = False,
@@ -176,6 +178,9 @@ class Cluster:
         members = ",".join(f"{node.id}={node.peer}@{node.endpoint}" for node in self.nodes)
         for node in self.nodes:
             node.flags.append(f"--bootstrap={members}")
+            if activemq:
+                for setting, port in ("listen", node.openwire_port), ("stomp_listen", node.stomp_port):
+                    node.config = f'activemq.{setting} = "{HOST}:{port}"\n{node.config}'
             if redis:
                 node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{node.config}'
             if sqs:

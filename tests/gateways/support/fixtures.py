@@ -10,13 +10,13 @@ import pytest
 from support.cluster import Cluster
 from support.outside import Judge
 
-OPTIONAL_PORTS = ("kafka", "redis", "sqs")
+OPTIONAL_PORTS = ("activemq", "kafka", "redis", "sqs")
 FAILED_FILE = os.environ.get("TICKETRAIL_FAILED_FILE")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     about = "start the server whose protocol this is, and run the tests against it"
-    parser.addoption("--rabbitmq", "--redis", dest="original", action="store_true", help=about)
+    parser.addoption("--activemq", "--rabbitmq", "--redis", dest="original", action="store_true", help=about)
     parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
     for protocol in OPTIONAL_PORTS:
         parser.addini(f"{protocol}_port", "whether the nodes open this port", type="bool", default=False)

@@ -4,9 +4,11 @@ from adapters.amqp import Amqp
 from adapters.client import Access, Client, new_name
 from adapters.grpc import Grpc
 from adapters.kafka import Kafka
+from adapters.openwire import OpenWire
 from adapters.redis import Redis
 from adapters.sqs import Sqs
+from adapters.stomp import Stomp
 
-PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka]
+PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka, OpenWire, Stomp]
 
 __all__ = ["PROTOCOLS", "Access", "Client", "new_name"]

@@ -6,8 +6,8 @@ import socket
 import struct
 import threading
 
-from support import PATIENCE_S
 from support.process import HOST
+from support.waiting import PATIENCE_S
 
 PIECE_BYTES = 16 << 10
 # With the large segments of loopback, the node's socket would buffer megabytes.
@@ -37,7 +37,7 @@ class Relay(contextlib.AbstractContextManager["Relay"]):
         self._listener = socket.create_server((HOST, 0), backlog=1024)
         self.port: int = self._listener.getsockname()[1]
         self.links: list[Link] = []
-        self._resumed = threading.Event()
+        self._resumed, self._drops_answers = threading.Event(), False
         self._pumps: list[threading.Thread] = []
         self._acceptor = threading.Thread(target=self._accept, daemon=True)
         self._acceptor.start()
@@ -47,6 +47,10 @@ class Relay(contextlib.AbstractContextManager["Relay"]):
 
     def resume(self) -> None:
         self._resumed.set()
+
+    def drop_answers(self) -> None:
+        """From now on, the clients hear nothing."""
+        self._drops_answers = True
 
     def close(self) -> None:
         """Ends all connections without a goodbye."""
@@ -99,8 +103,9 @@ class Relay(contextlib.AbstractContextManager["Relay"]):
                 if (bytes_max := bytes_max - len(data)) < 0:
                     link.is_stalled = True
                     self._resumed.wait()
-                with contextlib.suppress(OSError):
-                    target.sendall(data)
+                if not (self._drops_answers and source is link.node):
+                    with contextlib.suppress(OSError):
+                        target.sendall(data)
 
 
 def shut_down(one: socket.socket) -> None:

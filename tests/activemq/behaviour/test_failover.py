@@ -1,0 +1,149 @@
+"""Programs with `failover:` go on when their node dies."""
+
+import itertools
+from concurrent.futures import ThreadPoolExecutor
+
+import jms
+import pytest
+from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED, receive, refused, take, texts, to_queue
+from support import wait_for
+from support.relay import Relay
+from support.threads import Threads
+
+AT_ONCE = {"redeliveryPolicy.initialRedeliveryDelay": 0, "redeliveryPolicy.redeliveryDelay": 0}
+
+
+@pytest.fixture
+def failover(opened):
+    """Starts a program that tries these ports in order."""
+
+    def start(ports, mode=AUTO, **options):
+        address = f"failover:({','.join(map(jms.url, ports))})?randomize=false&maxReconnectDelay=200&timeout=30000"
+        program = opened.enter_context(jms.Program(address, mode, **AT_ONCE, **options))
+        # After a failure of the test, no node may be left to answer its goodbye.
+        program.connection.setCloseTimeout(2000)
+        return program
+
+    return start
+
+
+@pytest.fixture
+def relay(cluster, node):
+    with Relay(node.openwire_port) as relay:
+        yield relay
+
+
+def test_a_send_whose_answer_is_lost_is_stored_once(cluster, program, failover, relay, queue):
+    producer = failover([relay.port, cluster.leader().openwire_port])
+    producer.send(queue, "first")
+    relay.drop_answers()
+    with ThreadPoolExecutor() as pool, relay:
+        sending = pool.submit(producer.send, queue, "repeated")
+        wait_for(lambda: program.browse(queue) == ["first", "repeated"])
+    sending.result()
+    producer.send(queue, "last")
+    assert texts(program.drain(queue)) == ["first", "repeated", "last"]
+
+
+def test_a_commit_whose_answer_is_lost_takes_effect_whole_and_once(cluster, program, failover, relay, queue):
+    producer = failover([relay.port, cluster.leader().openwire_port], TRANSACTED)
+    producer.send(queue, *"ab")
+    relay.drop_answers()
+    with ThreadPoolExecutor() as pool, relay:
+        committing = pool.submit(producer.session.commit)
+        wait_for(lambda: program.browse(queue) == ["a", "b"])
+    # The client says so itself, whatever has happened.
+    with refused("TransactionRolledBackException", "in doubt"):
+        committing.result()
+    assert texts(producer.drain(queue)) == ["a", "b"]
+
+
+def test_a_consumer_whose_answer_is_lost_opens_unnoticed(cluster, program, failover, relay, queue, name):
+    program.send(queue, "a")
+    worker = failover([relay.port, cluster.leader().openwire_port])
+    relay.drop_answers()
+    with ThreadPoolExecutor() as pool, relay, cluster.client() as observer:
+        opening = pool.submit(worker.consumer, queue)
+        wait_for(lambda: observer.stats(name).in_flight)
+    assert take(opening.result(), 1) == ["a"]
+    assert worker.errors() == ""
+    with refused("JMSException", "wildcards"):
+        worker.consumer(to_queue("all.>"))
+
+
+def test_an_open_transaction_moves_to_the_next_node(cluster, program, failover, relay, queue):
+    producer = failover([relay.port, cluster.leader().openwire_port], TRANSACTED)
+    producer.send(queue, "a")
+    relay.close()
+    producer.send(queue, "b")
+    producer.session.commit()
+    assert texts(program.drain(queue)) == ["a", "b"]
+
+
+def test_a_commit_fails_if_another_worker_has_its_message(cluster, program, connect, failover, relay, queue, name):
+    program.send(queue, "job")
+    worker, results = failover([relay.port, cluster.leader().openwire_port], TRANSACTED), to_queue(f"{name}.results")
+    receive(worker.consumer(queue))
+    worker.send(results, "done")
+    other = connect().consumer(to_queue(f"{name}?consumer.priority=1"))
+    relay.close()
+    assert take(other, 1) == ["job"]
+    with refused("TransactionRolledBackException"):
+        worker.session.commit()
+    assert program.drain(results) == []
+
+
+def test_a_client_keeps_its_id_and_its_destinations_when_its_node_dies(new_cluster, failover, topic, name):
+    cluster = new_cluster(3)
+    dying, other = cluster.follower(), cluster.leader()
+    program = failover([dying.openwire_port, other.openwire_port], clientID=name)
+    replies = program.session.createTemporaryQueue()
+    consumers = [program.session.createDurableSubscriber(topic, "billing"), program.consumer(topic)]
+    consumers.append(program.consumer(replies))
+    dying.kill()
+    program.send(topic, "a")
+    program.send(replies, "a")
+    assert [take(consumer, 1) for consumer in consumers] == [["a"]] * 3
+    assert program.errors() == ""
+
+
+def test_each_mode_of_ack_loses_nothing_when_the_leader_dies(new_cluster, failover):
+    cluster = new_cluster(3)
+    leader = cluster.leader()
+    ports = [node.openwire_port for node in sorted(cluster.nodes, key=lambda node: node is not leader)]
+    modes = [AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED]
+    sent, received, numbers = [], {mode: set() for mode in modes}, map(str, itertools.count())
+    producer, to_all = failover(ports), to_queue(",".join(f"jobs{mode}" for mode in [*modes, "kept"]))
+
+    def send():
+        producer.send(to_all, number := next(numbers))
+        sent.append(number)
+
+    def worker_of(mode):
+        worker = failover(ports, mode)
+        consumer = worker.consumer(to_queue(f"jobs{mode}"))
+
+        def work():
+            if (message := consumer.receive(100)) is None:
+                return
+            try:
+                worker.session.commit() if mode == TRANSACTED else message.acknowledge()
+            except jms.javax.jms.TransactionRolledBackException:
+                assert mode == TRANSACTED
+            received[mode].add(message.getText())
+
+        return work
+
+    with Threads() as workers:
+        for mode in modes:
+            workers.repeat(worker_of(mode))
+        with Threads() as threads:
+            threads.repeat(send)
+            threads.until(lambda: len(sent) > 20)
+            leader.kill()
+            wanted = len(sent) + 20
+            threads.until(lambda: len(sent) > wanted)
+        workers.until(lambda: all(seen == set(sent) for seen in received.values()))
+    assert texts(producer.drain(to_queue("jobskept"))) == sent
+    with cluster.client() as observer:
+        wait_for(lambda: observer.stats(f"jobs{AUTO}").ready == 0)
