@@ -9,7 +9,9 @@ from pathlib import Path
 
 if __name__ == "__main__":
     root = Path(__file__).parents[2]
-    # For raw requests to the Kafka port.
-    sys.path += [str(root / folder) for folder in ("tests/kafka", "tests/gateways", "clients/python/src")]
+    # For the JVM, and raw requests to the Kafka port.
+    sys.path += [
+        str(root / folder) for folder in ("tests/activemq", "tests/kafka", "tests/gateways", "clients/python/src")
+    ]
     protocol, role, *arguments = sys.argv[1:]
     getattr(importlib.import_module(f"over_{protocol}"), role.replace("-", "_"))(*arguments)

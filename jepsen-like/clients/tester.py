@@ -37,6 +37,7 @@ class Node(NamedTuple):
     redis_port: int
     sqs_port: int
     kafka_port: int
+    openwire_port: int
 
 
 class Client:

@@ -38,11 +38,11 @@ pub(crate) enum Testbed {
 pub(crate) struct Ports {
     pub(crate) host: String,
     /// In the order of [`Ports::PROTOCOLS`].
-    pub(crate) numbers: [u16; 4],
+    pub(crate) numbers: [u16; 5],
 }
 
 impl Ports {
-    const PROTOCOLS: [&str; 4] = ["amqp", "redis", "sqs", "kafka"];
+    const PROTOCOLS: [&str; 5] = ["amqp", "redis", "sqs", "kafka", "activemq"];
 }
 
 /// A node that exited by itself.

@@ -67,6 +67,8 @@ pub enum Workload {
     Sqs,
     /// A Kafka topic with a group whose members leave, die and freeze
     Kafka,
+    /// ActiveMQ's Java client with `failover:`, and workers with each mode of ack
+    Jms,
     /// Messages that one protocol publishes and another consumes
     Crossing,
     /// Workers that hand jobs from queue to queue, as the users of each of those protocols do
@@ -121,6 +123,7 @@ impl Load {
                 Workload::Redis => protocols::redis(&mut load).await,
                 Workload::Sqs => protocols::sqs(&mut load).await,
                 Workload::Kafka => protocols::kafka(&mut load),
+                Workload::Jms => protocols::jms(&mut load).await,
                 Workload::Crossing => protocols::crossing(&mut load).await,
                 Workload::HandOver => protocols::hand_over(&mut load).await,
                 Workload::ExactlyOnce => exactly_once::start(&mut load, plan.inputs).await,

@@ -54,6 +54,34 @@ pub(super) fn kafka(load: &mut Load) {
     load.programs([group.as_str()], []);
 }
 
+/// The transacted workers hand their jobs to those with client acks.
+pub(super) async fn jms(load: &mut Load) {
+    let queues = [
+        "jms-transacted",
+        "jms-client",
+        "jms-individual",
+        "jms-auto",
+        "jms-dups-ok",
+    ];
+    load.set_up(&format!("jms create {}", queues.join(" ")))
+        .await;
+    let [transacted, others @ ..] = queues;
+    load.track(
+        transacted.into(),
+        Rules {
+            expects: vec![Evidence::Acks],
+            ..Rules::default()
+        },
+    );
+    for queue in others {
+        load.track(queue.into(), Rules::default());
+    }
+    load.programs(
+        ["jms send jms-transacted jms-individual jms-auto jms-dups-ok"],
+        ["jms work transacted:jms-transacted:jms-client client:jms-client individual:jms-individual auto:jms-auto dups-ok:jms-dups-ok"],
+    );
+}
+
 pub(super) async fn crossing(load: &mut Load) {
     for queue in ["amqp-to-sqs", "sqs-to-redis", "redis-to-amqp"] {
         load.admin.create_queue(queue, settings()).await;

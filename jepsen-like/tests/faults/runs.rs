@@ -32,6 +32,12 @@ fn a_short_run_of_the_other_protocols_breaks_no_promise() {
 }
 
 #[test]
+#[ignore = "needs Python and Java"]
+fn a_short_run_of_jms_breaks_no_promise() {
+    passes("--minutes 0.4 --workload jms --nemesis power-cut,isolate-leader --unprivileged");
+}
+
+#[test]
 #[ignore = "takes minutes"]
 fn three_nodes_survive_every_nemesis() {
     passes("--minutes 0 --nodes 3");

@@ -1,0 +1,111 @@
+"""ActiveMQ's Java client with `failover:` and all nodes. It reconnects by itself, and restores its sessions."""
+
+import contextlib
+import functools
+import random
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import history
+import jms
+import tester
+from history import Delivery
+from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED
+from tester import TIMEOUT_S, Client, Node, now
+
+EXCUSED = (jms.JMSException,)
+MODES = {"auto": AUTO, "client": CLIENT_ACK, "dups-ok": DUPS_OK, "individual": INDIVIDUAL, "transacted": TRANSACTED}
+WAIT_MS = TIMEOUT_S * 1000
+OPTIONS = {
+    "closeTimeout": WAIT_MS,
+    "connectResponseTimeout": WAIT_MS,
+    "prefetchPolicy.all": 20,
+    "redeliveryPolicy.initialRedeliveryDelay": 0,
+    "redeliveryPolicy.redeliveryDelay": 0,
+    "redeliveryPolicy.maximumRedeliveries": -1,
+    "sendAcksAsync": False,
+}
+
+
+@contextlib.contextmanager
+def connect(mode: int, **options: object) -> Iterator[Any]:
+    # A frozen node must be left soon.
+    each = f"connectionTimeout={WAIT_MS}&wireFormat.maxInactivityDuration={WAIT_MS}"
+    each += f"&wireFormat.maxInactivityDurationInitalDelay={WAIT_MS}&soTimeout={2 * WAIT_MS}"
+    nodes = ",".join(f"ssl://{node.host}:{node.openwire_port}?{each}" for node in tester.nodes())
+    address = f"failover:({nodes})?maxReconnectDelay=200&timeout={2 * WAIT_MS}"
+    with jms.Program(address, mode, Path(tester.CA), **OPTIONS, **options) as program:
+        yield program
+
+
+def create(*queues: str) -> None:
+    def declare(_: Client, __: Node) -> None:
+        with connect(AUTO) as program:
+            for queue in queues:
+                program.consumer(jms.to_queue(queue)).close()
+
+    tester.once(declare, EXCUSED)
+
+
+def send(*queues: str) -> None:
+    works = [functools.partial(send_to, queues, mode) for mode in (AUTO, AUTO, TRANSACTED)]
+    tester.run(works, tester.is_producing, EXCUSED)
+
+
+def work(*words: str) -> None:
+    """Each word is `MODE:QUEUE`, or `MODE:QUEUE:RESULTS` for a transaction that also sends a result."""
+    works = [functools.partial(consume, word.split(":")) for word in words]
+    tester.run([*works, *works, drop_duplicates], tester.is_running, EXCUSED)
+
+
+def send_to(queues: tuple[str, ...], mode: int, _: Client, __: Node) -> None:
+    """The library repeats an unanswered send at another node, which must recognise it."""
+    client = Client()
+    with connect(mode) as program:
+        while tester.pace(0.1):
+            items = tester.new_items(random.choice(queues), sender=client.number)
+            for batch in [items] if mode == TRANSACTED else [[item] for item in items]:
+                with client.call(history.publish(batch)):
+                    for item in batch:
+                        program.send(jms.to_queue(item["queue"]), history.body(item["value"]))
+                    if mode == TRANSACTED:
+                        program.session.commit()
+
+
+def consume(words: list[str], _: Client, __: Node) -> None:
+    mode_name, queue, *results = words
+    client, mode = Client(), MODES[mode_name]
+    with connect(mode) as program:
+        subscribed, consumer = now(), program.consumer(jms.to_queue(queue))
+        while tester.is_running():
+            if (message := consumer.receive(200)) is None:
+                continue
+            delivery: Delivery = {"value": history.value_of(message.getText()), "count": 1, "lease": tester.unique()}
+            client.record(subscribed, history.receive(queue, [delivery]))
+            ack = [history.settlement(queue, delivery)]
+            if mode in (AUTO, DUPS_OK):
+                # The library acknowledges by itself, and does not say whether that has arrived.
+                client.record(subscribed, history.settle(ack), "info", "automatic")
+            if tester.gives_up(0.02):
+                return
+            if mode == TRANSACTED:
+                items = [tester.new_item(name) for name in results]
+                with client.call(history.publish(items, ack) if items else history.settle(ack)):
+                    for item in items:
+                        program.send(jms.to_queue(item["queue"]), history.body(item["value"]))
+                    program.session.commit()
+            elif mode in (CLIENT_ACK, INDIVIDUAL):
+                # After a failover, the library drops the acks of what the earlier connection delivered.
+                client.record(now(), history.settle(ack), "info", "unconfirmed")
+                message.acknowledge()
+
+
+def drop_duplicates(client: Client, _: Node) -> None:
+    """The library rejects a message that returns after its ack was lost. The history must show its first delivery."""
+    with connect(AUTO, checkForDuplicates=False) as program:
+        consumer = program.consumer(jms.to_queue("ActiveMQ.DLQ"))
+        while tester.is_running():
+            letter = consumer.receive(200)
+            if letter and "Suppressing duplicate" not in (cause := letter.getStringProperty("dlqDeliveryFailureCause")):
+                client.unexpected(f"a dead letter: {cause}")
