@@ -14,7 +14,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 from confluent_kafka import Producer
-from pairs import NODES, Cluster, Figures, median_with_interval, print_row
+from pairs import NODES, Cluster, Figures, cpu_ns, median_with_interval, print_row
 
 BODY = bytes(100)
 BATCH_RECORDS = 1_000
@@ -30,7 +30,7 @@ class Writer:
     def __init__(self, cluster: Cluster, topic: str, has_transactions: bool = False) -> None:
         cluster.ask(1, f"queue create {topic} --kind stream --keep-age 1h")
         settings: dict[str, str | int | bool] = {
-            "bootstrap.servers": ",".join(cluster.kafka.values()),
+            "bootstrap.servers": ",".join(cluster.gateways.values()),
             "enable.idempotence": True,
             "delivery.report.only.error": True,
         }
@@ -63,12 +63,12 @@ class Writer:
 
 
 def throughput(cluster: Cluster, writer: Writer) -> Figures:
-    before, began = cluster.cpu_ns(), time.perf_counter()
+    before, began = cpu_ns(cluster.pids), time.perf_counter()
     for _ in range(ROUND_BATCHES):
         writer.write_batch()
     took_s, records = time.perf_counter() - began, ROUND_BATCHES * BATCH_RECORDS
-    cpu_ns = sum(after - before.get(thread, 0) for thread, after in cluster.cpu_ns().items())
-    return {"records/s": records / took_s, "CPU of all nodes, µs per record": cpu_ns / 1000 / records}
+    used_ns = sum(after - before.get(thread, 0) for thread, after in cpu_ns(cluster.pids).items())
+    return {"records/s": records / took_s, "CPU of all nodes, µs per record": used_ns / 1000 / records}
 
 
 def publish_beside(other: Writer, work: Callable[[], object]) -> Figures:
@@ -142,7 +142,7 @@ def main() -> None:
     except OSError as error:
         parser.error(f"--data must be a folder that can be made: {error}")
     with ExitStack() as cleanup:
-        cluster = Cluster(options.program, options.port, options.data, cleanup, has_kafka=True)
+        cluster = Cluster(options.program, options.port, options.data, cleanup, gateway="kafka")
         measure(cluster, options.rounds, options.aborted)
 
 

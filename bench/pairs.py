@@ -39,15 +39,26 @@ def check_free(port: int) -> None:
         sys.exit(f"port {port} cannot be used ({error}); choose others with --port")
 
 
+def cpu_ns(pids: list[int]) -> dict[Path, int]:
+    """For each thread. The sum in /proc/PID/stat counts in steps of 10 ms, which is too coarse."""
+    times: dict[Path, int] = {}
+    for pid in pids:
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            with suppress(OSError):  # The thread has ended.
+                times[thread] = int((thread / "schedstat").read_text().split()[0])
+    return times
+
+
 class Cluster:
     """Three nodes of one build, which is also their client. `cleanup` ends them and removes their data."""
 
-    def __init__(self, program: str, port: int, data: Path, cleanup: ExitStack, has_kafka: bool = False) -> None:
-        for offset in range(1, 14 if has_kafka else 10):
+    def __init__(self, program: str, port: int, data: Path, cleanup: ExitStack, gateway: str = "") -> None:
+        """`gateway` names another protocol that the nodes serve, as in their flags."""
+        for offset in range(1, 14 if gateway else 10):
             check_free(port + offset)
         self.program = program
         self.addresses = {node: f"127.0.0.1:{port + node}" for node in NODES}
-        self.kafka = {node: f"127.0.0.1:{port + 10 + node}" for node in NODES if has_kafka}
+        self.gateways = {node: f"127.0.0.1:{port + 10 + node}" for node in NODES if gateway}
         self.pids: list[int] = []
         peers = {node: f"127.0.0.1:{port + 5 + node}" for node in NODES}
         members = ",".join(f"{node}={peers[node]}@{self.addresses[node]}" for node in NODES)
@@ -55,7 +66,7 @@ class Cluster:
         for node in NODES:
             command = [program, "serve", "--node-id", str(node), "--data-dir", f"{folder}/{node}"]
             command += ["--listen", self.addresses[node], "--peer-listen", peers[node], "--bootstrap", members]
-            command += ["--kafka-listen", self.kafka[node]] if has_kafka else []
+            command += [f"--{gateway}-listen", self.gateways[node]] if gateway else []
             with open(data / f"{port + node}.log", "wb") as log:
                 process = cleanup.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
             cleanup.callback(process.kill)
@@ -68,26 +79,17 @@ class Cluster:
             sys.exit(f"`{' '.join(line)}` ended with {done.returncode}; the nodes' logs are in --data\n{done.stderr}")
         return done.stdout
 
-    def cpu_ns(self) -> dict[Path, int]:
-        """For each thread. The sum in /proc/PID/stat counts in steps of 10 ms, which is too coarse."""
-        times: dict[Path, int] = {}
-        for pid in self.pids:
-            for thread in Path(f"/proc/{pid}/task").iterdir():
-                with suppress(OSError):  # The thread has ended.
-                    times[thread] = int((thread / "schedstat").read_text().split()[0])
-        return times
-
     def measure(self, load: str) -> Figures:
         at_leader, options = LOADS[load]
         leader = json.loads(self.ask(1, "cluster status"))["leader_node_id"]
-        before = self.cpu_ns()
+        before = cpu_ns(self.pids)
         result = json.loads(self.ask(leader if at_leader else leader % len(NODES) + 1, f"bench {options}"))
-        cpu_ns = sum(after - before.get(thread, 0) for thread, after in self.cpu_ns().items())
+        used_ns = sum(after - before.get(thread, 0) for thread, after in cpu_ns(self.pids).items())
         measured = result["measured"]
         latency = measured["deliver_ms"] or measured["confirm_ms"]
         return {
             "messages/s": measured["messages_per_second"],
-            "CPU of all nodes, µs per message": cpu_ns / 1000 / result["totals"]["published"],
+            "CPU of all nodes, µs per message": used_ns / 1000 / result["totals"]["published"],
             "p50, ms": latency["p50"],
             "p99, ms": latency["p99"],
         }
