@@ -29,23 +29,14 @@ OPTIONS = {
 
 
 @contextlib.contextmanager
-def connect(mode: int, **options: object) -> Iterator[Any]:
+def connect(mode: int) -> Iterator[Any]:
     # A frozen node must be left soon.
     each = f"connectionTimeout={WAIT_MS}&wireFormat.maxInactivityDuration={WAIT_MS}"
     each += f"&wireFormat.maxInactivityDurationInitalDelay={WAIT_MS}&soTimeout={2 * WAIT_MS}"
     nodes = ",".join(f"ssl://{node.host}:{node.openwire_port}?{each}" for node in tester.nodes())
     address = f"failover:({nodes})?maxReconnectDelay=200&timeout={2 * WAIT_MS}"
-    with jms.Program(address, mode, Path(tester.CA), **OPTIONS, **options) as program:
+    with jms.Program(address, mode, Path(tester.CA), **OPTIONS) as program:
         yield program
-
-
-def create(*queues: str) -> None:
-    def declare(_: Client, __: Node) -> None:
-        with connect(AUTO) as program:
-            for queue in queues:
-                program.consumer(jms.to_queue(queue)).close()
-
-    tester.once(declare, EXCUSED)
 
 
 def send(*queues: str) -> None:
@@ -56,7 +47,7 @@ def send(*queues: str) -> None:
 def work(*words: str) -> None:
     """Each word is `MODE:QUEUE`, or `MODE:QUEUE:RESULTS` for a transaction that also sends a result."""
     works = [functools.partial(consume, word.split(":")) for word in words]
-    tester.run([*works, *works, drop_duplicates], tester.is_running, EXCUSED)
+    tester.run(works * 2, tester.is_running, EXCUSED)
 
 
 def send_to(queues: tuple[str, ...], mode: int, _: Client, __: Node) -> None:
@@ -99,13 +90,3 @@ def consume(words: list[str], _: Client, __: Node) -> None:
                 # After a failover, the library drops the acks of what the earlier connection delivered.
                 client.record(now(), history.settle(ack), "info", "unconfirmed")
                 message.acknowledge()
-
-
-def drop_duplicates(client: Client, _: Node) -> None:
-    """The library rejects a message that returns after its ack was lost. The history must show its first delivery."""
-    with connect(AUTO, checkForDuplicates=False) as program:
-        consumer = program.consumer(jms.to_queue("ActiveMQ.DLQ"))
-        while tester.is_running():
-            letter = consumer.receive(200)
-            if letter and "Suppressing duplicate" not in (cause := letter.getStringProperty("dlqDeliveryFailureCause")):
-                client.unexpected(f"a dead letter: {cause}")

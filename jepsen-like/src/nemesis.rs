@@ -224,7 +224,7 @@ impl Nemesis {
                 for id in nodes {
                     // Each mix of versions gets its share of the load.
                     sleep(secs(2)).await;
-                    testbed.machines()?.upgrade(*id, program).await;
+                    testbed.machines()?.upgrade(*id, program).await?;
                 }
             }
         }

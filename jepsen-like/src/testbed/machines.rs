@@ -20,7 +20,12 @@ snapshots.every_bytes = 4194304
 snapshots.log_bytes_kept = 1048576
 ";
 
+/// The last release refuses to start with this section.
+const NEWER_THAN_RELEASE: &str = "activemq";
+
 pub(crate) struct Machines {
+    /// Whether the upgrade is still to come.
+    runs_release: bool,
     pub(super) cluster: Cluster,
     pub(super) in_namespaces: bool,
     /// The number of members that a repair restores.
@@ -66,6 +71,7 @@ impl Machines {
             false => builder.links(),
         };
         let mut machines = Self {
+            runs_release: matches!(program, Program::Released(_)),
             cluster: builder.prepared().await,
             in_namespaces,
             size: nodes as usize,
@@ -99,12 +105,6 @@ impl Machines {
             .split_once(':')
             .context("an address has a port")?;
         let (host, numbers) = (host.to_owned(), Ports::PROTOCOLS.map(|_| ports::free()));
-        let mut config = CONFIG.to_owned();
-        for (protocol, port) in Ports::PROTOCOLS.iter().zip(numbers) {
-            writeln!(config, "{protocol}.listen = '{host}:{port}'")?;
-        }
-        let file = self.cluster.settings_file(id);
-        fs::write(&file, config + &fs::read_to_string(&file)?)?;
         // Other brokers' clients look for the node's address in its certificate.
         let issued = self.ca.ca.issue(
             "a node",
@@ -112,6 +112,9 @@ impl Machines {
             days(-1..365),
         )?;
         self.ports.insert(id, Ports { host, numbers });
+        self.configure(id, CONFIG, |protocol| {
+            !self.runs_release || protocol != NEWER_THAN_RELEASE
+        })?;
         let mut tls = self.ca.settings();
         tls.insert("certificate".to_owned(), issued.certificate.into());
         tls.insert("key".to_owned(), issued.key.into());
@@ -120,6 +123,22 @@ impl Machines {
         self.set_clock(id, 0)?;
         self.spawn(id);
         Ok(())
+    }
+
+    /// Adds settings to a node's file, and the ports of the chosen protocols.
+    fn configure(
+        &self,
+        id: NodeId,
+        settings: &str,
+        is_chosen: impl Fn(&str) -> bool,
+    ) -> Result<()> {
+        let (Ports { host, numbers }, mut config) = (&self.ports[&id], settings.to_owned());
+        let ports = Ports::PROTOCOLS.into_iter().zip(numbers);
+        for (protocol, port) in ports.filter(|(protocol, _)| is_chosen(protocol)) {
+            writeln!(config, "{protocol}.listen = '{host}:{port}'")?;
+        }
+        let file = self.cluster.settings_file(id);
+        Ok(fs::write(&file, config + &fs::read_to_string(&file)?)?)
     }
 
     pub(super) fn spawn(&self, id: NodeId) {
@@ -180,11 +199,14 @@ impl Machines {
         ids.iter().try_for_each(|id| self.remount(*id))
     }
 
-    pub(crate) async fn upgrade(&mut self, id: NodeId, program: Program) {
+    pub(crate) async fn upgrade(&mut self, id: NodeId, program: Program) -> Result<()> {
         self.stop(&[id]).await;
+        self.runs_release = false;
+        self.configure(id, "", |protocol| protocol == NEWER_THAN_RELEASE)?;
         self.cluster.set_program(id, program);
         self.spawn(id);
         self.cluster.serves(id).await;
+        Ok(())
     }
 
     /// Sets a node's wall clock to the real time plus this offset.

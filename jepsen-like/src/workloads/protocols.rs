@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ticketrail_checker::history::{Evidence, Rules};
-use ticketrail_proto::v1::{QueueKind, QueueSettings};
+use ticketrail_proto::v1::{QueueKind, QueueSettings, RejectPolicy};
 
 use super::Load;
 use crate::grpc::{Source, acknowledge, settings};
@@ -56,25 +56,27 @@ pub(super) fn kafka(load: &mut Load) {
 
 /// The transacted workers hand their jobs to those with client acks.
 pub(super) async fn jms(load: &mut Load) {
-    let queues = [
+    // The library rejects a message that returns after its ack was lost. The history must show its first delivery.
+    let settings = QueueSettings {
+        on_reject: RejectPolicy::Drop.into(),
+        ..settings()
+    };
+    for queue in [
         "jms-transacted",
         "jms-client",
         "jms-individual",
         "jms-auto",
         "jms-dups-ok",
-    ];
-    load.set_up(&format!("jms create {}", queues.join(" ")))
-        .await;
-    let [transacted, others @ ..] = queues;
-    load.track(
-        transacted.into(),
-        Rules {
-            expects: vec![Evidence::Acks],
-            ..Rules::default()
-        },
-    );
-    for queue in others {
-        load.track(queue.into(), Rules::default());
+    ] {
+        load.admin.create_queue(queue, settings.clone()).await;
+        let expects = Vec::from_iter((queue == "jms-transacted").then_some(Evidence::Acks));
+        load.track(
+            queue.into(),
+            Rules {
+                expects,
+                ..Rules::default()
+            },
+        );
     }
     load.programs(
         ["jms send jms-transacted jms-individual jms-auto jms-dups-ok"],
