@@ -170,7 +170,9 @@ impl Queue {
         let accounted_for = [counters.acknowledged, counters.cut, counters.skipped]
             .into_iter()
             .fold(offsets_ahead, u64::saturating_add);
-        counters.published = accounted_for.saturating_sub(counters.replayed);
+        // A position may have gone back over records that a transaction still holds back. They count once they can be read.
+        counters.replayed = counters.replayed.min(accounted_for);
+        counters.published = accounted_for - counters.replayed;
         let oldest_time = stream
             .get(oldest)
             .filter(|_| lag > 0)

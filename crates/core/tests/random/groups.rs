@@ -134,7 +134,7 @@ fn check_counts(view: &QueueView<'_>, gaps_max: u64, at: &str) {
         true => came.saturating_sub(there + done + lost).min(gaps_max),
         false => 0,
     };
-    assert_eq!(came, there + done + lost + gaps, "{at}, queue {}", view.id);
+    assert_eq!(came, there + done + lost + gaps, "{at}: {view:?}");
 }
 
 /// A group's oldest pending message is the first one that a peek shows, of those that are not parked.

@@ -74,10 +74,13 @@ impl Pair {
                 .map_or(0, |it| it.kept() + it.held_back + it.aborted);
         let left = c.acknowledged + c.dead_lettered_out + c.expired + c.dropped;
         let left = left + c.purged + c.moved + c.cut + c.skipped + c.compacted;
+        let mut replayed = queue.tally.replayed;
         let published = if queue.has_positions() {
             // It is what makes the counts of offsets add up.
             let ahead = self.model.ahead_of(queue).map(|(_, it)| it.end - it.start);
-            (left + ahead.sum::<u64>()).saturating_sub(c.replayed)
+            let accounted_for = left + ahead.sum::<u64>();
+            replayed = replayed.min(accounted_for);
+            accounted_for - replayed
         } else {
             equal("conservation in the core", &arrived, &(left + there))?;
             queue.tally.published
@@ -85,6 +88,7 @@ impl Pair {
         let counters = Counters {
             published_bytes: c.published_bytes,
             published,
+            replayed,
             ..queue.tally
         };
         let of = |what: &str| format!("{what} of queue `{}` ({})", queue.name, queue.id);
