@@ -16,6 +16,8 @@ from tester import TIMEOUT_S, Client, Node, now
 
 EXCUSED = (jms.JMSException,)
 MODES = {"auto": AUTO, "client": CLIENT_ACK, "dups-ok": DUPS_OK, "individual": INDIVIDUAL, "transacted": TRANSACTED}
+# A JVM starts slowly on a busy machine. Producers go on until each queue has had so many messages.
+SENT_MIN = 40
 WAIT_MS = TIMEOUT_S * 1000
 OPTIONS = {
     "closeTimeout": WAIT_MS,
@@ -41,8 +43,13 @@ def connect(mode: int) -> Iterator[Any]:
 
 
 def send(*queues: str) -> None:
-    works = [functools.partial(send_to, queues, mode) for mode in (AUTO, AUTO, TRANSACTED)]
-    tester.run(works, tester.is_producing, EXCUSED)
+    sent = dict.fromkeys(queues, 0)
+    works = [functools.partial(send_to, sent, mode) for mode in (AUTO, AUTO, TRANSACTED)]
+    tester.run(works, lambda: is_producing(sent), EXCUSED)
+
+
+def is_producing(sent: dict[str, int]) -> bool:
+    return tester.is_producing() or (tester.is_running() and min(sent.values()) < SENT_MIN)
 
 
 def work(*words: str) -> None:
@@ -51,18 +58,19 @@ def work(*words: str) -> None:
     tester.run(works * 2, tester.is_running, EXCUSED)
 
 
-def send_to(queues: tuple[str, ...], mode: int, _: Client, __: Node) -> None:
+def send_to(sent: dict[str, int], mode: int, _: Client, __: Node) -> None:
     """The library repeats an unanswered send at another node, which must recognise it."""
     client = Client()
     with connect(mode) as program:
-        while tester.pace(0.1):
-            items = tester.new_items(random.choice(queues), sender=client.number)
+        while tester.pace(0.1) or is_producing(sent):
+            items = tester.new_items(queue := random.choice([*sent]), sender=client.number)
             for batch in [items] if mode == TRANSACTED else [[item] for item in items]:
                 with client.call(history.publish(batch)):
                     for item in batch:
-                        program.send(jms.to_queue(item["queue"]), history.body(item["value"]))
+                        program.send(jms.to_queue(queue), history.body(item["value"]))
                     if mode == TRANSACTED:
                         program.session.commit()
+                sent[queue] += len(batch)
 
 
 def consume(words: list[str], _: Client, __: Node) -> None:
