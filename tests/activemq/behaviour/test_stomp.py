@@ -22,7 +22,7 @@ def test_a_message_keeps_its_body_and_headers(stomp, to, version):
     client = stomp(version)
     headers = {"correlation-id": "7", "type": "order", "priority": "8", "reply-to": "/topic/replies", "region": "€"}
     if version != "1.0":
-        headers["odd:name"] = "a:b\nc"
+        headers["escaped"] = "a:b\nc"  # stomp.py escapes no names.
     client.send(to, "naïve", **headers)
     client.call("SEND", {"destination": to, "content-length": 3}, b"\0\xff\0")
     client.subscribe(to)
