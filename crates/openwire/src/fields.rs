@@ -115,7 +115,7 @@ pub(crate) trait PutFields {
     /// Null if it is empty.
     fn put_text(&mut self, text: &str);
     fn put_object(&mut self, kind: u8);
-    /// So many fields that are null, false or a zero byte.
+    /// Writes fields that are null, false or a zero byte.
     fn put_nulls(&mut self, count: usize);
     /// What `write` appends, behind its length of 32 bits.
     fn put_sized(&mut self, write: impl FnOnce(&mut Self));
