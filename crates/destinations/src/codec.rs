@@ -156,7 +156,9 @@ pub struct Connect {
     pub client_id: String,
     /// An id that stays the same when a client with `failover:` connects again.
     pub connection_id: String,
-    /// Whether that is what it does. It then repeats its requests, and reads none of their answers.
+    /// Whether the client has `failover:`, so that its program does not notice the end of a connection.
+    pub has_failover: bool,
+    /// Whether it is connecting again. It then repeats its requests, and reads none of their answers.
     pub is_restored: bool,
     /// The client's program, in the form of a user agent.
     pub program: String,

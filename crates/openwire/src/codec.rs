@@ -153,8 +153,8 @@ impl OpenWire {
     fn action(&mut self, kind: u8, fields: &mut Fields) -> Result<Action> {
         Ok(match kind {
             CONNECTION_INFO => {
-                let connect;
-                (connect, self.has_failover) = commands::connection_info(fields, &self.program)?;
+                let connect = commands::connection_info(fields, &self.program)?;
+                self.has_failover = connect.has_failover;
                 Action::Connect(Box::new(connect))
             }
             CONSUMER_INFO => {

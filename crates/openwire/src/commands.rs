@@ -13,24 +13,20 @@ use crate::ids::{CONNECTION_ID, CONSUMER_ID, SESSION_ID, no_xa};
 
 pub(crate) const ADVISORY: &str = "ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic";
 
-/// Returns the login, and whether its client has `failover:`.
-pub(crate) fn connection_info(fields: &mut Fields, program: &str) -> Result<(Connect, bool)> {
+pub(crate) fn connection_info(fields: &mut Fields, program: &str) -> Result<Connect> {
     let connection_id = Fields(fields.id_of(CONNECTION_ID)?).text()?;
     let (client_id, password, user) = (fields.text()?, fields.text()?, fields.text()?);
     fields.skip_brokers()?;
     let [_, _, _, has_failover, is_restored] = fields.array()?.map(|flag| flag != 0);
-    let program = program.to_owned();
-    Ok((
-        Connect {
-            user,
-            password,
-            client_id,
-            connection_id,
-            is_restored,
-            program,
-        },
+    Ok(Connect {
+        user,
+        password,
+        client_id,
+        connection_id,
         has_failover,
-    ))
+        is_restored,
+        program: program.to_owned(),
+    })
 }
 
 /// Returns the consumer's id, too.

@@ -45,6 +45,15 @@ def test_a_send_whose_answer_is_lost_is_stored_once(cluster, program, failover, 
     assert texts(program.drain(queue)) == ["first", "repeated", "last"]
 
 
+@pytest.mark.differs
+def test_a_refused_send_that_nobody_waits_for_takes_no_other_with_it(node, failover, queue):
+    producer, later = failover([node.openwire_port], useAsyncSend=True), [*map(str, range(200))]
+    producer.send(queue, "refused", AMQ_SCHEDULED_CRON="0 * * * *")
+    producer.send(queue, *later)
+    assert texts(producer.drain(queue)) == later
+    assert "AMQ_SCHEDULED_CRON" in producer.errors()
+
+
 def test_a_commit_whose_answer_is_lost_takes_effect_whole_and_once(cluster, program, failover, relay, queue):
     producer = failover([relay.port, cluster.leader().openwire_port], TRANSACTED)
     producer.send(queue, *"ab")

@@ -224,11 +224,13 @@ impl Connection {
         added
     }
 
-    /// A later answer would tell the client that all was stored, so messages that are lost unheard end the connection.
+    /// A later answer would tell the client that all was stored, so messages that are lost unheard end the connection. With `failover:`
+    /// that would warn nobody, and drop the sends that follow, so only the `ExceptionListener` is told, as by ActiveMQ.
     pub(super) fn end_if_unheard(&mut self, result: &Result<(), Refusal>, is_awaited: bool) {
         if let Err(why) = result
             && !is_awaited
             && why.kind != RefusalKind::Node
+            && !self.link.as_ref().is_some_and(|it| it.client.has_failover)
         {
             NOTICES.once(&format!("refused: {}", why.problem.message()));
             self.end_with(End::Refused(why.clone()));
