@@ -120,3 +120,18 @@ def test_a_user_reaches_only_its_own_destinations(site, name):
         with refused("TransactionRolledBackException", name):
             program.session.commit()
         assert program.drain(own) == []
+
+
+@pytest.mark.parametrize("rights", ["configure,consume", "configure,publish"])
+def test_a_refused_subscription_leaves_no_queue(site, name, rights):
+    token, virtual = site.user(name), f"Consumer.{name}.VirtualTopic.orders"
+    site.cli("user", "allow", name, "consume", "amq.topic")
+    for queues in f"subscription:{name}:*", virtual:
+        site.cli("user", "allow", name, rights, queues)
+    with log_in(site, name, token, clientID=name) as program:
+        with refused("JMSSecurityException", name):
+            program.session.createDurableSubscriber(to_topic("orders"), "billing")
+        with refused("JMSSecurityException", name):
+            program.consumer(to_queue(virtual))
+    queues = site.cli("queue", "list", "--output=json")
+    assert f"subscription:{name}:" not in queues and virtual not in queues

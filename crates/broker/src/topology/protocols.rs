@@ -18,6 +18,7 @@ use super::describe;
 use super::group_queues::may_name_group;
 use crate::access::Resource;
 use crate::broker::authorized::AuthorizedBroker;
+use crate::broker::required_rights::RequiredRights;
 use crate::input::names::{Name, Namespace, QueueName};
 pub use crate::input::names::{ServerName, is_server_named};
 use crate::input::valid::Valid;
@@ -271,6 +272,19 @@ impl AuthorizedBroker {
             created,
         );
         Ok(declared.await?.value)
+    }
+
+    /// Checks the rights for a binding before its queue is created or replaced, so that a refusal changes nothing.
+    ///
+    /// # Errors
+    /// The caller lacks one of them.
+    pub async fn require_to_bind(
+        &self,
+        Namespace(namespace): Namespace<'_>,
+        Valid(binding): &Valid<Binding>,
+    ) -> Result<(), Problem> {
+        let rights = RequiredRights::to_bind(namespace, binding);
+        self.require_all(&rights).await
     }
 
     /// Adds a binding with any rule that RabbitMQ accepts. Writes nothing if it exists.

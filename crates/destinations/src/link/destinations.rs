@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_broker::{FoundQueue, Name, Namespace, Valid};
+use ticketrail_broker::{FoundQueue, Name, Namespace, Resource, Valid};
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::{Binding, Right};
 use ticketrail_proto::error::{Problem, Reason};
@@ -60,16 +60,19 @@ impl Link {
         of: &Destination,
         needs: Right,
     ) -> Result<FoundQueue, Refusal> {
-        let name = of.queue();
+        let (name, topic) = (of.queue(), of.virtual_topic());
         let found = match self.find_queue(&name, needs).await? {
             Some(found) => found,
             None if of.has_owner() => {
                 let text = format!("the temporary destination `{of}` does not exist any more");
                 return Err(Problem::new(Reason::QueueNotFound, text).into());
             }
-            None => self.create_queue(&name, &BTreeMap::new()).await?,
+            None => {
+                self.check_use(&name, needs, topic.as_slice(), "").await?;
+                self.create_queue(&name, &BTreeMap::new()).await?
+            }
         };
-        if let Some(topic) = of.virtual_topic() {
+        if let Some(topic) = topic {
             self.bind(&name, &topic, "").await?;
         }
         Ok(found)
@@ -116,23 +119,21 @@ impl Link {
         let queue = self.durable_queue(name)?;
         let names = Vec::from_iter(topics.iter().map(|topic| &*topic.name));
         let wanted = hashed_name(&format!("{}\n{filter}", names.join(",")));
-        // Nothing is deleted for a subscription that would then be refused.
-        for topic in topics {
-            self.binding(&queue, topic, filter)?;
-        }
-        let mut found = self.find_queue(&queue, Right::Consume).await?;
-        let differs = |it: &mut FoundQueue| {
-            it.labels
-                .get(SUBSCRIPTION_LABEL)
-                .is_some_and(|it| *it != wanted)
+        let is_wanted = |it: &FoundQueue| {
+            let label = it.labels.get(SUBSCRIPTION_LABEL);
+            label.is_none_or(|it| *it == wanted)
         };
-        if found.take_if(differs).is_some() {
-            self.delete_queue(&queue, true).await?;
-        }
-        let labels = BTreeMap::from([(SUBSCRIPTION_LABEL.to_owned(), wanted)]);
-        let found = match found {
-            Some(found) => found,
-            None => self.create_queue(&queue, &labels).await?,
+        let found = match self.find_queue(&queue, Right::Consume).await? {
+            Some(found) if is_wanted(&found) => found,
+            other => {
+                self.check_use(&queue, Right::Consume, topics, filter)
+                    .await?;
+                if other.is_some() {
+                    self.delete_queue(&queue, true).await?;
+                }
+                let labels = BTreeMap::from([(SUBSCRIPTION_LABEL.to_owned(), wanted.clone())]);
+                self.create_queue(&queue, &labels).await?
+            }
         };
         for topic in topics {
             self.bind(&queue, topic, filter).await?;
@@ -181,6 +182,25 @@ impl Link {
             Err(problem) if problem.reason() != Reason::QueueNotFound => Err(problem.into()),
             _ => Ok(()),
         }
+    }
+
+    /// Comes before a queue is created or replaced, so that a request which is refused changes nothing.
+    async fn check_use(
+        &self,
+        queue: &str,
+        needs: Right,
+        topics: &[Destination],
+        filter: &str,
+    ) -> Result<(), Refusal> {
+        let namespace = self.namespace();
+        for topic in topics {
+            let binding = self.binding(queue, topic, filter)?;
+            self.broker
+                .require_to_bind(Namespace::new(namespace)?, &binding)
+                .await?;
+        }
+        let queue = Resource::name(namespace, queue);
+        Ok(self.broker.caller().require(needs, queue).await?)
     }
 
     fn binding(
