@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 /// The longest id of a client, a subscription or a transaction.
-pub(crate) const ID_BYTES_MAX: usize = 1 << 10;
+pub(crate) const CHOSEN_ID_BYTES_MAX: usize = 1 << 10;
 /// The parts of a destination such as `a,b`.
 pub(crate) const COMPOSITE_MAX: usize = 100;
 /// The open transactions of a connection. JMS has one for each session.
-pub(crate) const TRANSACTIONS_MAX: usize = 10_000;
+pub(crate) const OPEN_TRANSACTIONS_MAX: usize = 10_000;
 
 /// The bytes of a connection's requests that may wait for their turn.
 pub(crate) const BACKLOG_BYTES_MAX: usize = 1 << 20;

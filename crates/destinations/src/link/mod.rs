@@ -19,7 +19,7 @@ use tokio::time::Instant;
 pub(crate) use self::destinations::queue_settings;
 use crate::codec::Connect;
 use crate::destination::hashed_name;
-use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, ID_BYTES_MAX};
+use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, CHOSEN_ID_BYTES_MAX};
 use crate::refusal::{Refusal, RefusalKind};
 
 /// Says which connection an exclusive queue belongs to, as a hash of its id.
@@ -192,10 +192,10 @@ fn has_chosen_id(client: &Connect) -> bool {
 
 /// Bounds an id that the connection keeps.
 pub(crate) fn check_id(what: &str, id: &[u8]) -> Result<(), Refusal> {
-    match id.len() <= ID_BYTES_MAX {
+    match id.len() <= CHOSEN_ID_BYTES_MAX {
         true => Ok(()),
         false => Err(Refusal::other(format!(
-            "a {what} may have {ID_BYTES_MAX} bytes"
+            "a {what} may have {CHOSEN_ID_BYTES_MAX} bytes"
         ))),
     }
 }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::{Checked, Manner, Tries, items, limits, prepare};
 use crate::codec::Verdict;
 use crate::consuming::{Key, Named, Number};
-use crate::limits::{CALL_WAIT_MAX, REQUEST_OVERHEAD_BYTES, TRANSACTIONS_MAX};
+use crate::limits::{CALL_WAIT_MAX, OPEN_TRANSACTIONS_MAX, REQUEST_OVERHEAD_BYTES};
 use crate::link::{Link, check_id};
 use crate::refusal::{Refusal, RefusalKind};
 
@@ -43,9 +43,9 @@ impl Transactions {
         if self.0.contains_key(id) {
             return Err(Refusal::other("this transaction has begun already"));
         }
-        if self.0.len() == TRANSACTIONS_MAX {
+        if self.0.len() == OPEN_TRANSACTIONS_MAX {
             let text = format!(
-                "a connection may have {TRANSACTIONS_MAX} open transactions; end some first"
+                "a connection may have {OPEN_TRANSACTIONS_MAX} open transactions; end some first"
             );
             return Err(Refusal::new(RefusalKind::Resources, text));
         }
