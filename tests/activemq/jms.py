@@ -14,8 +14,8 @@ from support.process import HOST
 CLIENT = ["activemq-client", "geronimo-jms_1.1_spec", "geronimo-j2ee-management-1.1-spec", "hawtbuf"]
 LOGGING = ["slf4j-api", "slf4j-nop", "commons-logging"]
 SPRING = [f"spring3-{part}" for part in ("aop", "beans", "context", "core", "jms", "messaging", "transaction")]
-# These start fast, and leave the cores to the nodes.
-JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g"]
+# These start fast, and leave the cores to the nodes. With -Xrs, SIGTERM still reaches Python, which stops its nodes.
+JVM_OPTIONS = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-Xrs"]
 TRANSACTED, AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL = range(5)
 
 
