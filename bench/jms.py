@@ -2,8 +2,6 @@
 """Measures 64 synchronous producers of ActiveMQ's Java client, on three nodes and on one ActiveMQ. See README.md."""
 
 import argparse
-import json
-import signal
 import statistics
 import subprocess
 import sys
@@ -12,7 +10,7 @@ import time
 from contextlib import ExitStack
 from pathlib import Path
 
-from pairs import NODES, Cluster, Figures, check_free, cpu_ns, print_row
+from pairs import Cluster, Figures, add_data_option, check_free, cpu_ns, executable, print_row, run
 
 PARTS = ["broker", "client", "console", "kahadb-store", "openwire-legacy", "protobuf"]
 OTHERS = ["geronimo-jms_1.1_spec", "geronimo-j2ee-management-1.1-spec", "hawtbuf", "slf4j-api", "slf4j-nop"]
@@ -56,19 +54,16 @@ class Producers:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("program", metavar="PROGRAM", help="a release build")
+    parser.add_argument("program", type=executable, metavar="PROGRAM", help="a release build")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=float, default=3, help="of each measurement; the warm-up is five times that")
     parser.add_argument("--port", type=int, default=27900, help="the servers use the next 14 ports")
-    parser.add_argument("--data", type=Path, default=Path(__file__).parent / "target/jms", help="for data and logs")
+    add_data_option(parser, "jms")
     options = parser.parse_args()
-    options.data.mkdir(parents=True, exist_ok=True)
     with ExitStack() as cleanup:
         cluster = Cluster(options.program, options.port, options.data, cleanup, gateway="activemq")
         original = start_activemq(options.port + 14, cleanup, options.data)
-        for node in NODES:
-            cluster.ask(node, "health --wait")
-        ours = f"tcp://{cluster.gateways[json.loads(cluster.ask(1, 'cluster status'))['leader_node_id']]}"
+        ours = f"tcp://{cluster.gateways[cluster.leader()]}"
         systems = {
             "Ticketrail": Producers(ours, cluster.pids, cleanup),
             "Ticketrail with `failover:`": Producers(f"failover:({ours})", cluster.pids, cleanup),
@@ -84,8 +79,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit(130)
+    run(main)

@@ -3,18 +3,15 @@
 
 import argparse
 import json
-import shutil
-import signal
 import statistics
 import sys
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
-from pathlib import Path
 
 from confluent_kafka import Producer
-from pairs import NODES, Cluster, Figures, cpu_ns, median_with_interval, print_row
+from pairs import Cluster, Figures, add_data_option, cpu_ns, executable, median_with_interval, print_row, run
 
 BODY = bytes(100)
 BATCH_RECORDS = 1_000
@@ -114,8 +111,6 @@ def print_table(first: str, second: str, rounds: list[tuple[Figures, Figures]]) 
 
 
 def measure(cluster: Cluster, rounds: int, aborted: int) -> None:
-    for node in NODES:
-        cluster.ask(node, "health --wait")
     plain, atomic = Writer(cluster, "plain"), Writer(cluster, "atomic", has_transactions=True)
     # The first round is a warm-up.
     pairs = [(throughput(cluster, plain), throughput(cluster, atomic)) for _ in range(rounds + 1)]
@@ -127,28 +122,18 @@ def measure(cluster: Cluster, rounds: int, aborted: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("program", metavar="PROGRAM", help="a release build")
+    parser.add_argument("program", type=executable, metavar="PROGRAM", help="a release build")
     parser.add_argument("--rounds", type=int, default=6, help="at least 6")
     parser.add_argument("--aborted", type=int, default=1_000_000, help="the records of each aborted transaction")
     parser.add_argument("--port", type=int, default=27900, help="the nodes use the next 13 ports")
-    parser.add_argument("--data", type=Path, default=Path(__file__).parent / "target/kafka", help="for data and logs")
+    add_data_option(parser, "kafka")
     options = parser.parse_args()
-    if not shutil.which(options.program):
-        parser.error(f"`{options.program}` is not a program")
     if options.rounds < 6 or options.aborted < 1:
         parser.error("--rounds must be at least 6, and --aborted at least 1")
-    try:
-        options.data.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        parser.error(f"--data must be a folder that can be made: {error}")
     with ExitStack() as cleanup:
         cluster = Cluster(options.program, options.port, options.data, cleanup, gateway="kafka")
         measure(cluster, options.rounds, options.aborted)
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit(130)
+    run(main)

@@ -15,6 +15,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
@@ -71,6 +72,8 @@ class Cluster:
                 process = cleanup.enter_context(subprocess.Popen(command, stdout=log, stderr=log))
             cleanup.callback(process.kill)
             self.pids.append(process.pid)
+        for node in NODES:
+            self.ask(node, "health --wait")
 
     def ask(self, node: int, command: str) -> str:
         line = [self.program, "--endpoints", self.addresses[node], "--output", "json", *command.split()]
@@ -79,9 +82,12 @@ class Cluster:
             sys.exit(f"`{' '.join(line)}` ended with {done.returncode}; the nodes' logs are in --data\n{done.stderr}")
         return done.stdout
 
+    def leader(self) -> int:
+        return int(json.loads(self.ask(1, "cluster status"))["leader_node_id"])
+
     def measure(self, load: str) -> Figures:
         at_leader, options = LOADS[load]
-        leader = json.loads(self.ask(1, "cluster status"))["leader_node_id"]
+        leader = self.leader()
         before = cpu_ns(self.pids)
         result = json.loads(self.ask(leader if at_leader else leader % len(NODES) + 1, f"bench {options}"))
         used_ns = sum(after - before.get(thread, 0) for thread, after in cpu_ns(self.pids).items())
@@ -105,8 +111,6 @@ def median_with_interval(ratios: list[float]) -> str:
 def compare(clusters: list[Cluster], load: str, rounds: int) -> None:
     results: dict[Cluster, list[Figures]] = {cluster: [] for cluster in clusters}
     for cluster in clusters:
-        for node in NODES:
-            cluster.ask(node, "health --wait")
         cluster.measure(load)  # A warm-up.
     for _ in range(rounds):
         # Always in one order, so that each cluster rests equally long. A node that rests prepares segments of its log.
@@ -123,25 +127,47 @@ def print_row(cells: list[str]) -> None:
     print("|", " | ".join(cells), "|", flush=True)
 
 
+def executable(text: str) -> str:
+    if not shutil.which(text):
+        raise argparse.ArgumentTypeError(f"`{text}` is not a program")
+    return text
+
+
+def data_folder(text: str) -> Path:
+    try:
+        Path(text).mkdir(parents=True, exist_ok=True)
+    except OSError as error:
+        raise argparse.ArgumentTypeError(f"it must be a folder that can be made: {error}") from error
+    return Path(text)
+
+
+def add_data_option(parser: argparse.ArgumentParser, name: str) -> None:
+    default = str(Path(__file__).parent / "target" / name)
+    parser.add_argument("--data", type=data_folder, default=default, help="for data and logs; default: %(default)s")
+
+
+def run(script: Callable[[], None]) -> None:
+    """SIGTERM ends the servers, as Ctrl-C does."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    try:
+        script()
+    except KeyboardInterrupt:
+        sys.exit(130)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("programs", nargs="+", metavar="PROGRAM", help="release builds; the others are compared with the first")
+    parser.add_argument("programs", nargs="+", type=executable, metavar="PROGRAM", help="release builds; the others are compared with the first")
     parser.add_argument("--loads", default=",".join(LOADS), help="default: %(default)s")
     parser.add_argument("--rounds", type=int, default=20, help="at least 6; default: %(default)s")
     parser.add_argument("--port", type=int, default=27800, help="each build uses the next 10 ports; default: %(default)s")
-    parser.add_argument("--data", type=Path, default=Path(__file__).parent / "target/pairs", help="for data and logs; default: %(default)s")
+    add_data_option(parser, "pairs")
     options = parser.parse_args()
     loads: list[str] = options.loads.split(",")
     if unknown := [load for load in loads if load not in LOADS]:
         parser.error(f"--loads has no `{unknown[0]}`; choose from {', '.join(LOADS)}")
-    if missing := [program for program in options.programs if not shutil.which(program)]:
-        parser.error(f"`{missing[0]}` is not a program")
     if options.rounds < 6:
         parser.error("--rounds must be at least 6; fewer give no interval")
-    try:
-        options.data.mkdir(parents=True, exist_ok=True)
-    except OSError as error:
-        parser.error(f"--data must be a folder that can be made: {error}")
     print_row(["", *options.programs])
     print_row(["---"] * (len(options.programs) + 1))
     for load in loads:
@@ -152,8 +178,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit(130)
+    run(main)
