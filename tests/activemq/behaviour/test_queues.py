@@ -4,8 +4,8 @@ from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
 
 import pytest
-from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED, receive, take, texts, to_queue
-from support import PATIENCE_S
+from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED, javax, receive, take, texts, to_queue
+from support import PATIENCE_S, wait_for
 
 NUMBERS = [str(number) for number in range(30)]
 prefetches = pytest.mark.parametrize("prefetch", [0, 1, 1000], ids="prefetch{}".format)
@@ -159,3 +159,14 @@ def test_a_program_can_delete_a_queue_without_consumers(program, queue):
     program.send(queue, "a")
     program.connection.destroyDestination(queue)
     assert program.drain(queue) == []
+
+
+def test_an_ack_spares_a_message_that_higher_priorities_have_overtaken(program, connect, queue):
+    for body, priority in ("a", 9), ("unseen", 0), ("b", 5), ("c", 9), ("d", 9):
+        program.producer.send(queue, program.text(body), javax.jms.DeliveryMode.PERSISTENT, priority, 0)
+    with connect(CLIENT_ACK, messagePrioritySupported=True) as worker:
+        consumer = worker.consumer(queue)
+        wait_for(lambda: consumer.getMessageSize() == 5)
+        assert texts(seen := [receive(consumer) for _ in range(4)]) == [*"acdb"]
+        seen[-1].acknowledge()
+    assert "unseen" in texts(program.drain(queue))

@@ -27,6 +27,7 @@ pub(crate) struct Held {
     /// The hashes of its message id, if the client may name it so, and of its group.
     pub(super) name: Option<u64>,
     pub(super) group: Option<u64>,
+    pub(super) priority: u8,
 }
 
 /// The deliveries that a client has named.
@@ -142,6 +143,9 @@ impl Ledger {
         if !(1..=count).contains(&numbers.len()) {
             numbers = start.into_iter().chain(last).collect();
             numbers.dedup();
+        } else if let Some(last) = last.filter(|_| numbers.len() < count) {
+            // With `messagePrioritySupported`, the last one may have overtaken those with a lower priority.
+            numbers.retain(|it| self.held[it].priority >= self.held[&last].priority);
         }
         let is_complete = numbers.len() == count;
         Found {
@@ -180,6 +184,7 @@ mod tests {
                     receipt,
                     name,
                     group,
+                    priority: 4,
                 },
             );
         }

@@ -255,6 +255,7 @@ impl Subscription {
                     receipt,
                     name,
                     group,
+                    priority: message.priority,
                 },
             );
             delivery.needs_ack = self.acks != Acks::Automatic;
