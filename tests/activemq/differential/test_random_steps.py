@@ -74,6 +74,12 @@ class Side:
     def browse(self, source):
         return sorted(self.producer.browse(self.queues[source])) if source in self.queues else None
 
+    def unfinished(self, source):
+        """Closes a worker that has just received. Returns that message and those in its queue."""
+        worker = self.workers[source]
+        worker.close()
+        return {worker.last.getText(), *self.browse(source)}
+
 
 def steps(rng):
     for number in range(STEPS):
@@ -97,5 +103,11 @@ def test_random_steps(connect, original, name, round):
             # ActiveMQ dispatches in the background, so only we can tell at once that nothing is there.
             arguments.append(20 if result is None else PATIENCE_S * 1000)
             received += result is not None
-        assert getattr(theirs, step)(*arguments) == result, "\n".join(map(str, done))
+        expected, source = getattr(theirs, step)(*arguments), arguments[0]
+        if step == "receive" and result and expected and int(result) < int(expected) and source in ours.queues:
+            # A listed difference: ActiveMQ delivers returned messages first, and we the oldest. The sides part here.
+            assert theirs.workers[source].last.getJMSRedelivered()
+            assert ours.unfinished(source) == theirs.unfinished(source)
+            break
+        assert result == expected, "\n".join(map(str, done))
     assert received > 0
