@@ -1,12 +1,14 @@
 """Programs with `failover:` go on when their node dies."""
 
 import itertools
+import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import jms
 import pytest
 from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED, receive, refused, take, texts, to_queue
-from support import wait_for
+from support import PATIENCE_S, wait_for
 from support.relay import Relay
 from support.threads import Threads
 
@@ -114,6 +116,19 @@ def test_a_client_keeps_its_id_and_its_destinations_when_its_node_dies(new_clust
     program.send(replies, "a")
     assert [take(consumer, 1) for consumer in consumers] == [["a"]] * 3
     assert program.errors() == ""
+
+
+def test_a_node_does_not_end_a_connection_while_the_client_may_be_restoring_it(new_cluster):
+    """The Java client would miss that end, and its open send would wait for ever."""
+    node = new_cluster(1).leader()
+    began = time.monotonic()
+    with socket.create_connection((node.host, node.openwire_port), PATIENCE_S) as client:
+        client.sendall(b"\0\0\0\x0e\x01ActiveMQ\0\0\0\x0c\0")
+        assert client.recv(1 << 16)
+        node.process.terminate()
+        while client.recv(1 << 16):
+            pass
+    assert time.monotonic() - began >= 0.5
 
 
 def test_each_mode_of_ack_loses_nothing_when_the_leader_dies(new_cluster, failover):

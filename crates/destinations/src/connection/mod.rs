@@ -19,13 +19,13 @@ use ticketrail_broker::WhenWoken;
 use ticketrail_gateway::listen::{Accepted, Dismissal, Incoming, Opening, SlowReaders};
 use ticketrail_gateway::{Gateway, Protocol};
 use ticketrail_proto::error::{Problem, Reason};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use self::input::End;
 use self::socket::Socket;
 use crate::codec::{Action, Seen, Wire};
 use crate::consuming::Subscriptions;
-use crate::limits::CALL_WAIT_MAX;
+use crate::limits::{CALL_WAIT_MAX, CONNECTION_TIME_MIN};
 use crate::link::{Link, Port};
 use crate::publishing::Transactions;
 use crate::refusal::Refusal;
@@ -122,6 +122,7 @@ impl Connection {
     }
 
     async fn serve(mut self) {
+        let began = Instant::now();
         let end = loop {
             if let Some(end) = self.end.take() {
                 break end;
@@ -153,6 +154,9 @@ impl Connection {
             biased;
             _ = timeout(CALL_WAIT_MAX, self.log_out()) => {}
             () = gateway.quorum_loss.begins() => {}
+        }
+        if matches!(end, End::Dismissed(_)) && self.socket.has_greeted() {
+            sleep_until(began + CONNECTION_TIME_MIN).await;
         }
         self.socket.close(why).await;
     }

@@ -8,7 +8,6 @@ use ticketrail_broker::{CallKind, Share, WhenWoken};
 use ticketrail_gateway::metrics::OpenCall;
 use ticketrail_gateway::runtime::Notices;
 use ticketrail_proto::error::Reason;
-use tokio::time::sleep;
 
 use super::Connection;
 use super::announcements::Announcements;
@@ -16,7 +15,6 @@ use super::input::End;
 use crate::codec::{Action, Connect, Request, Seen, Settle, Subscribe, Verdict};
 use crate::consuming;
 use crate::destination::Destination;
-use crate::limits::REFUSED_LOGIN_PAUSE;
 use crate::link::Link;
 use crate::publishing::{Manner, lost_delivery, rolled_back};
 use crate::refusal::{Refusal, RefusalKind};
@@ -64,7 +62,6 @@ impl Connection {
         let is_due =
             |why: &Refusal| self.is_restoring && (is_login || is_restorable && may_pass(why));
         if let Some(why) = refusal.filter(is_due) {
-            let _ = self.beside(sleep(REFUSED_LOGIN_PAUSE).map(Ok)).await;
             self.end_with(End::Dismissed(why));
         } else if is_login && self.link.is_none() {
             self.end_with(End::Left);

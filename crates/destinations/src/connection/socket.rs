@@ -70,6 +70,10 @@ impl Socket {
         }
     }
 
+    pub(super) fn has_greeted(&self) -> bool {
+        self.codec.heartbeats().is_some()
+    }
+
     pub(super) fn has_left(&self) -> bool {
         self.writer.is_abandoned() || self.input.has_left()
     }
