@@ -36,8 +36,9 @@ def connect(mode: int) -> Iterator[Any]:
     each = f"connectionTimeout={WAIT_MS}&wireFormat.maxInactivityDuration={WAIT_MS}"
     each += f"&wireFormat.maxInactivityDurationInitalDelay={WAIT_MS}&soTimeout={2 * WAIT_MS}"
     nodes = ",".join(f"ssl://{node.host}:{node.openwire_port}?{each}" for node in tester.nodes())
-    # It must give up at last, since all nodes of its list may have been replaced.
-    address = f"failover:({nodes})?maxReconnectDelay=200&maxReconnectAttempts=30&timeout={2 * WAIT_MS}"
+    # All nodes of its list may have been replaced. Each attempt then waits for each, and must end before the drain.
+    attempts = "maxReconnectAttempts=10&useExponentialBackOff=false&initialReconnectDelay=500"
+    address = f"failover:({nodes})?{attempts}&timeout={2 * WAIT_MS}"
     with jms.Program(address, mode, Path(tester.CA), **OPTIONS) as program:
         yield program
 
