@@ -135,3 +135,11 @@ def test_a_refused_subscription_leaves_no_queue(site, name, rights):
             program.consumer(to_queue(virtual))
     queues = site.cli("queue", "list", "--output=json")
     assert f"subscription:{name}:" not in queues and virtual not in queues
+
+
+def test_configure_is_enough_to_create_a_queue(site, name, queue):
+    with log_in(site, name, site.user(name, rights="configure")) as program:
+        creation = activemq.command.DestinationInfo()
+        creation.setDestination(queue)
+        program.connection.syncSendPacket(creation)
+    assert name in site.cli("queue", "show", name)

@@ -47,9 +47,9 @@ impl Link {
         }
     }
 
-    /// Whether this node knows a temporary destination.
-    pub(crate) fn knows(&self, temporary: &Destination) -> bool {
-        let queue = temporary.queue();
+    /// Whether this node knows a queue or a temporary destination.
+    pub(crate) fn knows(&self, destination: &Destination) -> bool {
+        let queue = destination.queue();
         self.name(&queue)
             .is_ok_and(|it| self.broker.knows_queue(it))
     }
@@ -79,6 +79,9 @@ impl Link {
     }
 
     pub(crate) async fn create(&self, destination: &Destination) -> Result<(), Refusal> {
+        if destination.kind == DestinationKind::Queue && !self.knows(destination) {
+            return self.queue(destination, Right::Configure).await.map(drop);
+        }
         if !destination.is_temporary() {
             return self.prepare(destination).await;
         }
