@@ -59,8 +59,8 @@ func (c *Cluster) CreateQueue(ctx context.Context, name string, settings QueueSe
 	if err == nil && settings.needsRelease040() {
 		err = c.checkUpgraded(ctx)
 	}
-	if err == nil && settings.PriorityThreshold != 0 {
-		err = c.checkRelease050(ctx, "PriorityThreshold")
+	if err == nil && (settings.PriorityThreshold != 0 || settings.IgnoreKeys || settings.DropExpired) {
+		err = c.checkRelease050(ctx, "PriorityThreshold, IgnoreKeys and DropExpired")
 	}
 	if err == nil {
 		_, err = c.topology.CreateQueue(ctx, &pb.CreateQueueRequest{Name: name, Settings: wanted})

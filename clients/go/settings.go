@@ -64,6 +64,10 @@ type QueueSettings struct {
 	DeliveryDelay time.Duration
 	// NoIsolation delivers no message alone, even if it may have crashed its workers.
 	NoIsolation bool
+	// IgnoreKeys takes the effect from ordering keys. It cannot be changed later.
+	IgnoreKeys bool
+	// DropExpired drops expired messages, although the queue has a dead-letter target.
+	DropExpired bool
 }
 
 // Overflow is what a full queue does.
@@ -127,7 +131,7 @@ func (s QueueSettings) proto() (*pb.QueueSettings, error) {
 		SingleActiveConsumer: s.SingleActiveConsumer, MessagesPerSecond: optional(s.MessagesPerSecond), RetryBackoff: s.backoff(),
 		DeduplicationWindow: duration(s.DeduplicationWindow), AutoDelete: s.AutoDelete, MaxPriority: optional(uint64(s.MaxPriority)),
 		RabbitmqRules: s.RabbitMQRules, KeepResults: duration(s.KeepResults), DeliveryDelay: duration(s.DeliveryDelay), NoIsolation: s.NoIsolation,
-		PriorityThreshold: optional(uint64(s.PriorityThreshold)),
+		PriorityThreshold: optional(uint64(s.PriorityThreshold)), IgnoreKeys: s.IgnoreKeys, DropExpired: s.DropExpired,
 	}
 	if settings.MaxDeliveries, err = count("MaxDeliveries", s.MaxDeliveries); err != nil {
 		return nil, err

@@ -38,4 +38,4 @@ def remaining(protocol: type[Client], access: Access, queue: str) -> list[str]:
 
 
 def messages(node: Node, protocol: type[Client], result: str) -> float:
-    return node.metric(f'client_messages_total{{protocol="{protocol.name}",result="{result}"}}')
+    return node.metric(f'client_messages_total{{protocol="{protocol.listed_as}",result="{result}"}}')

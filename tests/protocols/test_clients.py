@@ -14,7 +14,7 @@ def test_it_shows_a_publisher_with_its_destination(protocol, cluster, node, queu
     relayed.publish("b")
     (link,) = relay.links
     (shown,) = [one for one in listed(cluster, "--publishes-to", queue) if one["address"] == link.address]
-    assert (shown["protocol"], shown["user"], shown["node_id"]) == (protocol.name, "anonymous", node.id)
+    assert (shown["protocol"], shown["user"], shown["node_id"]) == (protocol.listed_as, "anonymous", node.id)
     assert protocol.program in shown["program"]
     assert [(one["queue"], one["messages"]) for one in shown["destinations"]] == [(queue, 2)]
     assert shown["consumers"] == []
@@ -25,7 +25,7 @@ def test_it_shows_a_worker_with_its_queue(protocol, cluster, queue, client, rela
     assert relayed.receive() == ["job"]
     (link,) = relay.links
     (shown,) = [one for one in listed(cluster) if one["address"] == link.address]
-    assert (shown["protocol"], shown["destinations"]) == (protocol.name, [])
+    assert (shown["protocol"], shown["destinations"]) == (protocol.listed_as, [])
     assert [one["queue"] for one in shown["consumers"]] == [queue]
     assert link.address in [one["address"] for one in listed(cluster, "--queue", queue)]
 

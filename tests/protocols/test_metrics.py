@@ -6,7 +6,7 @@ from support import wait_for
 
 
 def test_connections_are_counted(protocol, node, queue):
-    series = f'client_connections{{protocol="{protocol.name}"}}'
+    series = f'client_connections{{protocol="{protocol.listed_as}"}}'
     wait_for(lambda: node.metric(series) == 0)
     with protocol.on_one_connection()(Access(node), queue) as client:
         client.publish("job")

@@ -19,7 +19,7 @@ from support.relay import Relay
 
 # 127.0.0.2 is listed as an address, and 127.0.0.5 as part of a network.
 PROXY, OTHER_PROXY, LISTED = "127.0.0.2", "127.0.0.5", "127.0.0.2,127.0.0.4/30"
-SETTINGS = [*(protocol.proxy_setting for protocol in PROTOCOLS), "amqp.management_proxy_protocol_from"]
+SETTINGS = sorted({*(protocol.proxy_setting for protocol in PROTOCOLS), "amqp.management_proxy_protocol_from"})
 CONFIG = "".join(f"{setting} = '{LISTED}'\n" for setting in SETTINGS)
 CLIENT, CLIENT_PORT = "203.0.113.7", 4711
 CLIENT_PORTS = itertools.count(CLIENT_PORT + 1)
@@ -90,7 +90,7 @@ def test_the_list_of_clients_and_the_audit_log_have_the_headers_address(
     with Relay(protocol.port_of(node), source, header(host, port)) as relay:
         with protocol(Access(node, relay.port), queue) as client:
             client.publish("job")
-            assert (protocol.name, f"{shown}:{port}") in listed(cluster)
+            assert (protocol.listed_as, f"{shown}:{port}") in listed(cluster)
             assert client.receive() == ["job"]
         protocol.leave_audit_entry(Access(node, relay.port))
     assert f"{shown}:{port}" in [entry["address"] for entry in objects(cluster.cli, "audit")]

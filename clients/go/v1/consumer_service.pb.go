@@ -2960,7 +2960,7 @@ type PeekedMessage struct {
 	// parked.
 	Deaths []*DeathRecord `protobuf:"bytes,11,rep,name=deaths,proto3" json:"deaths,omitempty"`
 	// For a message in flight, the time until its lease expires. For a delayed message, the time until it is ready. Absent
-	// otherwise.
+	// otherwise, and for a message that a client of Service Bus has deferred: that stays delayed until it is asked for.
 	TimeRemaining *durationpb.Duration `protobuf:"bytes,12,opt,name=time_remaining,json=timeRemaining,proto3" json:"time_remaining,omitempty"`
 	// The time at which the message expires if it is ready then (replicated UTC). Absent if it never expires.
 	ExpiresAt *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`

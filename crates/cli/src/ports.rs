@@ -1,15 +1,17 @@
 //! The client ports of a node, each with its protocol. The fault tester's `faulty-node` compiles this file, too.
 
 use ticketrail_amqp::{Amqp, Management};
+use ticketrail_amqp1::is_amqp1;
 use ticketrail_destinations::ActiveMq;
-use ticketrail_gateway::Protocol;
 use ticketrail_gateway::cluster::PortAddress;
 use ticketrail_gateway::listen::Proxies;
+use ticketrail_gateway::{Protocol, SharedPort};
 use ticketrail_grpc::Grpc;
 use ticketrail_kafka::Kafka;
 use ticketrail_openwire::OPENWIRE;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{KafkaConfig, Listeners, RunError, ServerConfig};
+use ticketrail_servicebus::{AMQP1, Administration};
 use ticketrail_sqs::Sqs;
 use ticketrail_stomp::STOMP;
 
@@ -21,7 +23,11 @@ pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
     let mut listeners = Listeners::bind(config, grpc).await?;
     let (amqp, redis, sqs) = (&config.amqp, &config.redis, &config.sqs);
     let (addresses, proxies) = (&amqp.listen, &amqp.proxy_protocol_from);
-    let protocol = Amqp::new(amqp.enforce_heartbeats);
+    let protocol = SharedPort {
+        first: Amqp::new(amqp.enforce_heartbeats),
+        second: ActiveMq::new(AMQP1, &config.activemq.namespace),
+        is_second: is_amqp1,
+    };
     let management = Management::new(amqp.management_writes);
     open(&mut listeners, addresses, proxies, || protocol).await?;
     let (addresses, proxies) = (
@@ -29,6 +35,12 @@ pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
         &amqp.management_proxy_protocol_from,
     );
     open(&mut listeners, addresses, proxies, || management).await?;
+    let (addresses, proxies) = (
+        &amqp.servicebus_listen,
+        &amqp.servicebus_proxy_protocol_from,
+    );
+    let administration = || Administration::new(&config.activemq.namespace);
+    open(&mut listeners, addresses, proxies, administration).await?;
     let settings = RedisSettings {
         namespace: redis.namespace.clone(),
         allow_flush: redis.allow_flush,

@@ -143,6 +143,7 @@ impl Bench {
                 attempt,
                 client: None,
                 consumer_name: String::new(),
+                offsets: Vec::new(),
             })]);
             let [Outcome::Received { grants }] = &applied.outcomes[..] else {
                 panic!("{:?}", applied.outcomes);
@@ -472,6 +473,7 @@ fn all_wait_in_a_group(mut bench: Bench, what: &str, n: u64, bound: f64) {
             attempt: bench.index.to_be_bytes().to_vec(),
             client: None,
             consumer_name: String::new(),
+            offsets: Vec::new(),
         })]);
     }
     let group = bench.state.queue("default", &name).unwrap();

@@ -164,7 +164,8 @@ fn receive(max: u32, attempt: u64) -> Command {
         attempt: attempt.to_le_bytes().into(),
         client: None,
         consumer_name: String::new(), // newer
-        key_prefetch: 1,              // newer
+        key_prefetch: 1,              // newer,
+        offsets: Vec::new(),
     })
 }
 

@@ -1,16 +1,20 @@
 //! What a protocol implements, and what its clients may ask.
 
+use std::task::Context;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use ticketrail_broker::Credentials;
 use ticketrail_core::limits::REASON_BYTES_MAX;
 use ticketrail_filters::Dialect;
+use ticketrail_proto::v1;
 
 use crate::destination::Destination;
-use crate::message::Message;
+use crate::message::{Content, Message};
+use crate::port::Port;
 use crate::refusal::Refusal;
 
-/// The frames of one connection. It uses no IO. Frames are decoded ahead of their answers.
+/// The frames of one connection. It never touches the socket. Frames are decoded ahead of their answers.
 pub trait Codec: Send {
     /// Finds the end of the frame that `input` begins with. Until that is whole, each call gets the same bytes and more.
     ///
@@ -32,10 +36,13 @@ pub trait Codec: Send {
     /// Answers the oldest request that has no answer yet.
     fn answer(&mut self, refusal: Option<&Refusal>, out: &mut BytesMut);
 
-    /// Writes a delivery.
-    fn deliver(&mut self, subscription: &[u8], delivery: Delivery, out: &mut BytesMut);
+    /// Writes a delivery, if the protocol has [the messages of JMS](Wire::has_jms_messages).
+    fn deliver(&mut self, _subscription: &[u8], _: Delivery, _: &mut BytesMut) {}
 
-    /// Ends a pull or a browse without a message.
+    /// Writes a delivery of any other protocol.
+    fn deliver_stored(&mut self, _subscription: &[u8], _: StoredDelivery, _: &mut BytesMut) {}
+
+    /// Ends a pull, a drain or a browse without a message.
     fn deliver_nothing(&mut self, subscription: &[u8], of: &Destination, out: &mut BytesMut);
 
     /// Tells a client that [watches](Action::WatchTemporary) whether a temporary destination `exists`.
@@ -49,7 +56,36 @@ pub trait Codec: Send {
 
     /// Says why the node closes the connection.
     fn goodbye(&mut self, why: &Refusal, out: &mut BytesMut);
+
+    /// What it keeps between two calls.
+    fn load(&self) -> Load {
+        Load::default()
+    }
+
+    /// Does the work that it has not passed on as requests, before each write. Without `has_room`, it prepares no deliveries.
+    fn poll(&mut self, _has_room: bool, _: &mut BytesMut, _: &mut Context<'_>) {}
+
+    /// Begins to end that work, since the connection ends.
+    fn finish(&mut self) {}
 }
+
+/// What a codec keeps between two calls.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Load {
+    /// The bytes of messages whose last frame has not arrived.
+    pub arriving_bytes: usize,
+    /// The bytes of requests that it serves by itself.
+    pub working_bytes: usize,
+    /// The bytes that wait for the client's flow control.
+    pub unsent_bytes: usize,
+    /// Whether work of its own is not committed yet.
+    pub is_busy: bool,
+    /// Whether it has accepted a login by itself.
+    pub is_logged_in: bool,
+}
+
+/// A delivery as the broker makes it.
+pub type StoredDelivery = (DeliveryId, v1::Delivery);
 
 /// A protocol of ActiveMQ.
 #[derive(Clone, Copy, Debug)]
@@ -59,7 +95,11 @@ pub struct Wire {
     /// The URL scheme with which its clients use TLS.
     pub tls_scheme: &'static str,
     /// Makes the codec of a connection.
-    pub codec: fn(Sizes) -> Box<dyn Codec>,
+    pub codec: fn(Sizes, &Port) -> Box<dyn Codec>,
+    /// Whether its messages are those of JMS. Otherwise it converts them from and to their stored form by itself.
+    pub has_jms_messages: bool,
+    /// How long a connection stays open at least, if the node ends it after its greeting.
+    pub connection_time_min: Duration,
     /// Encodes the reason for a client that is turned away before it has said anything.
     pub turn_away: fn(&str) -> Vec<u8>,
 }
@@ -103,6 +143,8 @@ pub struct Request {
 /// What a request does. The ids of subscriptions and transactions are the protocol's own bytes.
 #[derive(Debug)]
 pub enum Action {
+    /// Checks a login, before the client has said all that `Connect` needs.
+    Authenticate(Box<Connect>),
     /// Logs in.
     Connect(Box<Connect>),
     /// Ends all that the client has open. It may log in again.
@@ -127,6 +169,10 @@ pub enum Action {
     Pull(Bytes, Option<Duration>),
     /// Changes a subscription's prefetch.
     SetPrefetch(Bytes, u32),
+    /// Sets the credit of a subscription that counts it.
+    SetCredit(Bytes, Credit),
+    /// Returns those of a subscription's deliveries that it still holds, as failed.
+    Return(Bytes, Vec<DeliveryId>),
     /// Creates a destination.
     Create(Destination),
     /// Deletes a destination.
@@ -145,8 +191,17 @@ pub enum Action {
     Refuse(Refusal),
 }
 
+/// Credit that each delivery uses up, and that no ack refills.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Credit {
+    /// How many deliveries the subscription may have made since it began.
+    pub total: u64,
+    /// Whether the rest lapses once the messages that are ready now have been delivered.
+    pub drains: bool,
+}
+
 /// A login. Its `Debug` leaves the secret out.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct Connect {
     /// The user's name; may be empty.
     pub user: String,
@@ -154,6 +209,8 @@ pub struct Connect {
     pub password: String,
     /// The id that only one connection may have; empty for none.
     pub client_id: String,
+    /// Whether other connections may have that id after all.
+    pub shares_client_id: bool,
     /// An id that stays the same when a client with `failover:` connects again.
     pub connection_id: String,
     /// Whether the client has `failover:`, so that its program does not notice the end of a connection.
@@ -162,6 +219,17 @@ pub struct Connect {
     pub is_restored: bool,
     /// The client's program, in the form of a user agent.
     pub program: String,
+}
+
+impl Connect {
+    /// What it presents to the gate.
+    #[must_use]
+    pub fn credentials(&self) -> Credentials<'_> {
+        match (&*self.user, &*self.password) {
+            ("", "") => Credentials::None,
+            (user, password) => Credentials::Password { user, password },
+        }
+    }
 }
 
 impl std::fmt::Debug for Connect {
@@ -174,7 +242,7 @@ impl std::fmt::Debug for Connect {
 #[derive(Debug)]
 pub struct SendMessage {
     /// The message and where it goes, or why the codec cannot read it.
-    pub content: Result<(Destination, Message), Refusal>,
+    pub content: Result<(Destination, Content), Refusal>,
     /// Its transaction.
     pub transaction: Option<Bytes>,
     /// Whether the client sends it again, with the same id, if the connection ends before the answer.
@@ -194,6 +262,8 @@ pub struct Subscribe {
     pub dialect: Dialect,
     /// How many deliveries the program may not have seen yet. With 0 it pulls.
     pub prefetch: u32,
+    /// Whether it gets deliveries for its [`Credit`], in place of a prefetch.
+    pub counts_credit: bool,
     /// How its deliveries are settled.
     pub acks: Acks,
     /// The name of a durable subscription; empty for none.
@@ -254,6 +324,8 @@ pub enum Deliveries {
     Named(String),
     /// So many, from the first or the oldest to the last.
     Range(Option<DeliveryId>, DeliveryId, u32),
+    /// These.
+    Each(Vec<DeliveryId>),
 }
 
 /// What a client has decided.
@@ -265,6 +337,10 @@ pub enum Verdict {
     Ack,
     /// They become dead letters, for this cause.
     Reject(String),
+    /// They return to their queue, as failed.
+    Fail,
+    /// They return, and their delivery does not count.
+    Release,
 }
 
 /// A message in a queue. It is the same on every connection, since a client with `failover:` acknowledges what an earlier one delivered.
@@ -304,6 +380,16 @@ impl Verdict {
         let stored = &cause[..cause.len().min(REASON_BYTES_MAX)];
         Self::Reject(stored.utf8_chunks().map(|it| it.valid()).collect())
     }
+
+    /// The settlement, and its reason.
+    pub(crate) fn kind(&self) -> (v1::SettleKind, &str) {
+        match self {
+            Self::Ack | Self::Seen => (v1::SettleKind::Ack, ""),
+            Self::Reject(cause) => (v1::SettleKind::Reject, cause),
+            Self::Fail => (v1::SettleKind::Nack, ""),
+            Self::Release => (v1::SettleKind::Release, ""),
+        }
+    }
 }
 
 impl Action {
@@ -313,12 +399,12 @@ impl Action {
 
     pub(crate) fn method(&self) -> &'static str {
         match self {
-            Self::Connect(_) => "connect",
+            Self::Connect(_) | Self::Authenticate(_) => "connect",
             Self::Send(_) => "send",
             Self::Subscribe(_) => "subscribe",
             Self::Unsubscribe(..) | Self::DeleteSubscription(_) => "unsubscribe",
             Self::Settle(_) => "ack",
-            Self::Pull(..) => "pull",
+            Self::Pull(..) | Self::SetCredit(..) => "pull",
             Self::Create(_) => "create",
             Self::Delete(_) => "delete",
             Self::Commit(_) => "commit",

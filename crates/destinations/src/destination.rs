@@ -68,7 +68,8 @@ impl DestinationKind {
     }
 
     /// Reads a name that may have a scheme, such as `topic://`. Without one it is of this kind.
-    pub(crate) fn or_qualified(self, name: &str) -> Destination {
+    #[must_use]
+    pub fn or_qualified(self, name: &str) -> Destination {
         let all = [Queue, Topic, TemporaryQueue, TemporaryTopic].into_iter();
         let mut qualified = all.filter_map(|it| Some(it.named(name.strip_prefix(it.scheme())?)));
         qualified.next().unwrap_or_else(|| self.named(name))
@@ -82,7 +83,9 @@ impl Destination {
         matches!(self.kind, TemporaryQueue | TemporaryTopic)
     }
 
-    pub(crate) fn is_topic(&self) -> bool {
+    /// Whether each message goes to all subscribers.
+    #[must_use]
+    pub fn is_topic(&self) -> bool {
         matches!(self.kind, Topic | TemporaryTopic)
     }
 
@@ -121,7 +124,8 @@ impl Destination {
     }
 
     /// The queue that it is, or that marks the life of a temporary topic.
-    pub(crate) fn queue(&self) -> String {
+    #[must_use]
+    pub fn queue(&self) -> String {
         match self.is_temporary() {
             true => hashed_name(&self.to_string()),
             false => self.name.clone(),

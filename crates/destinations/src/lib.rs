@@ -11,6 +11,7 @@
 //! | `refusal` | errors, by the kinds that JMS tells apart |
 //! | `destination` | the names of queues and topics, and what they are here |
 //! | `message` | a message of JMS, to and from the form that all protocols share |
+//! | `port` | where a client has arrived |
 //! | `codec` | what a protocol implements, and what its clients may ask |
 //! | `link` | a client that has logged in, and the queues and bindings that it needs |
 //! | `consuming` | subscriptions, selectors, browsers and acks |
@@ -27,12 +28,15 @@ mod destination;
 mod limits;
 mod link;
 mod message;
+mod port;
 mod publishing;
 mod refusal;
 
 pub use codec::*;
 pub use connection::ActiveMq;
 pub use destination::{Destination, DestinationKind};
-pub use message::{BodyKind, Message, now_ms, property};
+pub use link::patiently;
+pub use message::{BodyKind, Content, Message, now_ms, property};
+pub use port::Port;
 pub use refusal::{Refusal, RefusalKind};
 pub use ticketrail_filters::Dialect;

@@ -37,6 +37,3 @@ pub(crate) const ROOM_PAUSES: (Duration, Duration) =
     (Duration::from_millis(20), Duration::from_secs(1));
 /// How long a client may be silent until its protocol has agreed on heartbeats.
 pub(crate) const FIRST_SILENCE_MAX: Duration = Duration::from_secs(30);
-/// How long a connection stays open at least, if the node ends it after its greeting. Java's `failover:` misses an end that comes while it
-/// restores its state, and its open request then waits for ever. It also connects again at once, however often it is refused.
-pub(crate) const CONNECTION_TIME_MIN: Duration = Duration::from_millis(500);

@@ -22,6 +22,40 @@ const CONTENT_TYPE: &str = "content-type";
 const DELAY: &str = "AMQ_SCHEDULED_DELAY";
 const DEFLATE: &str = "deflate";
 
+/// A message that a client sends.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Content {
+    /// As JMS has it.
+    Jms(Message),
+    /// As all protocols share it.
+    Stored(v1::Message),
+}
+
+impl Content {
+    /// The memory that it takes beyond a frame of this size. Its body may have been inflated.
+    pub(crate) fn bytes_beyond(&self, frame_bytes: usize) -> usize {
+        let (body, properties) = match self {
+            Self::Jms(it) => (&it.body, &it.properties),
+            Self::Stored(it) => (&it.body, &it.headers),
+        };
+        body.len().saturating_sub(frame_bytes) + PROPERTY_OVERHEAD_BYTES * properties.len()
+    }
+
+    /// The stored form, marked with the id of its sender if that is given.
+    pub(crate) fn store(self, client_id: Option<&str>) -> Result<v1::Message, Refusal> {
+        match self {
+            Self::Jms(message) => message.store(client_id),
+            Self::Stored(mut message) => {
+                if let Some(id) = client_id {
+                    let properties = message.properties.get_or_insert_default();
+                    id.clone_into(&mut properties.extra.get_or_insert_default().app_id);
+                }
+                Ok(message)
+            }
+        }
+    }
+}
+
 /// A message as JMS and STOMP have it. An empty text is an absent one.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Message {
@@ -95,6 +129,14 @@ impl BodyKind {
         found.map_or(("", ""), |&(_, word, content_type)| (word, content_type))
     }
 
+    /// Whether JMS takes a stored message for a `TextMessage`.
+    #[must_use]
+    pub fn is_text(stored: &v1::Message) -> bool {
+        let content_type = stored.properties.as_ref().map_or("", |it| &it.content_type);
+        let is_other = stored.headers.iter().any(|it| it.key == BODY);
+        !is_other && Self::of(content_type, &stored.body) == Self::Text
+    }
+
     /// The kind of a message without the header `x-jms-body`.
     fn of(content_type: &str, body: &[u8]) -> Self {
         let media = content_type.split(';').next().unwrap_or_default().trim();
@@ -160,14 +202,8 @@ impl Message {
         self.properties.push(property(name, value));
     }
 
-    /// The memory that it takes beyond a frame of this size. Its body may have been inflated.
-    pub(crate) fn bytes_beyond(&self, frame_bytes: usize) -> usize {
-        self.body.len().saturating_sub(frame_bytes)
-            + PROPERTY_OVERHEAD_BYTES * self.properties.len()
-    }
-
     /// The stored form. It must be the same when a client sends the message again. The broker checks its limits.
-    pub(crate) fn store(mut self, client_id: Option<&str>) -> Result<v1::Message, Refusal> {
+    fn store(mut self, client_id: Option<&str>) -> Result<v1::Message, Refusal> {
         let delay = self.take_delay()?;
         self.properties
             .retain(|it| ![BODY, EXPIRATION, REPLY_TO].contains(&&*it.key));
@@ -229,7 +265,10 @@ impl Message {
     }
 
     /// Removes the delay, so that a consumer which sends the message on does not delay it again.
-    fn take_delay(&mut self) -> Result<Option<u64>, Refusal> {
+    ///
+    /// # Errors
+    /// It asks for more than a delay, or that is no number.
+    pub fn take_delay(&mut self) -> Result<Option<u64>, Refusal> {
         let repeats = self.take_number("AMQ_SCHEDULED_REPEAT")?.unwrap_or(0) != 0;
         if repeats || !self.take_text("AMQ_SCHEDULED_CRON").is_empty() {
             let what = "`AMQ_SCHEDULED_CRON` and `AMQ_SCHEDULED_REPEAT`";

@@ -64,7 +64,9 @@ impl Refusal {
         Self { kind, ..self }
     }
 
-    pub(crate) fn is(&self, reason: Reason) -> bool {
+    /// Whether the broker has refused for this reason.
+    #[must_use]
+    pub fn is(&self, reason: Reason) -> bool {
         self.problem.reason() == reason
     }
 }

@@ -7,6 +7,7 @@
 //! | `invalid` | errors and limits |
 //! | `like` | patterns |
 //! | `tokens` | the words and symbols of SQL |
+//! | `service_bus` | the names of Service Bus |
 //! | `sql` | conditions of SQL |
 //! | `selector` | ActiveMQ's selectors |
 //! | `sns` | policies of SNS |
@@ -17,6 +18,7 @@ mod invalid;
 mod like;
 mod reason;
 mod selector;
+mod service_bus;
 mod sns;
 mod sql;
 #[cfg(test)]
@@ -30,11 +32,12 @@ pub use self::invalid::InvalidFilter;
 use self::invalid::{Result, check_length, invalid, shallow};
 pub use self::reason::reason;
 pub use self::selector::Dialect;
+pub use self::service_bus::{SERVICE_BUS_HEADERS, SERVICE_BUS_PREFIX};
 
 /// Before a policy of SNS, it means the scope `MessageBody`.
 pub const BODY_POLICY_PREFIX: &str = "body:";
 
-/// Parses a condition of SQL, a selector behind `jms:` or `stomp:`, or a policy of SNS.
+/// Parses a condition of SQL, a selector behind `jms:` or `stomp:`, a rule behind `servicebus:`, or a policy of SNS.
 ///
 /// # Errors
 /// The text is none of these, or exceeds a limit.
@@ -46,6 +49,10 @@ pub fn parse(text: &str) -> Result<Filter> {
     let condition = match (trimmed.strip_prefix(BODY_POLICY_PREFIX), selector) {
         (Some(policy), _) => sns::parse(policy, sns::Scope::Body)?,
         (_, Some((selector, dialect))) => selector::parse(selector, dialect)?,
+        _ if trimmed.starts_with(SERVICE_BUS_PREFIX) => {
+            let rule = &trimmed[SERVICE_BUS_PREFIX.len()..];
+            service_bus::without_conversions(sql::parse(rule, sql::Syntax::ServiceBus)?)
+        }
         _ if trimmed.starts_with('{') => sns::parse(trimmed, sns::Scope::Attributes)?,
         _ => sql::parse(text, sql::Syntax::Ours)?,
     };

@@ -7,7 +7,8 @@ use ticketrail_core::limits::FILTER_DEPTH_MAX;
 
 use crate::invalid::{Result, check_name, shallow, too_deep};
 use crate::like::push_literal;
-use crate::tokens::{Kind, Token, token_at};
+use crate::service_bus;
+use crate::tokens::{Kind, Token, quoted, token_at};
 
 const KEYWORDS: [&str; 9] = [
     "AND", "OR", "NOT", "IS", "NULL", "IN", "LIKE", "ESCAPE", "BETWEEN",
@@ -19,6 +20,8 @@ pub(crate) enum Syntax {
     Ours,
     /// No paths, a minus without spaces, and numbers in octal and hexadecimal.
     Selector,
+    /// The scopes `sys` and `user`, names in brackets, `EXISTS`, and a minus without spaces.
+    ServiceBus,
 }
 
 pub(crate) fn parse(text: &str, syntax: Syntax) -> Result<Expression> {
@@ -83,6 +86,12 @@ impl<'a> Parser<'a> {
     }
 
     fn predicate(&mut self) -> Result<Expression> {
+        if self.syntax == Syntax::ServiceBus && self.take("EXISTS")? {
+            self.expect("(")?;
+            let field = Node::Field(self.field()?).of([]);
+            self.expect(")")?;
+            return Ok(not(Operator::IsNull.of([field])));
+        }
         let left = self.sum()?;
         let symbols = ["=", "<>", "!=", "<", "<=", ">", ">="];
         if let Some(symbol) = symbols.into_iter().find(|symbol| self.next.is(symbol)) {
@@ -238,6 +247,7 @@ impl<'a> Parser<'a> {
             Kind::Text(_) => Ok(Value::Text(self.text()?).into()),
             Kind::Number => self.number(""),
             Kind::Word | Kind::Name(_) if !is_keyword => Ok(Node::Field(self.field()?).of([])),
+            _ if self.has_brackets() => Ok(Node::Field(self.field()?).of([])),
             _ if self.next.is("NULL") => self.next.refuse("write IS NULL or IS NOT NULL"),
             _ if self.next.is("=") => self.next.refuse("a name or a value must come first"),
             _ => self.next.refuse("a name or a value must follow"),
@@ -249,7 +259,7 @@ impl<'a> Parser<'a> {
         let digits = token.source.trim_end_matches(['l', 'L']);
         let in_base = |digits, base| i64::from_str_radix(&format!("{sign}{digits}"), base).ok();
         let other = match digits.split_at_checked(2) {
-            _ if self.syntax == Syntax::Ours => None,
+            _ if self.syntax != Syntax::Selector => None,
             Some(("0x" | "0X", digits)) => in_base(digits, 16),
             _ => digits.strip_prefix('0').and_then(|it| in_base(it, 8)),
         };
@@ -265,10 +275,14 @@ impl<'a> Parser<'a> {
         if self.next.is("(") || matches!(self.next.kind, Kind::Text(_)) && start.is("XPATH") {
             return start.refuse("functions and XPath are not supported: compare properties");
         }
-        while self.syntax == Syntax::Ours && self.take(".")? {
+        while self.syntax != Syntax::Selector && self.take(".")? {
             path = path + "." + &self.name()?;
         }
         check_name(&first).and(check_name(&path))?;
+        if self.syntax == Syntax::ServiceBus {
+            return service_bus::field(&first, path.strip_prefix('.'))
+                .or_else(|why| start.refuse(why));
+        }
         Ok(match (start.source, path.strip_prefix('.')) {
             ("body", None) if self.syntax == Syntax::Ours => {
                 return start.refuse("name a field of the body, such as body.total");
@@ -288,7 +302,18 @@ impl<'a> Parser<'a> {
         })
     }
 
+    fn has_brackets(&self) -> bool {
+        self.syntax == Syntax::ServiceBus && self.next.is("[")
+    }
+
     fn name(&mut self) -> Result<String> {
+        if self.has_brackets() {
+            let Some((name, length)) = quoted(&self.text[self.end - 1..], ']') else {
+                return self.next.refuse("the closing bracket is missing");
+            };
+            self.end += length - 1;
+            return self.advance().map(|_| name);
+        }
         let token = self.advance()?;
         match token.kind {
             Kind::Word => Ok(token.source.to_owned()),

@@ -58,7 +58,9 @@ pub(crate) fn token_at(text: &str, from: usize) -> Result<(Token<'_>, usize)> {
             None => return token(Kind::Symbol, rest.len()).refuse("the closing quote is missing"),
         },
         // After a name, a dot separates the keys of a path.
-        Some('.') if text[..start].ends_with(|it| is_in_word(it) || it == '"') => (Kind::Symbol, 1),
+        Some('.') if text[..start].ends_with(|it| is_in_word(it) || matches!(it, '"' | ']')) => {
+            (Kind::Symbol, 1)
+        }
         Some('0'..='9' | '.') => (Kind::Number, number_length(rest)),
         Some(first) if is_in_word(first) => {
             let length = rest.find(|letter| !is_in_word(letter));
@@ -74,7 +76,7 @@ pub(crate) fn token_at(text: &str, from: usize) -> Result<(Token<'_>, usize)> {
 }
 
 /// The content of the quotes that `text` begins with, and their length. A doubled quote stands for one.
-fn quoted(text: &str, quote: char) -> Option<(String, usize)> {
+pub(crate) fn quoted(text: &str, quote: char) -> Option<(String, usize)> {
     let (mut content, mut rest) = (String::new(), &text[1..]);
     loop {
         let (part, after) = rest.split_once(quote)?;

@@ -30,6 +30,7 @@
 //! | `sessions` | exclusive queues and other sessions that end with their connection |
 //! | `http` | the server of HTTP/1.1 |
 //! | `protocol` | [`Protocol`], and serving its ports |
+//! | `shared_port` | two protocols on one port |
 //!
 //! Start reading at `protocol.rs`, then `gateway/gate.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -46,6 +47,7 @@ pub mod metrics;
 mod protocol;
 pub mod runtime;
 pub mod sessions;
+mod shared_port;
 pub mod tls;
 
 pub use gateway::{
@@ -53,3 +55,4 @@ pub use gateway::{
     Readiness, Route, Stopping, Streams, WorkerReports,
 };
 pub use protocol::{Port, Protocol, Serving};
+pub use shared_port::SharedPort;

@@ -18,7 +18,11 @@ use crate::{commands, message, properties};
 pub const OPENWIRE: Wire = Wire {
     name: "openwire",
     tls_scheme: "ssl",
-    codec: |sizes| Box::new(OpenWire::new(sizes)),
+    codec: |sizes, _| Box::new(OpenWire::new(sizes)),
+    has_jms_messages: true,
+    // Java's `failover:` misses an end that comes while it restores its state, and its open request then waits for ever. It also connects
+    // again at once, however often it is refused.
+    connection_time_min: Duration::from_millis(500),
     // A client with `failover:` tries the next node if there is no greeting.
     turn_away: |_| Vec::new(),
 };
@@ -52,7 +56,7 @@ const VERSIONS: std::ops::RangeInclusive<i32> = 10..=12;
 /// ActiveMQ's default. A client may ask for less, or for no limit.
 const INACTIVITY_MS_MAX: i64 = 30_000;
 
-struct OpenWire {
+pub(crate) struct OpenWire {
     sizes: Sizes,
     /// `None` before the greeting.
     heartbeats: Option<Heartbeats>,
@@ -80,7 +84,7 @@ enum Answer {
 }
 
 impl OpenWire {
-    fn new(sizes: Sizes) -> Self {
+    pub(crate) fn new(sizes: Sizes) -> Self {
         Self {
             sizes,
             heartbeats: None,

@@ -19,6 +19,7 @@ pub(crate) fn connection_info(fields: &mut Fields, program: &str) -> Result<Conn
     fields.skip_brokers()?;
     let [_, _, _, has_failover, is_restored] = fields.array()?.map(|flag| flag != 0);
     Ok(Connect {
+        shares_client_id: false,
         user,
         password,
         client_id,
@@ -43,6 +44,7 @@ pub(crate) fn consumer_info(fields: &mut Fields) -> Result<(Action, Bytes)> {
         _ if is_of_bridge => Action::Refuse(no_network()),
         true => Action::WatchTemporary,
         false => Action::Subscribe(Box::new(Subscribe {
+            counts_credit: false,
             id: id.clone(),
             destination,
             selector,

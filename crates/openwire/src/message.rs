@@ -5,7 +5,7 @@ use std::io::Read as _;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use ticketrail_destinations::{
-    BodyKind, Delivery, Destination, Message, Refusal, RefusalKind, SendMessage, property,
+    BodyKind, Content, Delivery, Destination, Message, Refusal, RefusalKind, SendMessage, property,
 };
 use ticketrail_proto::v1::Header;
 use ticketrail_proto::v1::header_value::Value;
@@ -102,7 +102,7 @@ pub(crate) fn read(class: u8, fields: &mut Fields, body_bytes_max: usize) -> Res
         unwrap_body(&mut message, body_bytes_max)?;
         Ok((to, message))
     };
-    let content = message();
+    let content = message().map(|(to, message)| (to, Content::Jms(message)));
     Ok(Sent {
         send: SendMessage {
             content,

@@ -6,7 +6,7 @@ use ticketrail_destinations::*;
 use ticketrail_proto::v1::header_value::Value;
 
 use crate::fields::{Fields, PutFields as _};
-use crate::{OPENWIRE, message, properties, text};
+use crate::{message, properties, text};
 
 const SIZES: Sizes = Sizes {
     frame_bytes_max: 1 << 20,
@@ -14,7 +14,7 @@ const SIZES: Sizes = Sizes {
 };
 
 fn greeted() -> Box<dyn Codec> {
-    let mut codec = (OPENWIRE.codec)(SIZES);
+    let mut codec = Box::new(crate::codec::OpenWire::new(SIZES));
     let greeting = Bytes::from_static(b"\0\0\0\x0e\x01ActiveMQ\0\0\0\x0c\0");
     codec
         .decode(greeting, &mut Vec::new(), &mut BytesMut::new())
@@ -75,7 +75,7 @@ proptest! {
     fn a_text_message_comes_back_as_it_was(text in "(\\PC|\0|😀){0,40}") {
         let command = written(text_message(&text));
         let sent = message::read(command[0], &mut Fields(command.slice(6..)), 1_000).unwrap();
-        prop_assert_eq!(sent.send.content.unwrap().1, text_message(&text));
+        prop_assert_eq!(sent.send.content.unwrap().1, ticketrail_destinations::Content::Jms(text_message(&text)));
         prop_assert!(!text::to_java(text.as_bytes()).iter().any(|byte| matches!(byte, 0 | 0xF0..)));
     }
 

@@ -54,6 +54,31 @@ pub fn queue_tag(namespace: &str, queue: &str) -> u32 {
     xxh3_64_with_seed(&text, 0) as u32
 }
 
+/// A receipt in the 16 bytes of a UUID, without its queue: 44 bits each of its offset and its fence, and 40 of its checksum. With the
+/// queue and the user, a node can make the receipt again, and compare.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ShortReceipt(pub u128);
+
+impl ShortReceipt {
+    const NUMBER: u64 = (1 << 44) - 1;
+
+    /// Shortens the bytes of a receipt, without checking them.
+    #[must_use]
+    pub fn of(receipt: &[u8]) -> Option<Self> {
+        let Receipt { offset, fence, .. } = Receipt::of(receipt.first_chunk()?);
+        let check = xxh3_64_with_seed(receipt, 0) >> 24;
+        let [offset, fence] = [offset.0, fence.0].map(|it| u128::from(it & Self::NUMBER));
+        Some(Self(u128::from(check) << 88 | offset << 44 | fence))
+    }
+
+    /// The offset and the fence that it names.
+    #[must_use]
+    pub fn lease(self) -> (Offset, Fence) {
+        let number = |shift: u32| (self.0 >> shift) as u64 & Self::NUMBER;
+        (Offset(number(44)), Fence(number(0)))
+    }
+}
+
 impl ReceiptKey {
     /// Derives the key from the user's key and the cluster id, so that a restored cluster with the same users refuses the old receipts.
     #[must_use]

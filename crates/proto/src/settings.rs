@@ -169,4 +169,6 @@ conversions! {
     max_compaction_lag = seconds(3_600) => MaxCompactionLag(max_compaction_lag_ms);
     tombstone_retention = seconds(7_200) => TombstoneRetention(tombstone_retention_ms);
     max_partition_bytes = Some(1 << 20) => MaxPartitionBytes(max_partition_bytes);
+    ignore_keys = true => IgnoreKeys(ignore_keys);
+    drop_expired = true => DropExpired(drop_expired);
 }

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use ticketrail_destinations::{
-    Acks, Action, Codec, Connect, Deliveries, Delivery, Destination, DestinationKind, Dialect,
-    Frame as Extent, Heartbeats, Refusal, Request, Seen, SendMessage, Settle, Subscribe, Verdict,
-    Wire,
+    Acks, Action, Codec, Connect, Content, Deliveries, Delivery, Destination, DestinationKind,
+    Dialect, Frame as Extent, Heartbeats, Refusal, Request, Seen, SendMessage, Settle, Subscribe,
+    Verdict, Wire,
 };
 
 use crate::frame::{Frame, Result, Splitter, Version, Writer};
@@ -18,7 +18,9 @@ use crate::names::Names;
 pub const STOMP: Wire = Wire {
     name: "stomp",
     tls_scheme: "stomp+ssl",
-    codec: |_| Box::new(Stomp::new()),
+    codec: |_, _| Box::new(Stomp::new()),
+    has_jms_messages: true,
+    connection_time_min: Duration::ZERO,
     turn_away: |why| {
         let mut out = BytesMut::new();
         error(why, None, Version::V10, &mut out);
@@ -38,7 +40,7 @@ const TOPIC_PREFETCH: u32 = 32_767;
 /// Begins the id that a subscription of version 1.0 has if its client gives none. No header can contain it.
 const UNNAMED: char = '\0';
 
-struct Stomp {
+pub(crate) struct Stomp {
     splitter: Splitter,
     version: Version,
     /// `None` before `CONNECT`.
@@ -57,7 +59,7 @@ enum Answer {
 }
 
 impl Stomp {
-    fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self {
             splitter: Splitter::default(),
             version: Version::default(),
@@ -118,7 +120,7 @@ impl Stomp {
                 let id = format!("{}:-1:1:{}", self.names.connection, self.sent);
                 let content = message::read(frame, id, &mut self.names);
                 Action::Send(Box::new(SendMessage {
-                    content,
+                    content: content.map(|(to, message)| (to, Content::Jms(message))),
                     transaction,
                     may_repeat: false,
                 }))
@@ -172,6 +174,7 @@ impl Stomp {
                 .number("activemq.prefetchSize")?
                 .unwrap_or(usual)
                 .max(1),
+            counts_credit: false,
             acks: match frame.take("ack").as_deref() {
                 None | Some("auto") => Acks::Automatic,
                 Some("client") => Acks::Cumulative,

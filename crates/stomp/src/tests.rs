@@ -4,17 +4,13 @@ use bytes::BytesMut;
 use proptest::prelude::*;
 use ticketrail_destinations::*;
 
-use crate::STOMP;
 use crate::frame::{Frame as Parsed, Version, Writer};
 
 const CONNECT: &[u8] = b"CONNECT\r\naccept-version:1.2\r\n\r\n\0\n";
 
 /// The requests in `bytes`, which arrive `step` at a time, until the first error.
 fn requests(bytes: &[u8], step: usize) -> (Vec<Action>, Option<String>) {
-    let mut codec = (STOMP.codec)(Sizes {
-        frame_bytes_max: 1 << 20,
-        body_bytes_max: 1 << 20,
-    });
+    let mut codec = crate::codec::Stomp::new();
     let (mut input, mut requests, mut out) = (BytesMut::new(), Vec::new(), BytesMut::new());
     let read = bytes.chunks(step).try_for_each(|chunk| {
         input.extend_from_slice(chunk);
@@ -34,7 +30,10 @@ proptest! {
         let sends = b"SEND\ndestination:a\ncontent-length:3\n\n\0\n\n\0\r\nSEND\ndestination:a\n\n\n\nb\0";
         let (actions, error) = requests(&[CONNECT, sends].concat(), step);
         let body = |action| match action {
-            Action::Send(send) => Some(send.content.unwrap().1.body),
+            Action::Send(send) => match send.content.unwrap().1 {
+                ticketrail_destinations::Content::Jms(message) => Some(message.body),
+                ticketrail_destinations::Content::Stored(_) => None,
+            },
             _ => None,
         };
         prop_assert_eq!(Vec::from_iter(actions.into_iter().filter_map(body)), [&b"\0\n\n"[..], b"\n\nb"]);

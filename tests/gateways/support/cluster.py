@@ -78,7 +78,7 @@ class Node(Server):
         self.env = {**NODE_ENV, "TICKETRAIL_WORKER_THREADS": worker_threads(node_id), **env}
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
         self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
-        self.openwire_port, self.stomp_port = self.reserve_port(), self.reserve_port()
+        self.openwire_port, self.stomp_port, self.servicebus_port = (self.reserve_port() for _ in range(3))
         self.kafka_address = f"{HOST}:{self.kafka_port}"
         self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
@@ -155,8 +155,8 @@ class Node(Server):
 class Cluster:
     """Nodes with the same settings: `config` is the text of their file, `flags` and `env` are added to `serve`.
 
-    It runs inside a `with`, which fails if a node panics. `activemq`, `redis`, `sqs` and `kafka` open the nodes' ports
-    of those names. `kafka` may also be the settings of `[kafka]`, where None leaves the node's default.
+    It runs inside a `with`, which fails if a node panics. `activemq`, `redis`, `servicebus`, `sqs` and `kafka` open
+    the nodes' ports of those names. `kafka` may also be the settings of `[kafka]`, where None leaves the default.
     """
 
     def __init__(
@@ -168,6 +168,7 @@ class Cluster:
         env: Mapping[str, str] | None = None,
         activemq: bool = False,
         redis: bool = False,
+        servicebus: bool = False,
         sqs: bool = False,
         kafka: bool | Mapping[str, object] = False,
     ) -> None:
@@ -183,6 +184,8 @@ class Cluster:
                     node.config = f'activemq.{setting} = "{HOST}:{port}"\n{node.config}'
             if redis:
                 node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{node.config}'
+            if servicebus:
+                node.flags.append(f"--amqp-servicebus-listen={HOST}:{node.servicebus_port}")
             if sqs:
                 node.config = f'sqs.listen = "{HOST}:{node.sqs_port}"\n{node.config}'
             if kafka is not False:

@@ -10,7 +10,7 @@ import pytest
 from support.cluster import Cluster
 from support.outside import Judge
 
-OPTIONAL_PORTS = ("activemq", "kafka", "redis", "sqs")
+OPTIONAL_PORTS = ("activemq", "kafka", "redis", "servicebus", "sqs")
 FAILED_FILE = os.environ.get("TICKETRAIL_FAILED_FILE")
 
 

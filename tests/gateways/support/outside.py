@@ -106,6 +106,7 @@ class Judge:
         port: int,
         options: Sequence[str] = (),
         env: Mapping[str, str] | None = None,
+        seconds_max: int = TEST_SECONDS_MAX,
     ) -> None:
         """The same for a suite of pytest. It gets no variable of this process."""
         outcomes = source / "outcomes"
@@ -113,7 +114,7 @@ class Judge:
         env = {"PYTHONPATH": plugins, "BROKER_PORT": str(port), "OUTCOMES_FILE": str(outcomes), **(env or {})}
         command = [sys.executable, "-m", "pytest", "-p", "inside_suite", "-p", "redirect", "-k", self.word, *options]
         command += ["--quiet", "--tb=native", "--disable-warnings", "-o", "log_cli=false"]
-        command += [f"--timeout={TEST_SECONDS_MAX}"]
+        command += [f"--timeout={seconds_max}"]
         command += [f"--deselect={name}" for name in self.exceptions(package, "left_out")]
 
         def run(names: Sequence[str]) -> dict[str, Outcome]:

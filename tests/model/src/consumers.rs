@@ -51,6 +51,10 @@ impl Model {
             queue.need_leases()?;
             self.admit(queue.id, c)?;
         }
+        let key = c.mode.key.filter(|_| !resumed);
+        if let Some(key) = key {
+            self.check_ownable(c, key, exclusive)?;
+        }
         if !resumed {
             self.check_one_more_session(&c.namespace)?;
         }
@@ -88,6 +92,9 @@ impl Model {
             mode,
         };
         self.sessions.insert(c.session, session);
+        if let Some(key) = key {
+            self.own(queue, key);
+        }
         self.line_up(Some(c.session));
         let held = self.grants_held(c.session);
         Ok(Outcome::Attached {
@@ -372,6 +379,11 @@ impl Model {
         self.end_active(session);
         self.named.remove(&session);
         let gone = self.sessions.remove(&session).expect("just seen");
+        if let Some(key) = gone.mode.key {
+            let queue = self.queue_mut(gone.queue);
+            queue.owned.retain(|owned| *owned != key);
+            queue.move_up(key);
+        }
         if !gone.mode.passive {
             self.lose_consumer(gone.queue);
         }

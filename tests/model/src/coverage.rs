@@ -373,6 +373,11 @@ const REDIS_PLACES: &[&str] = &[
 
 /// The same for what clients of SQS need.
 const SQS_PLACES: &[&str] = &[
+    "deferred",
+    "deferred message received",
+    "fetched by the owner of its key",
+    "key cannot be owned now",
+    "transaction of a session",
     "delayed behind a key after the queue's delay was removed",
     "delayed by its queue",
     "last delivery counted without isolation",

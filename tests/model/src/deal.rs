@@ -283,7 +283,13 @@ impl Model {
         let queue = self.queue_mut(id);
         queue.use_delivery();
         queue.pass(offset);
-        queue.join_line(offset);
+        let message = queue.message(offset).expect("the caller saw it here");
+        let was_deferred = message.is_deferred();
+        match was_deferred || queue.has_owner(message) {
+            true => queue.message_mut(offset).place = None,
+            false => queue.join_line(offset),
+        }
+        queue.message_mut(offset).was_deferred = was_deferred;
         queue.last_fence += 1;
         let fence = Fence(queue.last_fence);
         let message = queue.message_mut(offset);
@@ -316,9 +322,17 @@ impl Model {
         if !(1..=limits::ATTEMPT_ID_BYTES_MAX).contains(&c.attempt.len()) {
             return Err(invalid("attempt"));
         }
+        if c.offsets.len() > c.max_messages as usize
+            || c.lease_ms == Some(0) && !c.offsets.is_empty()
+        {
+            return Err(invalid("offsets"));
+        }
         let queue = self.need_queue(&c.namespace, &c.queue)?;
         queue.need_leases()?;
         queue.refuse_others(None)?;
+        if queue.group.is_some() && !c.offsets.is_empty() {
+            return Err(invalid("offsets"));
+        }
         let id = queue.id;
         self.use_queue(id);
         self.cut_for_group(id);
@@ -326,6 +340,10 @@ impl Model {
         if let Some(attempt) = queue.attempts.iter().find(|a| self.recalls(a, &c.attempt)) {
             let grants = still_held(queue, attempt);
             self.reached("receive attempt asked again");
+            return Ok(Outcome::Received { grants });
+        }
+        if !c.offsets.is_empty() {
+            let grants = self.receive_named(id, place, c);
             return Ok(Outcome::Received { grants });
         }
         if !queue.is_receivable() {
@@ -415,7 +433,7 @@ impl Model {
         attempt.id == id && self.lease_now < until
     }
 
-    fn remember_attempt(&mut self, id: QueueId, c: &Receive, grants: &[Grant]) {
+    pub(super) fn remember_attempt(&mut self, id: QueueId, c: &Receive, grants: &[Grant]) {
         let at = self.lease_now;
         let client = c.client.filter(|_| self.is_careful());
         let queue = self.queue_mut(id);

@@ -21,6 +21,7 @@ mod rabbitmq;
 mod redis;
 pub(crate) mod run_options;
 mod schedules;
+mod service_bus;
 mod sqs;
 mod statuses;
 mod streams;
@@ -329,6 +330,7 @@ impl Generator {
             commands.extend(operator.map(|command| self.with_keys(model, command)));
             commands.extend(self.redis(model));
             commands.extend(self.retime_or_reserve(model));
+            commands.extend(self.service_bus(model));
         }
         self.add_statuses(model, &mut commands);
         commands.extend(self.tls_policy(model));

@@ -38,7 +38,7 @@ impl Model {
         }
         self.count_failure(id, offset, kind, said);
         let is_spared = self.version >= 4 && self.note_answer(id, offset, fence.is_some());
-        let (now, is_careful) = (self.lease_now, self.is_careful());
+        let is_careful = self.is_careful();
         let seed = self.bootstrapped.map_or(0, |(_, seed)| seed);
         let queue = self.queue_mut(id);
         let limit = deliveries_max(&queue.settings);
@@ -59,13 +59,7 @@ impl Model {
         };
         let backoff_ms = || backoff_ms(&backoff, message.deliveries, draw, seed);
         let delay = delay_ms.unwrap_or_else(backoff_ms);
-        if delay > 0 {
-            message.phase = Phase::Delayed {
-                due: now.plus_ms(delay),
-            };
-        } else {
-            self.make_ready(id, offset);
-        }
+        self.come_back(id, offset, delay);
     }
 
     /// Counts a nack. True if a last delivery ended without one, and is given back because it was not alone.
@@ -209,7 +203,7 @@ impl Model {
         match reason {
             DeathReason::Rejected => !has_target && settings.on_reject == OnReject::Drop,
             DeathReason::MaxDeliveries => false,
-            DeathReason::Expired => !has_target,
+            DeathReason::Expired => !has_target || settings.drop_expired,
             DeathReason::MaxLength => settings.overflow == Overflow::DropHead,
         }
     }
@@ -276,6 +270,7 @@ impl Model {
             body_bytes: message.body_bytes.filter(|_| queue.settings.rabbitmq_rules),
             deliveries: 0,
             has_uncounted_delivery: false,
+            was_deferred: false,
             fence: None,
             is_failing: false,
             ..message

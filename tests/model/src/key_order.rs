@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ticketrail_core::command::{AsConsumer, Command, DELAY_QUEUE_PREFIX, Entry, Holder};
+use ticketrail_core::command::{
+    AsConsumer, Command, DELAY_QUEUE_PREFIX, Entry, Holder, SettleKind,
+};
 use ticketrail_core::{
     Event, Fence, Grant, KeyHash, Located, MessageId, MessageState, Offset, Outcome, Peeked,
     QueueId, SessionId, State, join_group, split_group,
@@ -26,6 +28,8 @@ pub struct KeyOrder {
     /// The queues whose `delivery_delay_ms` somebody asked to change, by namespace and name. A cancel may break the order there.
     /// So may a pop into a queue with a delay, which is listed here too.
     changed_delays: BTreeSet<(String, String)>,
+    /// The messages that were deferred once, which gives up their place in the order.
+    deferred: BTreeSet<(QueueId, Offset)>,
 }
 
 /// A message with a key, as it was published.
@@ -65,7 +69,14 @@ impl KeyOrder {
             match (command, outcome) {
                 (Command::AttachConsumer(c), Outcome::Attached { .. }) => {
                     let most = self.sessions.entry(c.session).or_default();
-                    *most = c.key_prefetch.max(*most);
+                    *most = c.mode.key.map_or(c.key_prefetch, |_| u32::MAX).max(*most);
+                }
+                (Command::Settle(c), _) => {
+                    for range in c.ranges.iter().filter(|it| it.kind == SettleKind::DEFER) {
+                        let offsets =
+                            (0..range.count.min(1_000)).map(|k| range.first_offset.plus(k.into()));
+                        self.deferred.extend(offsets.map(|at| (range.queue, at)));
+                    }
                 }
                 (Command::Receive(c), Outcome::Received { grants }) => {
                     let holder = Holder::Attempt(c.attempt.clone());
@@ -193,19 +204,35 @@ impl KeyOrder {
 
     fn check(&self, state: &State, id: QueueId) -> Result<u64, String> {
         let mut keys: BTreeMap<KeyHash, Vec<Peeked>> = BTreeMap::new();
+        let is_ordered = state
+            .queue_by_id(id)
+            .is_some_and(|it| !it.settings.ignore_keys);
         for message in state.peek(id, None, Offset(0), usize::MAX) {
-            if let Some(keyed) = self.messages.get(&message.message_id) {
+            if let Some(keyed) = self.messages.get(&message.message_id)
+                && is_ordered
+                && !self.deferred.contains(&(id, message.offset))
+            {
                 keys.entry(keyed.key).or_default().push(message);
             }
         }
         keys.retain(|_, messages| messages.len() > 1);
         for (key, messages) in &keys {
-            let checked = self
-                .check_holder(id, messages)
-                .and_then(|()| self.check_order(state, id, messages));
+            let checked =
+                self.check_holder(id, messages)
+                    .and_then(|()| match self.has_owner(id, messages) {
+                        // It keeps the later messages when it returns an earlier one.
+                        true => Ok(()),
+                        false => self.check_order(state, id, messages),
+                    });
             checked.map_err(|what| format!("{key:?} of queue {id} {what}"))?;
         }
         Ok(keys.len() as u64)
+    }
+
+    fn has_owner(&self, id: QueueId, messages: &[Peeked]) -> bool {
+        let in_flight = messages.iter().find(|m| m.state == MessageState::InFlight);
+        let lease = in_flight.and_then(|m| self.leases.get(&(id, m.offset)));
+        lease.is_some_and(|lease| lease.key_prefetch == u32::MAX)
     }
 
     /// `messages` are those of one key, by offset.

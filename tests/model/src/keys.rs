@@ -53,18 +53,22 @@ impl Queue {
     /// The keys that are busy.
     pub fn keys(&self) -> BTreeSet<KeyHash> {
         let in_line = self.messages.iter().filter(|m| m.place.is_some());
-        in_line.filter_map(|m| m.key).collect()
+        in_line
+            .filter_map(|m| m.key)
+            .chain(self.owned.iter().copied())
+            .collect()
     }
 
     pub(super) fn is_busy(&self, key: KeyHash) -> bool {
         let mut messages = self.messages.iter();
-        messages.any(|m| m.key == Some(key) && m.place.is_some())
+        self.owned.contains(&key) || messages.any(|m| m.key == Some(key) && m.place.is_some())
     }
 
     /// A message joins its line, if it has a key and is not in it.
     pub(super) fn join_line(&mut self, offset: Offset) {
+        let is_ordered = !self.settings.ignore_keys;
         let message = self.message_mut(offset);
-        let (Some(key), None) = (message.key, message.place) else {
+        let (Some(key), None, true) = (message.key, message.place, is_ordered) else {
             return;
         };
         self.message_mut(offset).place = Some(match self.is_busy(key) {
@@ -76,7 +80,10 @@ impl Queue {
     /// A line that has lost its head gets the next one.
     pub(super) fn move_up(&mut self, key: KeyHash) {
         let line = self.line_of(key);
-        let Some(first) = line.first().filter(|m| !m.is_head()) else {
+        let Some(first) = line
+            .first()
+            .filter(|m| !m.is_head() && !self.owned.contains(&key))
+        else {
             return;
         };
         let (offset, alone) = (first.offset, is_next_alone(&self.settings, first));

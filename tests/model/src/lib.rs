@@ -22,6 +22,7 @@ pub mod dice;
 pub mod generate;
 pub mod headers;
 pub mod key_order;
+mod key_owners;
 pub mod lies;
 pub mod normal;
 pub mod scenes;

@@ -379,6 +379,7 @@ impl Model {
             corrected: None,
             nacks: 0,
             has_uncounted_delivery: false,
+            was_deferred: false,
             priority: limits::PRIORITY_DEFAULT,
             published_priority: limits::PRIORITY_DEFAULT,
             key: None,

@@ -243,6 +243,7 @@ impl Model {
             active: None,
             alone_next: false,
             last_delayed_with_key: None,
+            owned: Vec::new(),
             kept_free: None,
             kept_free_until: None,
             allowed: 0,
@@ -276,6 +277,9 @@ impl Model {
         }
         if settings.partitions.unwrap_or(1) < queue.partition_count().into() {
             return Err(invalid("settings.partitions"));
+        }
+        if settings.ignore_keys != queue.own().ignore_keys {
+            return Err(invalid("settings.ignore_keys"));
         }
         let with_new_expiry = QueueSettings {
             idle_expiry_ms: settings.idle_expiry_ms,

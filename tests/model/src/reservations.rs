@@ -87,7 +87,8 @@ impl Model {
     /// The leases that a `Receive` has in the line of a work queue's message.
     fn leases_in_line(&self, id: QueueId, at: Offset) -> Vec<Lease> {
         let queue = &self.queues[&id];
-        let key = queue.message(at).and_then(|message| message.key);
+        let in_line = queue.message(at).filter(|message| !message.was_deferred);
+        let key = in_line.and_then(|message| message.key);
         let key = key.filter(|_| queue.group.is_none());
         let line = key.map_or_else(Vec::new, |key| queue.line_of(key));
         let leases = line.into_iter().filter_map(|message| {

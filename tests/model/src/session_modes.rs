@@ -74,7 +74,9 @@ impl Model {
         self.use_queue(id);
         self.cut_for_group(id);
         let mut granted = false;
+        let key = self.sessions[&c.session].mode.key;
         if c.offsets.is_empty()
+            && key.is_none()
             && let Some((offset, alone)) = self.next_to_fetch(id)
         {
             self.reached(match alone {
@@ -86,9 +88,14 @@ impl Model {
         }
         for &offset in &c.offsets {
             let message = self.queues[&id].message(offset);
-            if message.is_some_and(|m| m.is_ready() && !m.is_aside())
-                && self.next_to_fetch(id).is_some()
-            {
+            let may_get = match key {
+                Some(key) => self.is_next_for_owner(id, key, offset),
+                None => {
+                    message.is_some_and(|m| m.is_ready() && !m.is_aside())
+                        && self.next_to_fetch(id).is_some()
+                }
+            };
+            if may_get {
                 let alone_next = self.queues[&id].alone_next;
                 self.deliver_fetched(c.session, offset, false);
                 self.queue_mut(id).alone_next = alone_next;

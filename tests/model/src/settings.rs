@@ -121,6 +121,8 @@ pub(super) fn overwrite(old: &mut QueueSettings, new: QueueChanges) {
     put(&mut old.no_isolation, new.no_isolation);
     put(&mut old.partitions, new.partitions);
     put(&mut old.priority_threshold, new.priority_threshold);
+    put(&mut old.ignore_keys, new.ignore_keys);
+    put(&mut old.drop_expired, new.drop_expired);
     put(&mut old.compact, new.compact);
     put(&mut old.min_compaction_lag_ms, new.min_compaction_lag_ms);
     put(&mut old.max_compaction_lag_ms, new.max_compaction_lag_ms);
@@ -164,7 +166,8 @@ pub(super) fn check_queue_settings(
     check_sqs_settings(settings, [is_work && version >= 4; 2])?;
     check_partitions(settings, settings.kind == QueueKind::Stream && version >= 4)?;
     check_priority_threshold(settings, is_work && version >= 5)?;
-    check_cleaning(settings, settings.kind == QueueKind::Stream && version >= 5)
+    check_cleaning(settings, settings.kind == QueueKind::Stream && version >= 5)?;
+    check_service_bus_settings(settings, is_work && version >= 5)
 }
 
 pub(super) fn check_group_settings(
@@ -191,7 +194,8 @@ pub(super) fn check_group_settings(
     check_sqs_settings(settings, [false, version >= 4])?;
     check_partitions(settings, false)?;
     check_priority_threshold(settings, false)?;
-    check_cleaning(settings, false)
+    check_cleaning(settings, false)?;
+    check_service_bus_settings(settings, false)
 }
 
 /// The settings by which the leader removes messages from a stream.
@@ -219,6 +223,17 @@ fn check_cleaning(settings: &QueueSettings, are_allowed: bool) -> Result<(), Rej
     )?;
     check("settings.tombstone_retention_ms", tombstones, 1, longest)?;
     check("settings.max_partition_bytes", bytes, 1, u64::MAX)
+}
+
+fn check_service_bus_settings(
+    settings: &QueueSettings,
+    are_allowed: bool,
+) -> Result<(), Rejection> {
+    match (are_allowed, settings.ignore_keys, settings.drop_expired) {
+        (false, true, _) => Err(invalid("settings.ignore_keys")),
+        (false, _, true) => Err(invalid("settings.drop_expired")),
+        _ => Ok(()),
+    }
 }
 
 fn check_priority_threshold(settings: &QueueSettings, is_allowed: bool) -> Result<(), Rejection> {
@@ -417,7 +432,7 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         "deduplication_window_ms" => !same_window,
         "partitions" => !same_partitions,
         "auto_delete" | "max_priority" | "priority_threshold" | "rabbitmq_rules"
-        | "no_isolation"
+        | "no_isolation" | "ignore_keys" | "drop_expired"
             if wanted.1 == *unset =>
         {
             false

@@ -35,7 +35,7 @@ impl Model {
                     status,
                 });
             };
-            if is_invalid(range) {
+            if is_invalid(range) && !self.defers(range) {
                 except(range.first_offset, range.count, SettleStatus::Invalid);
                 continue;
             }
@@ -255,17 +255,14 @@ impl Model {
             return;
         }
         self.forget_lease_of_follower(id, offset);
-        let due = self.lease_now.plus_ms(delay_ms);
         let is_remembered = self.version >= 4;
         let message = self.queue_mut(id).message_mut(offset);
         message.deliveries -= 1;
         message.has_uncounted_delivery |= is_remembered;
         if delay_ms > 0 {
-            message.phase = Phase::Delayed { due };
             self.reached("given back for later");
-        } else {
-            self.make_ready(id, offset);
         }
+        self.come_back(id, offset, delay_ms);
     }
 }
 

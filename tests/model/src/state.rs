@@ -197,6 +197,8 @@ pub struct Queue {
     pub alone_next: bool,
     /// The newest message with a key that it has delayed.
     pub last_delayed_with_key: Option<Offset>,
+    /// The keys that sessions own.
+    pub owned: Vec<KeyHash>,
     /// Who in line gets nothing more, to be free for such a message.
     pub kept_free: Option<SessionId>,
     /// Until when; or until when somebody was kept free in vain the last time.
@@ -245,6 +247,8 @@ pub struct Message {
     pub nacks: u32,
     /// A delivery in this queue was taken back, since version 4.
     pub has_uncounted_delivery: bool,
+    /// Its last lease began while it was deferred.
+    pub was_deferred: bool,
     /// What it went through before it came here, or before somebody made it ready again.
     pub history: History,
     /// Its failed deliveries, since version 3.

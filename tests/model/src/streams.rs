@@ -199,6 +199,7 @@ impl Model {
             published_at: self.wall_now,
             deliveries: 0,
             has_uncounted_delivery: false,
+            was_deferred: false,
             history: History {
                 deaths: message.history.deaths,
                 ..History::default()

@@ -92,7 +92,10 @@ impl Model {
         let on_the_wall = self
             .next_time()
             .map(|at| self.lease_now.plus_ms(left_ms(at)));
-        let timers = self.timers().map(|(due, _)| due);
+        let timers = self
+            .timers()
+            .map(|(due, _)| due)
+            .filter(|due| *due != LeaseTime::NEVER);
         let unused = self.queues.values().filter_map(|q| self.unused_at(q));
         let others = on_the_wall.into_iter().chain(self.next_window_end());
         let others = others.chain(self.next_group_timer().map(|(due, ..)| due));

@@ -30,6 +30,10 @@ impl Model {
         if let Some(answer) = self.transacted_before(c) {
             return answer;
         }
+        if let Some(session) = c.settle.session {
+            self.connected(session, c.settle.owner.ok_or(Rejection::SessionNotFound)?)?;
+            self.reached("transaction of a session");
+        }
         let mut named = c.settle.ranges.iter().map(|r| self.queues.get(&r.queue));
         if named.any(|queue| queue.is_some_and(|queue| queue.namespace != c.namespace)) {
             return Err(invalid("settle.ranges"));
@@ -75,7 +79,7 @@ impl Model {
         if !self.has_keys() {
             return Err(invalid("transaction"));
         }
-        if c.settle.session.is_some() {
+        if c.settle.session.is_some() && (self.version < 5 || !c.settle.ranges.is_empty()) {
             return Err(invalid("settle.session"));
         }
         let (ranges, p) = (&c.settle.ranges, &c.publish);

@@ -1,6 +1,7 @@
 """One adapter for each protocol. A new protocol joins all tests of the table through `PROTOCOLS`."""
 
 from adapters.amqp import Amqp
+from adapters.amqp1 import Amqp1
 from adapters.client import Access, Client, new_name
 from adapters.grpc import Grpc
 from adapters.kafka import Kafka
@@ -9,6 +10,6 @@ from adapters.redis import Redis
 from adapters.sqs import Sqs
 from adapters.stomp import Stomp
 
-PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka, OpenWire, Stomp]
+PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka, OpenWire, Stomp, Amqp1]
 
 __all__ = ["PROTOCOLS", "Access", "Client", "new_name"]

@@ -32,7 +32,8 @@ class Client(contextlib.AbstractContextManager["Client"]):
     """A real client of one queue. Each call is sent once, and waits for its answer."""
 
     name: ClassVar[str]
-    """As in the metrics and the list of clients."""
+    listed_as: ClassVar[str]
+    """Its protocol in the metrics and the list of clients; by default its name."""
     proxy_setting: ClassVar[str]
     publish_method: ClassVar[str]
     receive_method: ClassVar[str]
@@ -58,6 +59,9 @@ class Client(contextlib.AbstractContextManager["Client"]):
     """The node reads all messages of an answer before it writes the first."""
     is_multiplexed: ClassVar[bool] = False
     """A stall or a revoked login ends only its own call, and the connection stays."""
+
+    def __init_subclass__(cls) -> None:
+        cls.listed_as = getattr(cls, "listed_as", cls.name)
 
     def __init__(self, access: Access, queue: str) -> None:
         self.access, self.node, self.queue = access, access.node, queue

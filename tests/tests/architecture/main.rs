@@ -35,6 +35,21 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("openwire", &["proto", "destinations"]),
     ("stomp", &["proto", "destinations"]),
+    ("amqp1", &["core", "proto", "destinations"]),
+    ("azure", &["api"]),
+    (
+        "servicebus",
+        &[
+            "core",
+            "proto",
+            "broker",
+            "gateway",
+            "filters",
+            "destinations",
+            "amqp1",
+            "azure",
+        ],
+    ),
     (
         "server",
         &[
@@ -46,7 +61,9 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("console", &["client", "views", "tls"]),
     (
         "verbs",
-        &["client", "views", "console", "tls", "hints", "rabbitmq"],
+        &[
+            "client", "views", "console", "tls", "hints", "rabbitmq", "azure",
+        ],
     ),
     (
         "cli",
@@ -64,6 +81,8 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "destinations",
             "openwire",
             "stomp",
+            "amqp1",
+            "servicebus",
             "server",
             "hints",
         ],
@@ -71,7 +90,16 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
 ];
 
 /// The crates that each serve one protocol to clients.
-const PROTOCOLS: &[&str] = &["grpc", "amqp", "redis", "sqs", "kafka", "openwire", "stomp"];
+const PROTOCOLS: &[&str] = &[
+    "grpc",
+    "amqp",
+    "redis",
+    "sqs",
+    "kafka",
+    "openwire",
+    "stomp",
+    "servicebus",
+];
 
 /// Packages that test the rest and are never shipped: they may depend on every crate.
 const TEST_PACKAGES: &[&str] = &[
@@ -93,6 +121,7 @@ const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ),
     ("clap", &["views", "verbs", "cli"]),
     ("axum", &["console"]),
+    ("roxmltree", &["servicebus"]),
     ("rustls", &["tls"]),
     ("tokio-rustls", &["tls"]),
     ("rcgen", &["tls"]),

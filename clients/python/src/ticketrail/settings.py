@@ -39,6 +39,8 @@ SETTINGS_OF_0_4_0 = (
 )
 SETTINGS_OF_0_5_0 = (
     "compact",
+    "drop_expired",
+    "ignore_keys",
     "max_compaction_lag",
     "max_partition_bytes",
     "min_compaction_lag",
@@ -83,6 +85,8 @@ class QueueOptions(GroupOptions, total=False):
     auto_delete: bool | None
     max_priority: int | None
     priority_threshold: int | None
+    ignore_keys: bool | None
+    drop_expired: bool | None
     rabbitmq_rules: bool | None
 
 
@@ -152,6 +156,8 @@ def create_queue(
             before all others. `max_priority` overrides it.
         rabbitmq_rules: The queue behaves like one that an AMQP client declares.
         no_isolation: No message is delivered alone, even if it may have crashed its workers.
+        ignore_keys: Ordering keys have no effect in the queue. It cannot be changed later.
+        drop_expired: Expired messages are dropped, although the queue has a dead-letter target.
         labels: Texts to keep with the queue. They are not settings, and are set even if it exists.
 
     Raises:
@@ -310,6 +316,8 @@ FIELDS: dict[str, tuple[str, Callable[[str, Any], object]]] = {
     "rabbitmq_rules": ("rabbitmq_rules", arguments.flag),
     "delivery_delay": ("delivery_delay", arguments.duration),
     "no_isolation": ("no_isolation", arguments.flag),
+    "ignore_keys": ("ignore_keys", arguments.flag),
+    "drop_expired": ("drop_expired", arguments.flag),
     "partitions": ("partitions", partial(arguments.whole, least=1, most=10_000)),
     "max_partition_bytes": ("max_partition_bytes", count),
     "compact": ("compact", arguments.flag),

@@ -146,9 +146,7 @@ async fn read_protocol_header(socket: &mut Socket) -> Result<(), End> {
         return Ok(());
     }
     if header.starts_with(b"AMQP") {
-        notices::once(
-            "refused: a client asked for another version than AMQP 0-9-1, such as AMQP 1.0",
-        );
+        notices::once("refused: a client asked for another version than AMQP 0-9-1 or 1.0");
     }
     socket.output.send_bytes(&PROTOCOL_HEADER);
     socket.write().await?;

@@ -25,6 +25,7 @@ const CONSUMER: SessionMode = SessionMode {
     plain_turns: true,
     sole: false,
     passive: false,
+    key: None,
 };
 
 impl Consuming<'_> {

@@ -2221,6 +2221,10 @@ pub struct ExtraProperties {
     /// The time that a Kafka producer gave the record, in milliseconds since 1970.
     #[prost(int64, optional, tag = "12")]
     pub record_time_ms: ::core::option::Option<i64>,
+    /// What AMQP 1.0 and Service Bus know of a message and no other field holds: opaque, up to 16 KiB. Copy it with the message. Since
+    /// release 0.5.0.
+    #[prost(bytes = "bytes", tag = "13")]
+    pub amqp1: ::prost::bytes::Bytes,
 }
 /// An exchange, and the routing key with which a message was sent to it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3122,7 +3126,7 @@ pub struct PeekedMessage {
     #[prost(message, repeated, tag = "11")]
     pub deaths: ::prost::alloc::vec::Vec<DeathRecord>,
     /// For a message in flight, the time until its lease expires. For a delayed message, the time until it is ready. Absent
-    /// otherwise.
+    /// otherwise, and for a message that a client of Service Bus has deferred: that stays delayed until it is asked for.
     #[prost(message, optional, tag = "12")]
     pub time_remaining: ::core::option::Option<::prost_types::Duration>,
     /// The time at which the message expires if it is ready then (replicated UTC). Absent if it never expires.
@@ -6800,6 +6804,14 @@ pub struct QueueSettings {
     /// limit. It is enforced about once a second. A policy's `max_bytes` replaces it.
     #[prost(uint64, optional, tag = "31")]
     pub max_partition_bytes: ::core::option::Option<u64>,
+    /// Ordering keys have no effect in this work queue. Its messages keep them. It cannot be changed later. A declaration without it fits a
+    /// queue that has it. Since release 0.5.0.
+    #[prost(bool, tag = "32")]
+    pub ignore_keys: bool,
+    /// A work queue drops its expired messages, although it has `dead_letter`. A declaration without it fits a queue that has it. Since
+    /// release 0.5.0.
+    #[prost(bool, tag = "33")]
+    pub drop_expired: bool,
 }
 /// The wait before a retry. After the n-th failed delivery it is min(base x factor^(n-1), max), shortened by up to
 /// `jitter_percent`. With `first_at_once` there is no wait after the first failure, and n counts from the second.

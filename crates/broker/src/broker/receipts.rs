@@ -2,10 +2,12 @@
 //!
 //! Anybody can forge an unsigned receipt with any queue name. So rights are always checked against the queue *id* in the receipt.
 
+use crate::input::names::Name;
+use bytes::Bytes;
 use ticketrail_core::command::SettleRange;
 use ticketrail_core::{QueueId, QueueView, Right, State, UserRow, pattern_matches, split_group};
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::receipt::{Receipt, ReceiptKey, SIGNED_RECEIPT_BYTES};
+use ticketrail_proto::receipt::{Receipt, ReceiptKey, SIGNED_RECEIPT_BYTES, ShortReceipt};
 use tokio::time::Instant;
 
 use super::authorized::AuthorizedBroker;
@@ -57,6 +59,16 @@ impl AuthorizedBroker {
         let key = self.caller().key();
         let key = key.filter(|_| receipt.len() == SIGNED_RECEIPT_BYTES);
         ReceiptKey::new(cluster_id, key.unwrap_or(0)).sign(&[receipt, more].concat())
+    }
+
+    /// The receipt for a short one; `None` unless this user got that from this queue.
+    #[must_use]
+    pub fn whole_receipt(&self, queue: Name<'_>, short: ShortReceipt) -> Option<Bytes> {
+        let (namespace, name) = queue.parts();
+        let id = |state: &State| Some(state.queue(namespace, name)?.id);
+        let (id, mut receipt) = (self.replica().with_state(id)?, Vec::new());
+        (self.receipts(namespace, name)).write_lease(id, short.lease(), &mut receipt);
+        (ShortReceipt::of(&receipt) == Some(short)).then(|| receipt.into())
     }
 
     /// Whether [`Self::settle`] accepts a receipt for this queue. For a protocol that answers each item of a batch by itself.

@@ -40,6 +40,26 @@ impl AuthorizedBroker {
         Ok(batch.response(&settled.await?))
     }
 
+    /// As [`Self::settle`], but each release defers its message: only a [request for its offset](crate::ReceiveRequest::at) gets it again.
+    ///
+    /// # Errors
+    /// Those of [`Self::settle`].
+    pub async fn defer(
+        &self,
+        request: &v1::SettleRequest,
+        deadline: Instant,
+    ) -> Result<v1::SettleResponse, Problem> {
+        let mut batch = self.checked_batch(request, deadline).await?;
+        for range in &mut batch.ranges {
+            if let SettleKind::Release { .. } = range.kind {
+                range.kind = SettleKind::DEFER;
+            }
+        }
+        let settled =
+            self.settle_leases(batch.ranges.clone(), &batch.reasons, Urgency::Now, deadline);
+        Ok(batch.response(&settled.await?))
+    }
+
     /// As [`Self::settle`], for a few items. An extended lease then lasts even if an earlier message of its key returns: that one waits.
     /// Until the cluster is upgraded, the lease is recalled like any other.
     ///

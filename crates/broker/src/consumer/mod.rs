@@ -234,6 +234,10 @@ impl Consumer {
         })
     }
 
+    pub(crate) fn owned_key(&self) -> Option<ticketrail_core::KeyHash> {
+        self.mode.key
+    }
+
     /// What a task needs to fetch for this consumer.
     pub(crate) fn handles(&self) -> (AuthorizedBroker, AttachmentHandle) {
         (self.broker.clone(), self.attachment.handle.clone())

@@ -1,6 +1,7 @@
 //! Receipts, for all protocols. Each delivery carries a receipt, with which its user can settle it on any node.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use ticketrail_core::{Fence, Offset, QueueId};
 use ticketrail_proto::receipt::{Receipt, ReceiptKey, SIGNED_RECEIPT_BYTES, queue_tag};
 
 use super::deliver::Delivery;
@@ -38,10 +39,19 @@ impl Receipts {
 
     /// Appends the receipt of a delivery.
     pub(super) fn write(&self, delivery: &Delivery, out: &mut impl BufMut) {
+        self.write_lease(delivery.queue, (delivery.offset, delivery.fence), out);
+    }
+
+    pub(crate) fn write_lease(
+        &self,
+        queue: QueueId,
+        (offset, fence): (Offset, Fence),
+        out: &mut impl BufMut,
+    ) {
         let receipt = Receipt {
-            queue: delivery.queue,
-            offset: delivery.offset,
-            fence: delivery.fence,
+            queue,
+            offset,
+            fence,
             queue_tag: self.queue_tag,
         };
         match self.key {

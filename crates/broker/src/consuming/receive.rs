@@ -76,6 +76,10 @@ impl Deliverer {
         caller: &Caller,
         deadline: Instant,
     ) -> Result<(Option<Position>, Deliveries), Problem> {
+        if !request.offsets.is_empty() {
+            let (position, deliveries) = self.receive_once(request, caller, deadline).await?;
+            return Ok((Some(position), deliveries));
+        }
         let until = deadline.min(Instant::now() + request.wait);
         // With an attempt id, go to the log even if nothing is ready: this may be a retry that some node has already answered.
         let mut ask = !request.attempt.is_empty();
@@ -191,6 +195,7 @@ impl Deliverer {
             attempt,
             client: request.client.address,
             consumer_name: request.consumer_name.clone(),
+            offsets: request.offsets.clone(),
         })
     }
 

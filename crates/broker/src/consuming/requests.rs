@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use ticketrail_core::{Labels, QueueSettings, SessionId, SessionMode, limits as core};
+use crate::input::hashes::key_hash;
+use ticketrail_core::{Labels, Offset, QueueSettings, SessionId, SessionMode, limits as core};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 
@@ -32,6 +33,24 @@ pub struct ConsumerOptions {
     pub queue_owner: Option<SessionId>,
     /// The settings and labels of the queue that an `exclusive` consumer creates.
     pub declaration: Option<(Valid<QueueSettings>, Valid<Labels>)>,
+}
+
+impl ConsumerOptions {
+    /// For the owner of an ordering key, which must not be empty. It gets the key's messages through a [`crate::Picker`], and nobody else
+    /// gets any until it ends.
+    #[must_use]
+    pub fn owning(key: &str) -> Self {
+        let mode = SessionMode {
+            bound: true,
+            passive: true,
+            key: key_hash(key),
+            ..SessionMode::default()
+        };
+        Self {
+            mode,
+            ..Self::default()
+        }
+    }
 }
 
 /// A consumer's limit on unsettled deliveries.
@@ -138,6 +157,8 @@ pub struct ReceiveRequest {
     pub(crate) lease_ms: Option<u64>,
     /// The client's attempt id. Without one the call cannot be repeated.
     pub(crate) attempt: Vec<u8>,
+    /// The messages to lease; empty for the next ones.
+    pub(crate) offsets: Vec<Offset>,
     pub(crate) consumer_name: String,
     pub(crate) client: ClientInfo,
 }
@@ -168,10 +189,17 @@ impl ReceiveRequest {
             batch_wait,
             lease_ms,
             attempt: id.to_vec(),
+            offsets: Vec::new(),
             consumer_name: consumer_name(&request.consumer_name)?,
             key_prefetch: key_prefetch(request.key_prefetch)?,
             client,
         })
+    }
+
+    /// Asks for these messages only, if they are deferred or could be delivered now. It does not wait.
+    #[must_use]
+    pub fn at(self, offsets: Vec<Offset>) -> Self {
+        Self { offsets, ..self }
     }
 
     /// The resource on which the caller needs the `consume` right.

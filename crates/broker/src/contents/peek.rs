@@ -163,7 +163,10 @@ impl PeekedMessage {
             message: Some(message),
             body_bytes: body_bytes as u64,
             deaths,
-            time_remaining: peeked.due.map(remaining),
+            time_remaining: peeked
+                .due
+                .filter(|due| *due != LeaseTime::NEVER)
+                .map(remaining),
             expires_at: peeked.expires_at.map(public::timestamp),
             redriven_by: peeked.redriven_by.map_or(0, |job| job.0),
             corrected_from,

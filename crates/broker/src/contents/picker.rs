@@ -1,4 +1,4 @@
-//! Fetches messages for a consumer without credit: those that pass its filter, or one at its client's request.
+//! Fetches messages for a consumer without credit: those that pass its filter, those of its key, or one at its client's request.
 //!
 //! The state machine cannot evaluate such a filter, because the messages of a backlog are on disk. So the consumer's node reads ahead, and
 //! fetches by offset. A message that fails is read once, and never leased.
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ticketrail_core::filter::Filter;
 use ticketrail_core::limits::FETCH_OFFSETS_MAX;
-use ticketrail_core::{Offset, Peeked, QueueId, State};
+use ticketrail_core::{KeyHash, Offset, Peeked, QueueId, State};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::passes_filter;
 use tokio::task::yield_now;
@@ -32,6 +32,8 @@ pub struct Picker {
     broker: AuthorizedBroker,
     handle: AttachmentHandle,
     filter: Option<Arc<Filter>>,
+    /// The key that the consumer owns.
+    key: Option<KeyHash>,
     /// Ranges of offsets, from first to end, whose messages have failed the filter or are gone.
     failed: BTreeMap<Offset, Offset>,
 }
@@ -45,11 +47,12 @@ impl Picker {
             broker,
             handle,
             filter,
+            key: consumer.owned_key(),
             failed: BTreeMap::new(),
         }
     }
 
-    /// Waits for messages, and leases up to `most` of them; without a filter, one. Returns `false` if there were none `until` then.
+    /// Waits for messages, and leases up to `most` of them; without a filter or a key, one. Returns `false` if there were none `until` then.
     ///
     /// # Errors
     /// The session has ended; no leader in time; this node cannot read a message.
@@ -86,6 +89,16 @@ impl Picker {
     /// The offsets to fetch, which are none without a filter. `None` if a fetch would get nothing.
     async fn look(&mut self, most: usize) -> Result<Option<Vec<Offset>>, Problem> {
         let (broker, queue) = (self.broker.clone(), self.handle.queue());
+        if let Some(key) = self.key {
+            let waiting = |state: &State| {
+                let is_served = state
+                    .queue_by_id(queue)
+                    .is_some_and(|it| !it.settings.paused);
+                is_served.then(|| state.waiting_for(queue, key, most))
+            };
+            let waiting = broker.replica().with_state(waiting);
+            return Ok(waiting.filter(|offsets| !offsets.is_empty()));
+        }
         let Some(filter) = self.filter.clone() else {
             let has_any = |state: &State| {
                 let view = state.queue_by_id(queue);

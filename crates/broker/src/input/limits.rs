@@ -38,6 +38,8 @@ pub const TRACESTATE_BYTES_MAX: usize = 512;
 pub const PROPERTY_BYTES_MAX: usize = 255;
 /// The maximum size of `ExtraProperties.amqp`: enough for all of AMQP's properties but the headers.
 pub(crate) const AMQP_PROPERTIES_BYTES_MAX: usize = 4 << 10;
+/// The maximum size of `ExtraProperties.amqp1`.
+pub(crate) const AMQP1_PROPERTIES_BYTES_MAX: usize = 16 << 10;
 /// The maximum size of `ExtraProperties.aws`.
 pub const AWS_PROPERTIES_BYTES_MAX: usize = 8 << 10;
 /// The maximum size of a routing key.

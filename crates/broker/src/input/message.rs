@@ -329,7 +329,9 @@ fn properties(properties: &v1::Properties) -> Result<(), Problem> {
     let max = limits::AMQP_PROPERTIES_BYTES_MAX;
     at_most(extra.amqp.len(), max, "properties.extra.amqp")?;
     let max = limits::AWS_PROPERTIES_BYTES_MAX;
-    at_most(extra.aws.len(), max, "properties.extra.aws")
+    at_most(extra.aws.len(), max, "properties.extra.aws")?;
+    let max = limits::AMQP1_PROPERTIES_BYTES_MAX;
+    at_most(extra.amqp1.len(), max, "properties.extra.amqp1")
 }
 
 #[cfg(test)]

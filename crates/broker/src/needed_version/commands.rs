@@ -6,12 +6,13 @@ use ticketrail_core::command::*;
 use ticketrail_core::limits::{PRIORITY_DEFAULT, TTL_MS_MAX};
 use ticketrail_core::version::{
     ACCESS_KEYS, AUTO_DELETE, BINDING_ARGUMENTS, COMPACTION, CREDENTIAL_CHANGES, DEDUPLICATION,
-    DEDUPLICATION_QUOTAS, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES, EXCHANGES,
-    FETCHED_OFFSETS, FILTERS, GROUP_REPAIRS, IMPORTED_PASSWORDS, KEYS, LABELS, LASTING_NAMES,
-    LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES, PURGED_LEASES,
-    QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0, RESERVED_LEASES,
-    RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES, STATUSES, STREAMS,
-    TIMES_AND_LIMITS, TRANSACTIONAL_PRODUCERS, TRANSACTIONS, USERS, WRAPPING_RANGES,
+    DEDUPLICATION_QUOTAS, DEFERRAL, DROPPED_RESULTS, EARLIER_DECLARATIONS, ENDING_QUEUES,
+    EXCHANGES, FETCHED_OFFSETS, FILTERS, GROUP_REPAIRS, IMPORTED_PASSWORDS, KEY_OWNERS, KEYS,
+    LABELS, LASTING_NAMES, LETTERS_BY_FAILURE, LETTERS_BY_OFFSET, PARTITIONS, POLICIES, PRIORITIES,
+    PURGED_LEASES, QUEUE_RETENTION, RABBITMQ_RULES, REFUSED_TOGETHER, RELEASE_0_4_0,
+    RESERVED_LEASES, RESTORE_EPOCHS, RUN_OPTIONS, SCHEDULES, SESSION_MODES, SINGLE_MESSAGES,
+    STATUSES, STREAMS, TIMES_AND_LIMITS, TRANSACTIONAL_PRODUCERS, TRANSACTIONS, USERS,
+    WRAPPING_RANGES,
 };
 use ticketrail_core::{
     Binding, BindingRule, ExchangeSettings, HeaderMatch, Labelled, NewSecret, Permission, Progress,
@@ -71,7 +72,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         // `include_parked` needs no check: version 1 ignores it, and leaves parked messages in place.
         Command::PurgeQueue(PurgeQueue { namespace: _, queue, include_delayed: _, include_parked: _, include_leased, rest: _ }) => of_name(queue).and(since(PURGED_LEASES, "purging messages in flight").when(*include_leased)),
         // Older nodes may ignore `client`, which version 1 does not store, and `consumer_name`, which no version reads.
-        Command::Receive(Receive { namespace: _, queue, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _, key_prefetch }) => of_name(queue).and(KEY_PREFETCH.when(*key_prefetch != 1)),
+        Command::Receive(Receive { namespace: _, queue, max_messages: _, lease_ms: _, attempt: _, client: _, consumer_name: _, key_prefetch, offsets }) => of_name(queue).and(KEY_PREFETCH.when(*key_prefetch != 1)).and(since(DEFERRAL, "receiving a deferred message").when(!offsets.is_empty())),
 
         Command::CreateQueue(CreateQueue { namespace: _, queue: _, settings }) => of_settings(settings),
         Command::UpdateQueue(UpdateQueue { namespace: _, queue, changes, revision: _ }) => of_name(queue).and(of_changes(changes)),
@@ -94,7 +95,7 @@ pub(crate) fn of_command(command: &Command) -> Needs {
         Command::OpenProducer(OpenProducer { namespace: _, name: _, fresh_id: _, expected, user, may_take_over: _ }) => each(*expected, kinds::producer_past).and(of_user(*user)),
         Command::DeleteProducer(DeleteProducer { namespace: _, name: _ }) => since(LASTING_NAMES, "the end of a producer's name"),
         Command::Publish(publish) => of_publish(publish),
-        Command::Transact(Transact { namespace: _, request: _, settle, publish }) => since(TRANSACTIONS, "a transaction").and(each(&settle.ranges, of_range)).and(of_publish(publish)),
+        Command::Transact(Transact { namespace: _, request: _, settle, publish }) => since(TRANSACTIONS, "a transaction").and(since(KEY_OWNERS, "the state of a session").when(settle.session.is_some())).and(each(&settle.ranges, of_range)).and(of_publish(publish)),
         Command::CancelDelayed(CancelDelayed { namespace: _, queue: _, messages: _ }) => since(TIMES_AND_LIMITS, "the end of a delay"),
 
         Command::AttachConsumer(attach) => of_consumer(attach),
@@ -323,6 +324,7 @@ fn of_consumer(attach: &AttachConsumer) -> Needs {
         .and(KEY_PREFETCH.when(*key_prefetch != 1))
         .and(of_user(*user))
         .and(A_MODE.when(*mode != SessionMode::default() || queue_owner.is_some()))
+        .and(since(KEY_OWNERS, "a session of Service Bus").when(mode.key.is_some()))
         .and(each(declaration.as_deref(), of_declaration))
 }
 

@@ -6,8 +6,9 @@ use ticketrail_core::command::{
     SettleKind,
 };
 use ticketrail_core::version::{
-    CAREFUL_DELIVERY, COMPACTION, DEAD_LETTERS, DEDUPLICATION, EXCHANGES, IMPERSONATION, KEYS,
-    LASTING_NAMES, LISTS_AND_NAMES, NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY, USERS,
+    CAREFUL_DELIVERY, COMPACTION, DEAD_LETTERS, DEDUPLICATION, DEFERRAL, EXCHANGES, IMPERSONATION,
+    KEYS, LASTING_NAMES, LISTS_AND_NAMES, NARROW_RIGHTS, STREAMS, TIMES_AND_LIMITS, TLS_POLICY,
+    USERS,
 };
 use ticketrail_core::{
     DeadLetter, Deduplication, Destination, End, ExchangeType, JobTask, OnKeyFailure, OnReject,
@@ -135,6 +136,7 @@ pub(crate) fn settlement(kind: SettleKind) -> Needs {
         | SettleKind::Reject
         | SettleKind::Release { delay_ms: 0 }
         | SettleKind::Extend { lease_ms: _ } => Needs::NOTHING,
+        SettleKind::DEFER => since(DEFERRAL, "deferring a message"),
         SettleKind::Release { delay_ms: 1.. } => since(LASTING_NAMES, "`delay` of a release"),
     }
 }

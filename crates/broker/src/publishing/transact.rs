@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_core::command::{PublishRequest, SettleKind, SettleRange, Transact};
+use ticketrail_core::command::{PublishRequest, Settle, SettleKind, SettleRange, Transact};
 use ticketrail_core::limits::TRANSACTION_SETTLEMENTS_MAX;
 use ticketrail_core::outcome::SettleException;
-use ticketrail_core::{Command, Outcome, Rejection, SettleStatus};
+use ticketrail_core::{Command, Outcome, Owner, Rejection, SessionId, SettleStatus};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -36,6 +36,8 @@ pub struct Transaction<'a> {
     settlements: Vec<SettleRange>,
     reasons: FailureReasons,
     pub(super) messages: Vec<NewMessage>,
+    /// It fails unless this session is still connected.
+    session: Option<(SessionId, Owner)>,
 }
 
 impl<'a> Transaction<'a> {
@@ -74,7 +76,24 @@ impl<'a> Transaction<'a> {
             settlements: ranges?,
             reasons,
             messages: Vec::new(),
+            session: None,
         })
+    }
+
+    /// A transaction that stores one message, if `session` is still connected.
+    pub(crate) fn of_session(
+        (namespace, request_id): (&'a str, &'a str),
+        session: Option<(SessionId, Owner)>,
+        message: NewMessage,
+    ) -> Self {
+        Self {
+            namespace,
+            request_id,
+            settlements: Vec::new(),
+            reasons: FailureReasons::default(),
+            messages: vec![message],
+            session,
+        }
     }
 
     /// The second half of [`Self::new`]: checks the messages, and refuses an empty transaction.
@@ -219,7 +238,11 @@ impl AuthorizedBroker {
         let command = Command::Transact(Transact {
             namespace: namespace.to_owned(),
             request,
-            settle: transaction.reasons.command(None, transaction.settlements),
+            settle: Settle {
+                session: transaction.session.map(|(session, _)| session),
+                owner: transaction.session.map(|(_, owner)| owner),
+                ..transaction.reasons.command(None, transaction.settlements)
+            },
             publish,
         });
         let applied = self

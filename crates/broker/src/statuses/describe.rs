@@ -103,6 +103,7 @@ impl AuthorizedBroker {
             Stage::Gone => (MessageStatusKind::Gone, None, None),
         };
         status.set_kind(kind);
+        let until = until.filter(|until| *until != ticketrail_core::LeaseTime::NEVER);
         status.until = until.map(|until| timestamp(snapshot.wall_time(until)));
         status.ended_at = ended_at.map(timestamp);
         status

@@ -107,6 +107,8 @@ impl Client {
         }
         let newest = [
             ("priority_threshold", settings.priority_threshold.is_some()),
+            ("ignore_keys", settings.ignore_keys),
+            ("drop_expired", settings.drop_expired),
             ("compact", settings.compact),
             ("min_compaction_lag", settings.min_compaction_lag.is_some()),
             ("max_compaction_lag", settings.max_compaction_lag.is_some()),

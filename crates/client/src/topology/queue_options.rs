@@ -252,6 +252,18 @@ impl QueueOptions {
         self
     }
 
+    /// Whether ordering keys have no effect in this queue; default `false`. It cannot be changed later.
+    pub fn ignore_keys(mut self, ignore_keys: bool) -> Self {
+        self.settings.ignore_keys = ignore_keys;
+        self
+    }
+
+    /// Whether expired messages are dropped, although the queue has a dead-letter target; default `false`.
+    pub fn drop_expired(mut self, drop_expired: bool) -> Self {
+        self.settings.drop_expired = drop_expired;
+        self
+    }
+
     /// The number of partitions that Kafka's clients see in a stream: 1..10,000; default 1. It can only grow. A declaration without it
     /// fits a stream with any number.
     pub fn partitions(mut self, partitions: u64) -> Self {

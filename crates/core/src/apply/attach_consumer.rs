@@ -19,6 +19,9 @@ use crate::data::version::{CONSUMER_NAMES, ENDING_QUEUES, KEYS, PRIORITIES};
 use crate::queue::Queue;
 use crate::state::State;
 
+const KEY_MUST: &str =
+    "be for a bound, passive session on a work queue that keeps the order of keys";
+
 impl State {
     pub(super) fn attach_consumer(&mut self, command: &AttachConsumer) -> Answer {
         let prefetch_min = u32::from(!command.mode.bound && !command.mode.passive);
@@ -44,7 +47,9 @@ impl State {
         if there.is_some_and(|session| session.row.user != command.user || session.is_named()) {
             return Err(Rejection::SessionNotFound);
         }
+        let key = command.mode.key.filter(|_| there.is_none());
         if command.exclusive && there.is_none() && self.has(ENDING_QUEUES) {
+            check(key.is_none(), "mode.key", KEY_MUST)?;
             return self.attach_with_queue(command);
         }
         let queue = self.find_consumed(&command.namespace, &command.queue)?;
@@ -56,6 +61,14 @@ impl State {
             }
             if there.is_none() && !found.group.admits(command.mode) {
                 return Err(found.in_use());
+            }
+            if let Some(key) = key {
+                let has_lines = found.is_work_queue() && !found.settings.ignore_keys;
+                let is_fit = has_lines && command.mode.bound && command.mode.passive;
+                check(is_fit, "mode.key", KEY_MUST)?;
+                if !found.may_own(key) {
+                    return Err(found.in_use());
+                }
             }
         }
         let command = &match self.has(PRIORITIES) {
@@ -151,6 +164,9 @@ impl State {
             group.add_session(command.session, &session.row);
             context.sessions.insert(command.session, session);
             group.join_line(command.session, context);
+            if let Some(key) = command.mode.key {
+                queue.own(key, context);
+            }
             match command.mode.passive {
                 true => queue.note_use(context),
                 false => queue.note_wanted(context),

@@ -83,7 +83,9 @@ impl State {
                     Among::From { count, .. } => 2 * u64::from(*count),
                 },
             },
-            Command::Receive(c) => messages(&c.namespace, &c.queue).min(c.max_messages.into()),
+            Command::Receive(c) => messages(&c.namespace, &c.queue)
+                .min(c.max_messages.into())
+                .max(c.offsets.len() as u64),
             Command::AttachConsumer(c) => messages(&c.namespace, &c.queue)
                 .min(c.prefetch.into())
                 .max(self.held_count(c.session))

@@ -16,6 +16,7 @@ impl State {
     pub(super) fn fetch(&mut self, command: &Fetch) -> Answer {
         let session = self.connected_session(command.session, command.owner)?;
         let (id, offsets) = (session.row.queue, &command.offsets);
+        let key = session.row.mode.key;
         let has_room = session.held + offsets.len().max(1) as u64 <= limits::PREFETCH_MAX.into();
         check(has_room, "session", "hold fewer than 65,536 messages")?;
         let is_group = self.queues.get(&id).is_some_and(|it| it.is_group());
@@ -32,11 +33,20 @@ impl State {
         let mut granted = false;
         let named = offsets.iter().copied().map(Some);
         for at in named.chain(offsets.is_empty().then_some(None)) {
-            granted |= queue.is_receivable(context)
-                && queue.ready_count(&context.messages) > 0
-                && !queue.is_behind(context)
-                && queue.has_grantable(context)
-                && deliver_one(queue, command.session, at, context).is_some();
+            let may_get = match key {
+                Some(key) => {
+                    at.is_some_and(|at| queue.is_next_of(key, at))
+                        && queue.grants_by_offset(context)
+                }
+                None => {
+                    queue.is_receivable(context)
+                        && queue.ready_count(&context.messages) > 0
+                        && !queue.is_behind(context)
+                        && queue.has_grantable(context)
+                        && at.is_none_or(|at| queue.is_grantable(at))
+                }
+            };
+            granted |= may_get && deliver_one(queue, command.session, at, context).is_some();
         }
         let ready = queue.ready_count(&context.messages);
         Ok(Outcome::Fetched { granted, ready })
@@ -52,7 +62,6 @@ fn deliver_one(
 ) -> Option<()> {
     let session = context.sessions.get(&id)?;
     let turn = match at {
-        Some(at) if queue.group.ready.grantable_from(at)?.0 > at => return None,
         Some(_) => Turn::OUT_OF_ORDER,
         None => queue.group.begin_receive(),
     };
@@ -60,7 +69,7 @@ fn deliver_one(
     let (row, becomes_full) = (session.row.clone(), session.credit() == 1);
     let deadline = queue.deadline_for(id, &row, context);
     let grant = match at {
-        Some(at) => queue.grant_at(at, &mut credit, deadline, id, context)?,
+        Some(at) => queue.grant_at(at, &mut credit, deadline, Some(id), context)?,
         None => queue.grant_front(&mut credit, deadline, Some(id), context)?,
     };
     queue.deliver(id, &row, grant, &credit, context);

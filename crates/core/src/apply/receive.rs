@@ -7,11 +7,12 @@ use super::{Answer, check};
 use crate::command::Receive;
 use crate::context::ApplyContext;
 use crate::data::grant::Grant;
-use crate::data::id::Offset;
+use crate::data::id::{Offset, QueueId};
 use crate::data::limits;
 use crate::data::outcome::Outcome;
 use crate::data::trace::Recipient;
 use crate::data::version::CAREFUL_DELIVERY;
+use crate::group::turns::Turn;
 use crate::queue::Queue;
 use crate::queue::credit::Credit;
 use crate::state::State;
@@ -26,6 +27,12 @@ impl State {
             return Ok(Outcome::Done);
         };
         queue.check_shared()?;
+        let is_named = !command.offsets.is_empty();
+        check(
+            !is_named || queue.is_work_queue(),
+            "offsets",
+            "be none for a group",
+        )?;
         let is_disposable = queue.ends_when_empty() && queue.unused_at().is_some();
         if (is_disposable || queue.settings.idle_expiry_ms.is_some())
             && let Some((queue, context)) = self.change(id)
@@ -39,6 +46,10 @@ impl State {
         let max = u64::from(command.max_messages);
         if let Some(attempt) = queue.group.attempt(&command.attempt, now) {
             let grants = queue.grants_of_attempt(&self.context.messages, attempt);
+            return Ok(Outcome::Received { grants });
+        }
+        if is_named {
+            let grants = self.receive_named(id, place, command);
             return Ok(Outcome::Received { grants });
         }
         if !queue.is_receivable(&self.context) || queue.ready_count(&self.context.messages) == 0 {
@@ -76,6 +87,39 @@ impl State {
         }
         Ok(Outcome::Received { grants })
     }
+
+    fn receive_named(&mut self, id: QueueId, place: u32, command: &Receive) -> Vec<Grant> {
+        let mut grants = Vec::new();
+        let Some((queue, context)) = self.change(id) else {
+            return grants;
+        };
+        let lease_ms = command.lease_ms.unwrap_or(queue.settings.lease_ms);
+        let deadline = context.lease_now.plus_ms(lease_ms);
+        let may_grant = queue.grants_by_offset(context);
+        for &at in command.offsets.iter().filter(|_| may_grant) {
+            let mut credit = Credit::of(Turn::OUT_OF_ORDER, 1);
+            let expires_at = context.messages[queue.source].expires_at(at);
+            let grant = if queue.allowed(context.lease_now) == 0 {
+                break;
+            } else if queue.is_deferred(at) {
+                queue.grant_deferred(at, &mut credit, deadline, context)
+            } else if queue.is_grantable(at) && expires_at.is_none_or(|end| end > context.wall_now)
+            {
+                queue.grant_at(at, &mut credit, deadline, None, context)
+            } else {
+                None
+            };
+            if let Some(grant) = grant {
+                context.trace_grant(&grant, Recipient::Receive { place });
+                grants.push(grant);
+            }
+        }
+        if !grants.is_empty() {
+            let attempt = command.attempt.clone();
+            (queue.group).remember_attempt(attempt, command.client, &grants, context);
+        }
+        grants
+    }
 }
 
 fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejection> {
@@ -94,7 +138,13 @@ fn check_receive(command: &Receive) -> Result<(), crate::data::outcome::Rejectio
         (1..=limits::ATTEMPT_ID_BYTES_MAX).contains(&command.attempt.len()),
         "attempt",
         "be 1 to 128 bytes",
-    )
+    )?;
+    let most = match command.lease_ms {
+        Some(0) => 0,
+        _ => command.max_messages as usize,
+    };
+    let must = "be at most `max_messages`, with a lease";
+    check(command.offsets.len() <= most, "offsets", must)
 }
 
 /// Returns up to `max` ready messages without leasing them.
@@ -134,6 +184,7 @@ mod tests {
             attempt: attempt.as_bytes().to_vec(),
             client: None,
             consumer_name: "".into(),
+            offsets: Vec::new(),
         })
     }
 

@@ -13,7 +13,7 @@ use crate::data::outcome::{Outcome, Rejection, SettleException, SettleStatus};
 use crate::data::row::Reservation;
 use crate::data::status::{Exit, Output};
 use crate::data::trace::{Happened, ReasonAt};
-use crate::data::version::{CAREFUL_DELIVERY, LASTING_NAMES, SETTLEMENTS_BY_OWNER};
+use crate::data::version::{CAREFUL_DELIVERY, DEFERRAL, LASTING_NAMES, SETTLEMENTS_BY_OWNER};
 use crate::delivery::late_settlement::Settlement;
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
@@ -113,7 +113,14 @@ impl State {
             );
         };
         let count = u64::from(range.count);
-        if !is_in_bounds(range) {
+        let defers = || {
+            let (queue, kind) = (self.queues.get(&range.queue), SettleKind::Ack);
+            range.kind == SettleKind::DEFER
+                && self.has(DEFERRAL)
+                && queue.is_none_or(|queue| queue.is_work_queue())
+                && is_in_bounds(&SettleRange { kind, ..*range })
+        };
+        if !is_in_bounds(range) && !defers() {
             return except(range.first_offset, count, SettleStatus::Invalid);
         }
         let end = range.first_offset.plus(count);

@@ -14,7 +14,7 @@ use crate::data::exchange::MessageHeaders;
 use crate::data::id::Position;
 use crate::data::limits::TRANSACTION_SETTLEMENTS_MAX;
 use crate::data::outcome::{Outcome, Rejection, SettleException};
-use crate::data::version::TRANSACTIONS;
+use crate::data::version::{KEY_OWNERS, TRANSACTIONS};
 use crate::delivery::preview::SettlementPreview;
 use crate::state::State;
 use crate::state::namespace::Namespace;
@@ -37,6 +37,10 @@ impl State {
                 accepted,
                 duplicate: true,
             });
+        }
+        if let Some(session) = command.settle.session {
+            let owner = command.settle.owner.ok_or(Rejection::SessionNotFound)?;
+            self.connected_session(session, owner)?;
         }
         let ranges = command.settle.ranges.iter();
         let mut queues = ranges.filter_map(|range| self.queues.get(&range.queue));
@@ -114,8 +118,9 @@ impl State {
 
 fn check_shape(command: &Transact, version: u32) -> Result<(), Rejection> {
     let (ranges, publish) = (&command.settle.ranges, &command.publish);
-    let session = command.settle.session;
-    check(session.is_none(), "settle.session", "not be set")?;
+    let may_have_session = version >= KEY_OWNERS && ranges.is_empty();
+    let is_allowed = may_have_session || command.settle.session.is_none();
+    check(is_allowed, "settle.session", "not be set")?;
     let field = "settle.ranges";
     let count = ranges.len();
     check(

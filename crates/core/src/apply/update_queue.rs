@@ -39,6 +39,11 @@ impl State {
             "settings.partitions",
             "not be lower than it is, since partitions cannot be removed",
         )?;
+        check(
+            settings.ignore_keys == own.ignore_keys,
+            "settings.ignore_keys",
+            "stay as it was when the queue was created",
+        )?;
         let idle_expiry_ms = own.idle_expiry_ms;
         if *own
             != (QueueSettings {

@@ -18,6 +18,10 @@ use crate::data::settings::QueueSettings;
 ///   leases that still have the same fence, with their current deadlines.
 /// * `lease_ms` 0 only peeks at messages, by priority and offset, including those that must be delivered in isolation. They are returned
 ///   with fence 0 and the delivery count that a real delivery would have. The attempt is not remembered.
+/// * With `offsets`, it leases only these messages of a work queue, in this order: each that is [deferred](SettleKind::DEFER) and has not
+///   expired, or is ready and does not wait for its key. A deferred one that has expired becomes ready, and so expires. The rate applies, and
+///   a paused queue returns nothing, but no other rule on consumers does. After the check of `attempt`, `offsets` must "be at most
+///   `max_messages`, with a lease". After the queue's lookup, they must "be none for a group".
 /// * A paused queue returns nothing. Nor does a queue with a single active consumer while other consumers hold its messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Receive {
@@ -38,6 +42,8 @@ pub struct Receive {
     pub consumer_name: String,
     /// The maximum number of messages per key, 1..=[`crate::data::limits::KEY_PREFETCH_MAX`]. Requires state version 3.
     pub key_prefetch: u32,
+    /// The messages to lease; empty for the next ones. Requires state version 5.
+    pub offsets: Vec<Offset>,
 }
 
 /// Attaches a consumer to a queue, which then delivers to it round-robin while it holds fewer than `prefetch` messages. An existing session
@@ -51,6 +57,9 @@ pub struct Receive {
 /// * `SessionNotFound` if a later connection of the same process has the session already.
 /// * `SessionNotFound` if the session is bound, and is disconnected or has another owner.
 /// * `QueueInUse` for a new consumer, if the queue has a sole consumer, or has any and the new one is `sole`.
+/// * For a new session with a [key](SessionMode::key): `InvalidField`, since `mode.key` must "be for a bound, passive session on a work
+///   queue that keeps the order of keys", which a new exclusive queue is not. Then `QueueInUse` if the key has an owner, or its line
+///   has a message that is not ready.
 /// * `TooMany` for a new session, at the limit on sessions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AttachConsumer {
@@ -138,6 +147,9 @@ pub struct Fetch {
     pub owner: Owner,
     /// If there are any, the session gets these messages instead, in this order: each that is ready and does not wait for its key, while a
     /// `Receive` would get any message. They are no turns. Requires state version 5.
+    ///
+    /// The [owner of a key](SessionMode::key) gets nothing but these: each that is the first ready message of its key by then, while the
+    /// queue is not paused and its rate allows that.
     pub offsets: Vec<Offset>,
 }
 
@@ -245,6 +257,13 @@ pub enum SettleKind {
         /// The new lease duration from now, 1..=[`crate::data::limits::LEASE_MS_MAX`].
         lease_ms: u64,
     },
+}
+
+impl SettleKind {
+    /// From version 5 on, this release *defers* a message of a work queue: it is delayed for ever, and leaves the line of its key. Only a
+    /// [`Receive`] that names its offset gets it. That lease is in no line, and if it ends with a retry or a release, the message is deferred
+    /// again. It is out of bounds in a group, and in any command but a [`Settle`].
+    pub const DEFER: Self = Self::Release { delay_ms: u64::MAX };
 }
 
 /// Revokes leases: the messages become ready again at their old positions, and these deliveries are not counted. An affected consumer is

@@ -23,6 +23,10 @@ pub const PROPERTIES: [&str; 11] = [
     "record_time_ms",
 ];
 
+/// Begins a [`Field::Property`] that is the first header with the rest as its name, apart from the case of ASCII letters. A time in it is a
+/// number of milliseconds.
+pub const ANY_CASE_PREFIX: &str = "user.";
+
 /// A condition, and the text that it was parsed from. The text alone identifies it, so it can be deleted whatever a later parser makes of it.
 #[derive(Clone, Debug)]
 pub struct Filter {

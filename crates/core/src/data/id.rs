@@ -137,6 +137,9 @@ impl JobId {
 }
 
 impl LeaseTime {
+    /// When a deferred message becomes ready.
+    pub const NEVER: Self = Self(u64::MAX);
+
     /// This time plus a span in milliseconds; saturates.
     #[must_use]
     pub fn plus_ms(self, ms: u64) -> Self {

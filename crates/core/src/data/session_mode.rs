@@ -1,5 +1,7 @@
 //! How a session differs from an ordinary consumer.
 
+use crate::data::id::KeyHash;
+
 /// The mode of a session. It is fixed when the session begins, except that a session can turn passive. Requires state version 4.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SessionMode {
@@ -22,6 +24,13 @@ pub struct SessionMode {
     /// The session holds leases, but is no *consumer*. Its prefetch is always 0, so it gets messages only by [`crate::command::Fetch`].
     /// It is in no count of consumers, and `sole` has no effect on it. Neither its presence nor its end is a use of its queue.
     pub passive: bool,
+    /// The key that the session *owns* until it ends. Requires state version 5, and a session that is bound and passive.
+    ///
+    /// * The key counts as busy, even without messages. Its line has no head: all its ready messages wait aside, by offset.
+    /// * Only the owner gets them, by [`crate::command::Fetch`]. Those that it holds are in no line, so none of its leases recalls another.
+    /// * They return without a delay, unless they are deferred. One that is given up is never held.
+    /// * When the session ends, its messages return first. Then the first ready message of the key is its head.
+    pub key: Option<KeyHash>,
 }
 
 impl SessionMode {

@@ -281,3 +281,9 @@ pub const FETCHED_OFFSETS: u32 = RELEASE_0_5_0;
 
 /// A bound session's reject recalls no other lease of its key.
 pub const REJECTS_WITHOUT_RECALL: u32 = RELEASE_0_5_0;
+
+/// A session can own a key, a queue can ignore keys, and a transaction can depend on a session.
+pub const KEY_OWNERS: u32 = RELEASE_0_5_0;
+
+/// A message can be deferred, and a `Receive` can name offsets.
+pub const DEFERRAL: u32 = RELEASE_0_5_0;

@@ -150,7 +150,10 @@ impl State {
                 }
                 continue;
             }
-            let disposal = self.disposal(queue, offset, reason);
+            let disposal = match reason == DeathReason::Expired && queue.settings.drop_expired {
+                true => Disposal::Drop,
+                false => self.disposal(queue, offset, reason),
+            };
             let target = queue.settings.dead_letter.as_ref();
             let fate = match disposal {
                 Disposal::Drop => FateKind::Dropped,

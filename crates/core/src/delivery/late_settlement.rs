@@ -133,6 +133,7 @@ impl State {
         let last = LastLease {
             deliveries: lease.delivery_count,
             fence_minus_offset: claimed,
+            was_deferred: false,
         };
         queue.remember_lease(at, count, last, context);
         let ready = &mut queue.group.ready;
@@ -150,6 +151,7 @@ impl State {
             let last = LastLease {
                 deliveries: group.returned.get(offset).unwrap_or(0),
                 fence_minus_offset: claimed,
+                was_deferred: false,
             };
             group.returned.remove(offset, offset.plus(1));
             group.left.remove(offset, offset.plus(1));

@@ -195,6 +195,9 @@ impl State {
             self.take_from_ended(id, owner, queue_id, range, u64::MAX, release);
         }
         if let Some((queue, context)) = self.change(queue_id) {
+            if let Some(key) = session.row.mode.key {
+                queue.promote_next(key, context);
+            }
             queue.note_departure(session.row.mode, context);
         }
         self.context.events.push(Event::SessionEnded {

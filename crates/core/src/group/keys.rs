@@ -43,6 +43,9 @@
 //! 11. The last lease of a message that stays a follower is not remembered: a late settlement of any kind says `LeaseLost`. For a message
 //!     with a key, the older lease of a consumer that has got it again counts only if that consumer's `key_prefetch` is 1.
 //!
+//! A key with an [owner](crate::SessionMode::key), a [deferred](crate::command::SettleKind::DEFER) message and a queue with `ignore_keys`
+//! have rules of their own.
+//!
 //! # In a group of a stream
 //!
 //! 12. A message of the tail (see `cursor.rs`) is in no line. If its key is free, it becomes the head when it is granted. If it is next and
@@ -88,6 +91,9 @@ pub(crate) struct Line {
     pub(crate) waiting: u64,
 }
 
+/// Stands in for the head of a key that has an owner.
+pub(crate) const OWNER: Offset = Offset(u64::MAX);
+
 impl Empty for Keys {
     const EMPTY: &'static Self = &Self::new();
 }
@@ -123,6 +129,20 @@ impl Keys {
     pub(crate) fn head_or(&mut self, key: KeyHash, head: Offset) -> Offset {
         let line = Line { head, waiting: 0 };
         self.lines.entry(key).or_insert(line).head
+    }
+
+    pub(crate) fn has_owner(&self, key: KeyHash) -> bool {
+        self.line(key).is_some_and(|line| line.head == OWNER)
+    }
+
+    /// Puts the owner in the place of the key's head, and makes its followers ordinary messages of the line.
+    pub(crate) fn give_to_owner(&mut self, key: KeyHash) {
+        for at in self.followers.remove(&key).unwrap_or_default() {
+            self.places.remove(at, at.plus(1));
+        }
+        let waiting = self.line(key).map_or(0, |line| line.waiting);
+        let head = OWNER;
+        self.lines.insert(key, Line { head, waiting });
     }
 
     /// Promotes and returns a key's next message after its first one has left; `None` if there is none. Does not remove it from `aside`.

@@ -81,6 +81,7 @@ impl ConsumerGroup {
             && before.deadline == next.deadline
             && before.delivery_count == next.delivery_count
             && before.was_released == next.was_released
+            && before.was_deferred == next.was_deferred
             && before.reservation == next.reservation
             && before.granted_at == next.granted_at;
         alike.then_some((*start, before.count.checked_add(next.count)?))

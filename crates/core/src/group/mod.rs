@@ -275,11 +275,13 @@ impl ConsumerGroup {
         for (first, count) in self.ready.grantable() {
             each(first, count);
         }
-        for (first, lease) in self.leases.iter() {
+        for (first, lease) in self.leases.iter().filter(|(_, it)| !it.was_deferred) {
             each(*first, u64::from(lease.count));
         }
         for (first, span) in self.delayed.iter() {
-            each(first, span.count);
+            if span.value != LeaseTime::NEVER {
+                each(first, span.count);
+            }
         }
         for offset in self.parked.held.keys() {
             each(*offset, 1);

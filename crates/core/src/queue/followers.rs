@@ -207,7 +207,7 @@ impl Queue {
 
     /// The leased messages that follow the leased message at `at` in its key's order.
     pub(crate) fn leased_behind(&self, store: &MessageStore, at: Offset) -> Vec<Offset> {
-        let Some(key) = self.key_of(store, at) else {
+        let Some(key) = self.key_of(store, at).filter(|_| !self.was_deferred(at)) else {
             return Vec::new();
         };
         let followers = self.group.keys.followers_of(key);

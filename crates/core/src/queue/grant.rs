@@ -203,23 +203,21 @@ impl Queue {
         self.group.ready.take_next(count, alone);
         self.begin_lease(first, lease, context);
         self.skip_gap(&context.messages);
-        if context.messages[self.source].has_keys() {
-            self.note_heads(first, first.plus(count), context);
-        }
+        self.note_heads(first, first.plus(count), context);
         Some(grant)
     }
 
-    /// Grants the message of a work queue `at` this offset, which must be ready and not wait for its key.
+    /// Grants the message of a work queue `at` this offset, which must be ready, and must not wait for its key unless `session` owns that.
     pub(crate) fn grant_at(
         &mut self,
         at: Offset,
         credit: &mut Credit,
         deadline: LeaseTime,
-        session: SessionId,
+        session: Option<SessionId>,
         context: &mut ApplyContext,
     ) -> Option<Grant> {
-        let (grant, lease) = self.next_grant(at, 1, credit, deadline, Some(session), context)?;
-        self.group.ready.remove(at, at.plus(1));
+        let (grant, lease) = self.next_grant(at, 1, credit, deadline, session, context)?;
+        self.take_out(at, 1, context);
         self.begin_lease(at, lease, context);
         self.note_heads(at, at.plus(1), context);
         Some(grant)
@@ -271,6 +269,7 @@ impl Queue {
                 true => context.lease_now,
                 false => LeaseTime(0),
             },
+            was_deferred: false,
         };
         let grant = self.grant(&context.messages, first, &lease, &run_part);
         Some((grant, lease))
@@ -320,6 +319,7 @@ impl Queue {
             was_released: delivered == Some(0),
             granted_at: now,
             reservation: Default::default(),
+            was_deferred: false,
         };
         Some(self.grant(store, first, &lease, &run_part))
     }
@@ -424,6 +424,17 @@ impl Queue {
         let tell = |first, part: &LeaseRow| self.tell(store, &mut runs, first, part, &mut grants);
         self.group.each_held(attempt, tell);
         grants
+    }
+
+    /// Whether the message is ready, and does not wait for its key.
+    pub(crate) fn is_grantable(&self, at: Offset) -> bool {
+        let found = self.group.ready.grantable_from(at);
+        found.is_some_and(|(first, _)| first <= at)
+    }
+
+    /// Whether the owner of a key, or a `Receive` with offsets, can get a message.
+    pub(crate) fn grants_by_offset(&mut self, context: &mut ApplyContext) -> bool {
+        !self.settings.paused && self.allowed(context.lease_now) > 0 && !self.is_behind(context)
     }
 
     /// Whether a `Receive` gets messages, if any are ready.

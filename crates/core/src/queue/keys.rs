@@ -34,6 +34,11 @@ impl Queue {
         store[self.source].keys.get(at)
     }
 
+    /// Whether any of its messages may be in a line.
+    pub(super) fn has_lines(&self, store: &MessageStore) -> bool {
+        store[self.source].has_keys() && !self.settings.ignore_keys
+    }
+
     pub(crate) fn has_key(&self, key: KeyHash) -> bool {
         self.group.keys.line(key).is_some()
     }
@@ -95,7 +100,13 @@ impl Queue {
         });
     }
 
-    fn put_aside(&mut self, store: &MessageStore, key: KeyHash, first: Offset, end: Offset) {
+    pub(super) fn put_aside(
+        &mut self,
+        store: &MessageStore,
+        key: KeyHash,
+        first: Offset,
+        end: Offset,
+    ) {
         if first < end {
             self.group.keys.add_aside(key, first, end);
             let ready = &mut self.group.ready;
@@ -141,21 +152,26 @@ impl Queue {
         let Some(line) = self.group.keys.line(part.key) else {
             return;
         };
-        if !(part.first..part.end).contains(&line.head) {
-            return self.note_open(line.head, context);
+        match (part.first..part.end).contains(&line.head) {
+            true => self.promote_next(part.key, context),
+            false => self.note_open(line.head, context),
         }
-        let Some(head) = self.group.keys.advance(part.key) else {
+    }
+
+    /// Makes the key's next message its head, or frees the key.
+    pub(crate) fn promote_next(&mut self, key: KeyHash, context: &ApplyContext) {
+        let Some(head) = self.group.keys.advance(key) else {
             return;
         };
         let (group, end) = (&mut self.group, head.plus(1));
-        if group.keys.remove_aside(part.key, head, end) {
+        if group.keys.remove_aside(key, head, end) {
             group.ready.remove(head, end);
             group.became_ready = true;
             let deliveries = group.returned.get(head).unwrap_or(0);
             let (alone, _) = self.isolation(head, end, deliveries, context);
             self.put_ready(&context.messages, head, end, alone);
         } else if group.parked.is_held(head) {
-            group.keys.held.insert(part.key);
+            group.keys.held.insert(key);
         } else if group.lease_of(head).is_some() {
             group.keys.leased_followers = group.keys.leased_followers.saturating_sub(1);
             self.note_open(head, context);
@@ -239,6 +255,9 @@ impl Queue {
 
     /// Records each newly leased message in `first..end` as the first of its key. A group does not track the keys of unread messages.
     pub(super) fn note_heads(&mut self, first: Offset, end: Offset, context: &ApplyContext) {
+        if !self.has_lines(&context.messages) {
+            return;
+        }
         for part in context.messages[self.source].key_parts(first, end) {
             self.group.keys.head_or(part.key, part.first);
             self.note_open(part.first, context);
@@ -269,11 +288,16 @@ impl Queue {
 
     /// Rebuilds each key's message order after a restore. Returns false if the rows are inconsistent.
     pub(crate) fn derive_lines(&mut self, context: &ApplyContext) -> bool {
+        let sessions = self.group.sessions.iter();
+        let owned = sessions.filter_map(|id| context.sessions.get(id)?.row.mode.key);
+        for key in Vec::from_iter(owned) {
+            self.group.keys.give_to_owner(key);
+        }
         let (messages, group) = (&context.messages[self.source], &self.group);
         if group.seeking().is_some() {
             return true;
         }
-        if !messages.has_keys() {
+        if !self.has_lines(&context.messages) {
             return group.ready.aside_len() + group.parked.held_len() + group.keys.followers() == 0;
         }
         let mut begun: Vec<KeyPart> = Vec::new();
@@ -282,7 +306,7 @@ impl Queue {
         });
         for part in begun {
             for at in (part.first.0..part.end.0).map(Offset) {
-                if self.group.keys.is_follower(at) {
+                if self.group.keys.is_follower(at) || self.group.keys.has_owner(part.key) {
                     continue;
                 }
                 if self.group.keys.head_or(part.key, at) != at {

@@ -2,7 +2,7 @@
 //!
 //! This folder joins `messages` and `group`, which do not know each other. It changes one queue at a time and knows no other.
 //! Start here, then read `grant`, which leases messages. `tail`, `cut`, `gaps`, `seek` and `corrections` have what is special about the group of a stream.
-//! `keys` and `followers` keep the order of each key. `places` and `pending` serve lists and named consumers.
+//! `keys` and `followers` keep the order of each key. `key_owners` and `deferred` have the exceptions to that. `places` and `pending` serve lists and named consumers.
 //! `statuses` records what becomes of single messages. `positions` has the groups of Kafka's consumers, and `batch_keys` the wait for the keys of its records.
 
 mod batch_keys;
@@ -10,6 +10,7 @@ pub(crate) mod capacity;
 mod corrections;
 pub(crate) mod credit;
 mod cut;
+mod deferred;
 pub(crate) mod delay;
 pub(crate) mod ending;
 pub(crate) mod expiry;
@@ -20,6 +21,7 @@ pub(crate) mod grant;
 pub(crate) mod held_bytes;
 mod histories;
 mod isolation;
+mod key_owners;
 pub(crate) mod keys;
 pub(crate) mod peek;
 mod pending;
@@ -246,7 +248,7 @@ impl Queue {
         let mut at = first;
         while at < end {
             let (alone, stop) = self.isolation(at, end, deliveries, context);
-            match context.messages[self.source].has_keys() && self.group.seeking().is_none() {
+            match self.has_lines(&context.messages) && self.group.seeking().is_none() {
                 true => self.join_lines(at, stop, alone, context),
                 false => self.put_ready(&context.messages, at, stop, alone),
             }

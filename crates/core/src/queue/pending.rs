@@ -221,6 +221,7 @@ impl Queue {
             was_released: delivery_count == 1,
             reservation: Default::default(),
             granted_at,
+            was_deferred: false,
         };
         self.group.lease(at, lease, context);
         // The nacks so far say nothing about the new delivery count.

@@ -68,7 +68,8 @@ impl Queue {
     /// The leases in the line of the message at `at`, in their order. Empty unless that lease can have a reservation.
     fn received_line(&self, at: Offset, context: &ApplyContext) -> Vec<(Offset, LeaseRow)> {
         let lease = |at| Some((at, *self.group.lease_of(at)?.1));
-        let is_received = lease(at).is_some_and(|(_, lease)| lease.session.is_none());
+        let is_received =
+            lease(at).is_some_and(|(_, lease)| lease.session.is_none()) && !self.was_deferred(at);
         let key = self.key_of(&context.messages, at);
         let Some(key) = key.filter(|_| is_received && self.is_work_queue()) else {
             return Vec::new();

@@ -4,12 +4,14 @@ use crate::context::ApplyContext;
 use crate::data::digest;
 use crate::data::failure::FailureKind;
 use crate::data::fate::FateKind;
-use crate::data::id::Offset;
+use crate::data::id::{LeaseTime, Offset};
 use crate::data::limits::JITTER_OFFSETS;
 use crate::data::row::LeaseRow;
 use crate::data::settings::RetryBackoff;
 use crate::data::trace::Happened;
-use crate::data::version::{CAREFUL_DELIVERY, ISOLATION_AFTER_SILENCE, UNCOUNTED_DELIVERIES};
+use crate::data::version::{
+    CAREFUL_DELIVERY, DEFERRAL, ISOLATION_AFTER_SILENCE, UNCOUNTED_DELIVERIES,
+};
 use crate::group::settled::fence_minus_offset;
 use crate::queue::Queue;
 use crate::queue::failures::Delivery;
@@ -20,6 +22,7 @@ pub(crate) struct LastLease {
     /// The delivery count, without released deliveries.
     pub(crate) deliveries: u32,
     pub(crate) fence_minus_offset: u64,
+    pub(crate) was_deferred: bool,
 }
 
 impl LastLease {
@@ -28,6 +31,7 @@ impl LastLease {
         Self {
             deliveries: lease.delivery_count,
             fence_minus_offset: fence_minus_offset(lease.first_fence, first),
+            was_deferred: lease.was_deferred,
         }
     }
 
@@ -131,10 +135,13 @@ impl Queue {
             return;
         }
         self.remember_lease(first, count, last, context);
-        if delay_ms == 0 {
+        let mut due = context.lease_now.plus_ms(delay_ms);
+        if last.was_deferred || due == LeaseTime::NEVER && context.has(DEFERRAL) {
+            due = LeaseTime::NEVER;
+            self.leave_lines(first, first.plus(count), context);
+        } else if delay_ms == 0 || self.has_owner_at(&context.messages, first) {
             return self.make_ready(first, count, last.deliveries, context);
         }
-        let due = context.lease_now.plus_ms(delay_ms);
         self.group.delay(first, count, due, context);
         self.add_unready(&context.messages, first, count);
     }

@@ -370,6 +370,7 @@ pub(crate) fn receive(queue: &str, max_messages: u32, attempt: &str) -> Command 
         client: None,
         consumer_name: "".into(),
         key_prefetch: 1,
+        offsets: Vec::new(),
     })
 }
 

@@ -42,6 +42,7 @@ impl State {
             return Some(now);
         }
         let timer = self.context.timers.first().map(|(due, _)| *due);
+        let timer = timer.filter(|due| *due != LeaseTime::NEVER);
         let end = self.context.ends.first().map(|(due, _)| *due);
         let by_wall_time = [&self.context.scheduled, &self.context.messages.expiries];
         let by_wall_time = by_wall_time.into_iter().filter_map(|times| times.first());

@@ -100,6 +100,7 @@ fn filled(queues: u64, entries: u64, batch: u32, broken_up: bool) -> State {
                     client: None,
                     consumer_name: String::new(),
                     key_prefetch: 1,
+                    offsets: Vec::new(),
                 }));
             }
         }

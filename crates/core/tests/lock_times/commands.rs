@@ -112,6 +112,7 @@ pub(crate) fn receive(attempt: u64) -> Command {
         attempt: attempt.to_le_bytes().into(),
         client: None,
         consumer_name: String::new(),
+        offsets: Vec::new(),
     })
 }
 

@@ -480,6 +480,7 @@ impl Generator {
             client: self.client(),
             consumer_name: String::new(),
             key_prefetch: self.key_prefetch(),
+            offsets: Vec::new(),
         })
     }
 

@@ -8,7 +8,7 @@ use ticketrail_broker::{BufferShare, Share};
 use ticketrail_gateway::connection::{NoInput, Reader};
 use ticketrail_proto::error::{Problem, Reason};
 
-use crate::codec::{Action, Codec, Frame, Request};
+use crate::codec::{Action, Codec, Frame, Load, Request};
 use crate::limits::{BACKLOG_BYTES_MAX, FREE_FRAME_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
 use crate::refusal::{Refusal, RefusalKind};
 
@@ -18,6 +18,8 @@ pub(super) struct Input {
     /// Each with its bytes, and its reservation if it is large.
     requests: VecDeque<(Request, usize, Option<Share>)>,
     backlog_bytes: usize,
+    /// The bytes of the requests that the codec serves by itself.
+    codec_bytes: usize,
     counted: BufferShare,
     /// Strangers get no memory for a large frame.
     pub(super) is_logged_in: bool,
@@ -45,6 +47,7 @@ impl Input {
             frame_bytes_max,
             requests: VecDeque::new(),
             backlog_bytes: 0,
+            codec_bytes: 0,
             counted,
             is_logged_in: false,
             is_alive: false,
@@ -82,12 +85,16 @@ impl Input {
             self.end = Some(end);
             self.reader.forget_requests();
         }
-        self.counted.set(self.backlog_bytes);
+        self.counted.set(self.backlog_bytes + self.codec_bytes);
     }
 
-    fn is_full(&self) -> bool {
-        self.backlog_bytes >= BACKLOG_BYTES_MAX
-            || self.backlog_bytes >= FREE_FRAME_BYTES_MAX && self.counted.all().is_full()
+    pub(super) fn note_load(&mut self, load: Load) {
+        self.codec_bytes = load.working_bytes;
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        let bytes = self.backlog_bytes + self.codec_bytes;
+        bytes >= BACKLOG_BYTES_MAX || bytes >= FREE_FRAME_BYTES_MAX && self.counted.all().is_full()
     }
 
     fn poll_full(
@@ -100,14 +107,19 @@ impl Input {
         let mut decoded = Vec::new();
         while !self.is_full() {
             let (frame, arrived) = (codec.frame(&self.reader.bytes), self.reader.bytes.len());
+            let taken = codec.load().arriving_bytes;
             let expected = match frame.map_err(End::Refused)? {
                 Frame::Whole(bytes) => {
                     let frame = self.reader.bytes.split_to(bytes).freeze();
-                    let mut share = self.reader.take_reservation();
+                    let decoding = codec.decode(frame, &mut decoded, out);
+                    decoding.map_err(End::Refused)?;
+                    let load = codec.load();
+                    self.note_load(load);
+                    // A message of several frames keeps its reservation until the last one.
+                    let bytes = bytes + taken.saturating_sub(load.arriving_bytes);
+                    let is_whole = load.arriving_bytes == 0;
+                    let mut share = is_whole.then(|| self.reader.take_reservation()).flatten();
                     share.iter_mut().for_each(|share| share.shrink_to(bytes));
-                    codec
-                        .decode(frame, &mut decoded, out)
-                        .map_err(End::Refused)?;
                     decoded
                         .drain(..)
                         .for_each(|it| self.push(it, bytes, share.take()));
@@ -123,8 +135,8 @@ impl Input {
                     text,
                 ))));
             }
-            if arrived > FREE_FRAME_BYTES_MAX {
-                if !self.is_logged_in {
+            if taken + arrived > FREE_FRAME_BYTES_MAX {
+                if !self.is_logged_in && !codec.load().is_logged_in {
                     let refusal = Refusal::new(
                         RefusalKind::Security,
                         "log in before you send a large frame",
@@ -136,12 +148,18 @@ impl Input {
                         Err(End::Refused(refusal))
                     });
                 }
-                let bytes = expected.unwrap_or(self.frame_bytes_max);
-                if self.reader.poll_reserve(cx, bytes, true, 0).is_pending() {
+                let bytes = expected
+                    .filter(|_| taken == 0)
+                    .unwrap_or(self.frame_bytes_max);
+                if self
+                    .reader
+                    .poll_reserve(cx, bytes, true, taken)
+                    .is_pending()
+                {
                     break;
                 }
             }
-            match ready!(self.reader.poll_read(cx, 0)) {
+            match ready!(self.reader.poll_read(cx, taken)) {
                 Ok(_) => self.is_alive = true,
                 Err(NoInput::Left) => return Poll::Ready(Err(End::Left)),
                 Err(NoInput::Stalled(why)) => {

@@ -25,8 +25,9 @@ use self::input::End;
 use self::socket::Socket;
 use crate::codec::{Action, Seen, Wire};
 use crate::consuming::Subscriptions;
-use crate::limits::{CALL_WAIT_MAX, CONNECTION_TIME_MIN};
-use crate::link::{Link, Port};
+use crate::limits::CALL_WAIT_MAX;
+use crate::link::Link;
+use crate::port::Port;
 use crate::publishing::Transactions;
 use crate::refusal::Refusal;
 
@@ -106,7 +107,7 @@ impl Connection {
         };
         let stopping = gateway.stopping.clone();
         Self {
-            socket: Socket::new(accepted, gateway, &protocol.wire),
+            socket: Socket::new(accepted, &port, protocol.wire),
             link: None,
             is_restoring: false,
             subscriptions: Subscriptions::default(),
@@ -144,6 +145,7 @@ impl Connection {
         };
         let gateway = Arc::clone(&self.port.gateway);
         self.socket.input.end.get_or_insert(End::Left);
+        self.socket.finish();
         self.subscriptions
             .abandon(if gateway.stopping.is_refusing() {
                 Seen::Excused
@@ -156,7 +158,7 @@ impl Connection {
             () = gateway.quorum_loss.begins() => {}
         }
         if matches!(end, End::Dismissed(_)) && self.socket.has_greeted() {
-            sleep_until(began + CONNECTION_TIME_MIN).await;
+            sleep_until(began + self.socket.wire.connection_time_min).await;
         }
         self.socket.close(why).await;
     }
@@ -171,8 +173,12 @@ impl Connection {
             self.end = self.end.take().or_else(|| self.socket.input.end.clone());
         }
         // A node that stops lets workers finish what they have.
-        if self.drains.is_none() && !self.subscriptions.holds_any() && self.transactions.is_empty()
-        {
+        let is_done = || {
+            !self.subscriptions.holds_any()
+                && self.transactions.is_empty()
+                && !self.socket.is_busy()
+        };
+        if self.drains.is_none() && is_done() {
             self.end_with(End::Dismissed(self.port.gateway.shutting_down().into()));
         }
         if self.end.is_some() {
@@ -212,10 +218,10 @@ impl Connection {
     /// Waits until the client's acks are committed, and the subscriptions that it has closed have ended.
     async fn catch_up(&mut self) {
         let poll = |cx: &mut Context<'_>| {
-            if !self.subscriptions.is_idle() {
+            if !self.is_idle() {
                 self.exchange(true, cx);
             }
-            match self.subscriptions.is_idle() || self.end.is_some() {
+            match self.is_idle() || self.end.is_some() {
                 true => Poll::Ready(()),
                 false => Poll::Pending,
             }
@@ -229,7 +235,7 @@ impl Connection {
         self.transactions = Transactions::default();
         (self.socket.announcements, self.socket.input.is_logged_in) = (None, false);
         let mut failure = None;
-        while !self.subscriptions.is_idle() {
+        while !self.is_idle() {
             failure = failure.or(self.end.take());
             self.catch_up().await;
         }
@@ -237,6 +243,10 @@ impl Connection {
         if let Some(link) = self.link.take() {
             link.close().await;
         }
+    }
+
+    fn is_idle(&self) -> bool {
+        self.subscriptions.is_idle() && !self.socket.is_busy()
     }
 
     fn end_with(&mut self, end: End) {

@@ -15,7 +15,7 @@ use super::input::End;
 use crate::codec::{Action, Connect, Request, Seen, Settle, Subscribe, Verdict};
 use crate::consuming;
 use crate::destination::Destination;
-use crate::link::Link;
+use crate::link::{Link, authenticate};
 use crate::publishing::{Manner, lost_delivery, rolled_back};
 use crate::refusal::{Refusal, RefusalKind};
 
@@ -26,6 +26,7 @@ impl Connection {
         let Request { action, is_awaited } = request;
         let call = self.begin_call(action.method());
         let is_login = matches!(action, Action::Connect(_));
+        let is_check = matches!(action, Action::Authenticate(_));
         let is_restorable = matches!(action, Action::Subscribe(_) | Action::Create(_));
         match &action {
             Action::Connect(connect) => self.is_restoring = connect.is_restored,
@@ -39,12 +40,18 @@ impl Connection {
                     .await;
             }
             (Action::Settle(settle), Some(link)) => self.settle(&link, &settle),
+            (Action::SetCredit(id, credit), Some(_)) => self.subscriptions.set_credit(&id, credit),
             (Action::Refuse(refusal), _) => Err(refusal),
             (Action::Nothing, _) => Ok(()),
             (Action::Close, _) => {
                 self.subscriptions.close_all(&Bytes::new(), Seen::All);
                 self.socket.answer(None);
                 return self.end_with(End::Left);
+            }
+            (Action::Authenticate(client), _) => {
+                let port = self.port.clone();
+                let checked = self.beside(authenticate(&port, &client)).boxed().await;
+                checked.map(drop)
             }
             (Action::Connect(connect), None) => self.connect(*connect).boxed().await,
             (Action::Disconnect(_), None) => Ok(()),
@@ -57,13 +64,14 @@ impl Connection {
             self.catch_up().await;
         }
         let refusal = result.err();
+        let is_denied = is_check && refusal.is_some();
         self.answer(call, refusal.clone());
         // Nobody reads the answers to what a client with `failover:` restores. So the connection ends, and the client tries again.
         let is_due =
             |why: &Refusal| self.is_restoring && (is_login || is_restorable && may_pass(why));
         if let Some(why) = refusal.filter(is_due) {
             self.end_with(End::Dismissed(why));
-        } else if is_login && self.link.is_none() {
+        } else if is_denied || is_login && self.link.is_none() {
             self.end_with(End::Left);
         }
     }
@@ -134,6 +142,10 @@ impl Connection {
             }
             Action::Pull(id, wait) => self.subscriptions.pull(&id, wait),
             Action::SetPrefetch(id, prefetch) => self.subscriptions.set_prefetch(&id, prefetch),
+            Action::Return(id, deliveries) => {
+                self.subscriptions.give_back(&id, deliveries);
+                Ok(())
+            }
             Action::DeleteSubscription(name) => {
                 self.change(&link, "unsubscribe", link.delete_durable(&name))
                     .await
@@ -160,7 +172,12 @@ impl Connection {
                 self.end_if_unheard(&committed, is_awaited);
                 committed
             }
-            Action::Settle(_) | Action::Refuse(_) | Action::Nothing | Action::Close => {
+            Action::Settle(_)
+            | Action::Refuse(_)
+            | Action::Nothing
+            | Action::Close
+            | Action::Authenticate(_)
+            | Action::SetCredit(..) => {
                 unreachable!("`take` serves these")
             }
         }
@@ -188,9 +205,10 @@ impl Connection {
     ) -> Result<(), Refusal> {
         self.subscriptions.check_unused(&subscribe.id)?;
         self.catch_up().await;
-        let subscription = self
+        let mut subscription = self
             .beside(consuming::open(link, subscribe, self.is_restoring))
             .await?;
+        subscription.has_jms_messages = self.socket.wire.has_jms_messages;
         // The answer comes before its first delivery, since nothing is left to wait for.
         self.subscriptions.add(subscription);
         Ok(())

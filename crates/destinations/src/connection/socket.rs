@@ -4,7 +4,6 @@ use std::pin::Pin;
 use std::task::Context;
 use std::time::Duration;
 
-use ticketrail_gateway::Gateway;
 use ticketrail_gateway::connection::{self, Writer};
 use ticketrail_gateway::limits::request_bytes_max;
 use ticketrail_gateway::listen::Accepted;
@@ -13,10 +12,11 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use super::announcements::Announcements;
 use super::input::{End, Input};
-use crate::codec::{Codec, Delivery, Heartbeats, Sizes, Wire};
+use crate::codec::{Codec, Delivery, Heartbeats, Sizes, StoredDelivery, Wire};
 use crate::consuming::Output;
 use crate::destination::Destination;
 use crate::limits::{DELIVERY_BYTES_MAX, FIRST_SILENCE_MAX, OUTPUT_BYTES_MAX};
+use crate::port::Port;
 use crate::refusal::Refusal;
 
 /// Heartbeats are looked after no more often than this, whatever a client asks.
@@ -25,6 +25,7 @@ const TICK_MIN: Duration = Duration::from_millis(25);
 pub(super) struct Socket {
     pub(super) input: Input,
     pub(super) announcements: Option<Announcements>,
+    pub(super) wire: Wire,
     codec: Box<dyn Codec>,
     writer: Writer,
     body_bytes_max: usize,
@@ -34,8 +35,8 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    pub(super) fn new(accepted: Accepted, gateway: &Gateway, wire: &Wire) -> Self {
-        let (limits, admission) = (gateway.limits, gateway.admission());
+    pub(super) fn new(accepted: Accepted, port: &Port, wire: Wire) -> Self {
+        let (limits, admission) = (port.gateway.limits, port.gateway.admission());
         let body_bytes_max = limits.body_bytes_max;
         // Java's form of a text has up to twice its bytes.
         let frame_bytes_max = request_bytes_max(body_bytes_max, body_bytes_max);
@@ -43,10 +44,14 @@ impl Socket {
         Self {
             input: Input::new(reader, frame_bytes_max, admission.memory.input.share()),
             announcements: None,
-            codec: (wire.codec)(Sizes {
-                frame_bytes_max,
-                body_bytes_max,
-            }),
+            codec: (wire.codec)(
+                Sizes {
+                    frame_bytes_max,
+                    body_bytes_max,
+                },
+                port,
+            ),
+            wire,
             writer,
             body_bytes_max,
             heartbeats: None,
@@ -70,6 +75,15 @@ impl Socket {
         }
     }
 
+    /// Whether the codec has work of its own that is not committed yet.
+    pub(super) fn is_busy(&self) -> bool {
+        self.codec.load().is_busy
+    }
+
+    pub(super) fn finish(&mut self) {
+        self.codec.finish();
+    }
+
     pub(super) fn has_greeted(&self) -> bool {
         self.codec.heartbeats().is_some()
     }
@@ -80,7 +94,7 @@ impl Socket {
 
     /// Whether all output has left the node, for a client that is still there.
     pub(super) fn is_written(&self) -> bool {
-        self.writer.is_flushed() && !self.has_left()
+        self.writer.is_flushed() && self.codec.load().unsent_bytes == 0 && !self.has_left()
     }
 
     /// Whether the client reads enough to be given further answers.
@@ -90,8 +104,21 @@ impl Socket {
 
     /// Writes and reads all that it can.
     pub(super) fn exchange(&mut self, is_busy: bool, cx: &mut Context<'_>) {
-        self.input
-            .read(&mut *self.codec, &mut self.writer.bytes, is_busy, cx);
+        loop {
+            let (codec, out) = (&mut *self.codec, &mut self.writer.bytes);
+            self.input.read(codec, out, is_busy, cx);
+            let (was_full, had_room) = (self.input.is_full(), self.has_room(cx));
+            self.codec.poll(had_room, &mut self.writer.bytes, cx);
+            self.input.note_load(self.codec.load());
+            self.write(cx);
+            // Nothing else would wake the task for what can go on now.
+            if (!was_full || self.input.is_full()) && (had_room || !self.has_room(cx)) {
+                return;
+            }
+        }
+    }
+
+    fn write(&mut self, cx: &mut Context<'_>) {
         self.keep_alive(cx);
         for ended in self
             .announcements
@@ -155,7 +182,7 @@ impl Output for Socket {
     fn has_room(&mut self, cx: &mut Context<'_>) -> bool {
         self.input.end.is_none()
             && !self.has_left()
-            && self.writer.waiting_bytes() < DELIVERY_BYTES_MAX
+            && self.writer.waiting_bytes() + self.codec.load().unsent_bytes < DELIVERY_BYTES_MAX
             && self.writer.poll_node_room(cx).is_ready()
     }
 
@@ -165,6 +192,11 @@ impl Output for Socket {
         }
         self.codec
             .deliver(subscription, delivery, &mut self.writer.bytes);
+    }
+
+    fn deliver_stored(&mut self, subscription: &[u8], delivery: StoredDelivery) {
+        self.codec
+            .deliver_stored(subscription, delivery, &mut self.writer.bytes);
     }
 
     fn deliver_nothing(&mut self, subscription: &[u8], of: &Destination) {

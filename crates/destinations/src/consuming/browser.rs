@@ -71,6 +71,10 @@ impl Browser {
         Poll::Ready(Some(page.map(|page| self.take(page))))
     }
 
+    pub(super) fn go_back_to(&mut self, offset: u64) {
+        (self.next, self.reading) = (Some(Offset(offset)), None);
+    }
+
     fn take(&mut self, page: PeekPage) -> Vec<v1::Delivery> {
         self.next = page.next;
         let passes = |it: &v1::PeekedMessage| {

@@ -11,7 +11,7 @@ const CAUSE: &str = "dlqDeliveryFailureCause";
 
 /// Converts a delivery from the queue with this number, for a subscription `to` a destination.
 pub(super) fn convert(given: v1::Delivery, queue: u64, to: &Destination) -> Delivery {
-    let at = given.published_at.unwrap_or_default();
+    let (id, at) = (id_of(&given, queue), given.published_at.unwrap_or_default());
     let published_at = at.seconds * 1_000 + i64::from(at.nanos) / 1_000_000;
     let stored = given.message.unwrap_or_default();
     let mut message = Message::restore(stored, given.message_id, published_at);
@@ -31,16 +31,20 @@ pub(super) fn convert(given: v1::Delivery, queue: u64, to: &Destination) -> Deli
         message.expiration = 0;
     }
     Delivery {
-        id: DeliveryId {
-            queue,
-            second: at.seconds as u64,
-            offset: given.offset,
-        },
+        id,
         destination,
         original_destination,
         redeliveries: given.delivery_count.saturating_sub(1),
         is_first_of_group: false,
         needs_ack: true,
         message,
+    }
+}
+
+pub(super) fn id_of(given: &v1::Delivery, queue: u64) -> DeliveryId {
+    DeliveryId {
+        queue,
+        second: given.published_at.unwrap_or_default().seconds as u64,
+        offset: given.offset,
     }
 }

@@ -15,6 +15,8 @@ pub(super) struct Fetcher {
     pub(super) filter: Option<Arc<Filter>>,
     /// A pull that has no answer yet, and when it ends.
     pull: Option<Option<Instant>>,
+    /// Whether it stops waiting for messages that pass the filter.
+    is_draining: bool,
     /// The picker between two fetches. It remembers which messages have failed the filter.
     idle: Option<Picker>,
     fetching: Option<BoxFuture<'static, (Picker, Result<bool, Problem>)>>,
@@ -32,6 +34,13 @@ impl Fetcher {
         (self.pull, self.fetching) = (Some(until), None);
     }
 
+    /// Fetches what passes the filter now. It then ends like a pull without a message.
+    pub(super) fn drain(&mut self) {
+        if !std::mem::replace(&mut self.is_draining, true) {
+            self.fetching = None;
+        }
+    }
+
     /// Fetches until the consumer holds `credit` messages, or its pull is answered. Ready if a pull ends without a message.
     pub(super) fn poll(
         &mut self,
@@ -44,10 +53,14 @@ impl Fetcher {
                 let held = || consumer.load().map_or(u64::MAX, |load| load.held);
                 let (most, until) = match (self.pull, &self.filter) {
                     (Some(until), _) => (1, until),
-                    (None, Some(_)) => (u64::from(credit).saturating_sub(held()), None),
+                    (None, Some(_)) => {
+                        let until = self.is_draining.then(Instant::now);
+                        (u64::from(credit).saturating_sub(held()), until)
+                    }
                     (None, None) => (0, None),
                 };
                 if most == 0 {
+                    self.is_draining = false;
                     return Poll::Pending;
                 }
                 let idle = self.idle.take();
@@ -61,6 +74,7 @@ impl Fetcher {
             let (picker, fetched) = ready!(fetching.poll_unpin(cx));
             (self.idle, self.fetching, self.pull) = (Some(picker), None, None);
             if !fetched? {
+                self.is_draining = false;
                 return Poll::Ready(Ok(()));
             }
         }

@@ -117,6 +117,7 @@ impl Ledger {
     pub(super) fn last_of(&self, deliveries: &Deliveries) -> Option<Number> {
         match deliveries {
             Deliveries::One(id) | Deliveries::Range(_, id, _) => self.number_of(id),
+            Deliveries::Each(all) => all.iter().filter_map(|id| self.number_of(id)).max(),
             Deliveries::Named(name) => {
                 let named = (hash(name), 0)..=(hash(name), Number::MAX);
                 self.by_name.range(named).next().map(|(_, number)| *number)
@@ -127,6 +128,14 @@ impl Ledger {
     /// After a failover, messages may have come again in another order. A range with more than its count would then include one that the
     /// program has not seen, so only its ends are taken.
     pub(super) fn find(&self, deliveries: &Deliveries) -> Found {
+        if let Deliveries::Each(all) = deliveries {
+            let numbers = Vec::from_iter(all.iter().filter_map(|id| self.number_of(id)));
+            let is_complete = numbers.len() == all.len();
+            return Found {
+                numbers,
+                is_complete,
+            };
+        }
         let last = self.last_of(deliveries);
         let Deliveries::Range(first, _, count @ 2..) = deliveries else {
             let (numbers, is_complete) = (Vec::from_iter(last), last.is_some());

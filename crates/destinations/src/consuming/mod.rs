@@ -1,6 +1,7 @@
 //! The subscriptions of a connection. Start at `subscription`, which `open` makes.
 
 mod browser;
+mod counted;
 mod delivery;
 mod fetcher;
 mod ledger;
@@ -22,7 +23,9 @@ use tokio::time::Instant;
 pub(crate) use self::ledger::{Held, Number};
 pub(crate) use self::open::open;
 use self::subscription::{Event, Source, Subscription};
-use crate::codec::{Acks, Deliveries, Delivery, Seen, Settle, Verdict};
+use crate::codec::{
+    Acks, Credit, Deliveries, Delivery, DeliveryId, Seen, Settle, StoredDelivery, Verdict,
+};
 use crate::destination::Destination;
 use crate::refusal::{Refusal, RefusalKind};
 
@@ -34,6 +37,7 @@ pub(crate) trait Output {
     /// Whether it takes deliveries now. If not, the task is woken when it does.
     fn has_room(&mut self, cx: &mut Context<'_>) -> bool;
     fn deliver(&mut self, subscription: &[u8], delivery: Delivery);
+    fn deliver_stored(&mut self, subscription: &[u8], delivery: StoredDelivery);
     fn deliver_nothing(&mut self, subscription: &[u8], of: &Destination);
 }
 
@@ -132,6 +136,26 @@ impl Subscriptions {
         Ok(())
     }
 
+    /// No answer waits for it: credit promises nothing.
+    pub(crate) fn set_credit(&mut self, id: &Bytes, credit: Credit) -> Result<(), Refusal> {
+        let found = self.keys.get(id).and_then(|key| self.all.get_mut(key));
+        let (subscription, signal) = found.ok_or_else(no_subscription)?;
+        subscription
+            .counted
+            .iter_mut()
+            .for_each(|it| it.set(credit));
+        signal.list();
+        Ok(())
+    }
+
+    pub(crate) fn give_back(&mut self, id: &Bytes, deliveries: Vec<DeliveryId>) {
+        if let Ok(subscription) = self.named(id) {
+            let found = subscription.ledger.find(&Deliveries::Each(deliveries));
+            let why = "its transaction was rolled back";
+            subscription.settle(found.numbers, SettleKind::Nack, why);
+        }
+    }
+
     /// Settles at once what is not part of a transaction. Returns what is.
     pub(crate) fn settle(&mut self, settle: &Settle) -> Result<Option<Named>, Refusal> {
         let has = |(_, (one, _)): &(_, &(Subscription, _))| {
@@ -169,8 +193,10 @@ impl Subscriptions {
                 }));
             }
             _ if found.numbers.is_empty() => return Err(no_delivery()),
-            Verdict::Ack => subscription.settle(found.numbers, SettleKind::Ack, ""),
-            Verdict::Reject(cause) => subscription.settle(found.numbers, SettleKind::Reject, cause),
+            verdict => {
+                let (kind, cause) = verdict.kind();
+                subscription.settle(found.numbers, kind, cause);
+            }
         }
         Ok(None)
     }
@@ -234,6 +260,13 @@ impl Subscriptions {
                     deliveries
                         .into_iter()
                         .for_each(|it| output.deliver(&subscription.id, it));
+                }
+                Poll::Ready(Event::Stored(deliveries)) => {
+                    self.unwritten
+                        .extend((subscription.acks == Acks::Automatic).then_some(key));
+                    deliveries
+                        .into_iter()
+                        .for_each(|it| output.deliver_stored(&subscription.id, it));
                 }
                 Poll::Ready(Event::Nothing) => {
                     output.deliver_nothing(&subscription.id, &subscription.destination)

@@ -17,6 +17,7 @@ use ticketrail_proto::settings::duration;
 use ticketrail_proto::v1;
 
 use super::browser::Browser;
+use super::counted::Counted;
 use super::fetcher::Fetcher;
 use super::ledger::Ledger;
 use super::subscription::{Leases, Source, Subscription};
@@ -31,6 +32,7 @@ const MODE: SessionMode = SessionMode {
     plain_turns: true,
     sole: false,
     passive: false,
+    key: None,
 };
 
 /// A subscription that is being opened.
@@ -87,7 +89,9 @@ pub(crate) async fn open(
         queue,
         acks: asked.acks,
         is_acked_by_name: asked.dialect == Dialect::Stomp,
+        has_jms_messages: true,
         prefetch: asked.prefetch,
+        counted: asked.counts_credit.then(Counted::default),
         source,
         ledger: Ledger::default(),
         _slot: admitted.slot,
@@ -179,7 +183,8 @@ impl Opening<'_> {
         let (queue, found) = (of.queue(), self.link.queue(of, Right::Consume).await?);
         self.link.check_owner(of, &found)?;
         // Only a consumer with credit becomes the active one. One that is restored gets its credit later.
-        let fetches = !self.filter.is_empty() || self.asked.prefetch == 0 && !is_restored;
+        let pulls = self.asked.prefetch == 0 && !is_restored && !self.asked.counts_credit;
+        let fetches = pulls || !self.filter.is_empty();
         if fetches && (self.asked.is_exclusive || found.settings.single_active_consumer) {
             let what = "a selector or a prefetch of 0 on a queue with exclusive consumers";
             return Err(Refusal::unsupported(

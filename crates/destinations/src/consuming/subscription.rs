@@ -13,10 +13,11 @@ use ticketrail_proto::settings::duration;
 use ticketrail_proto::v1::{self, SettleKind};
 
 use super::browser::Browser;
-use super::delivery::convert;
+use super::counted::{Counted, Drain};
+use super::delivery::{convert, id_of};
 use super::fetcher::Fetcher;
 use super::ledger::{Held, Ledger, Number, hash};
-use crate::codec::{Acks, Delivery, Seen};
+use crate::codec::{Acks, Delivery, Seen, StoredDelivery};
 use crate::destination::Destination;
 
 pub(crate) struct Subscription {
@@ -27,7 +28,10 @@ pub(crate) struct Subscription {
     pub(super) acks: Acks,
     /// Whether its client may name deliveries by their message ids.
     pub(super) is_acked_by_name: bool,
+    pub(crate) has_jms_messages: bool,
     pub(super) prefetch: u32,
+    /// It replaces the prefetch.
+    pub(super) counted: Option<Counted>,
     pub(super) source: Source,
     pub(super) ledger: Ledger,
     pub(super) _slot: Option<Holding>,
@@ -55,7 +59,8 @@ pub(super) struct Leases {
 
 pub(super) enum Event {
     Deliveries(Vec<Delivery>),
-    /// A pull or a browse is over.
+    Stored(Vec<StoredDelivery>),
+    /// A pull, a drain or a browse is over.
     Nothing,
     Ended(Option<Problem>),
 }
@@ -87,7 +92,8 @@ impl Leases {
             let set = self.consumer.set_credit(credit, None);
             set.expect("the credit is within the broker's bounds");
         }
-        if self.consumer.wants_input() {
+        let lowers_later = is_pushed && credit < self.credit;
+        if self.consumer.wants_input() && !lowers_later {
             self.pass_on_settlements();
         }
         let buffered = if has_room {
@@ -105,6 +111,9 @@ impl Leases {
 impl Subscription {
     /// How many deliveries it may hold. Those that the program has seen do not count, or a long transaction would wait for ever.
     fn credit(&self) -> u32 {
+        if let Some(counted) = &self.counted {
+            return (counted.left().saturating_add(self.ledger.len())).min(PREFETCH_MAX);
+        }
         match self.prefetch {
             0 => 0,
             prefetch => prefetch
@@ -186,6 +195,10 @@ impl Subscription {
     pub(super) fn poll(&mut self, has_room: bool, cx: &mut Context<'_>) -> Poll<Event> {
         loop {
             let credit = self.credit();
+            if self.has_drained(credit) {
+                return Poll::Ready(Event::Nothing);
+            }
+            let drain = self.counted.as_mut().and_then(|it| it.drain.as_mut());
             let leases = match &mut self.source {
                 Source::Consumer(leases) => leases,
                 Source::Browsed { is_closed: true } => return Poll::Ready(Event::Ended(None)),
@@ -193,6 +206,9 @@ impl Subscription {
                     let room = credit.saturating_sub(self.ledger.len());
                     let Some(page) = ready!(browser.poll(room, cx)) else {
                         self.source = Source::Browsed { is_closed: false };
+                        if self.counted.is_some() {
+                            continue;
+                        }
                         return Poll::Ready(Event::Nothing);
                     };
                     return Poll::Ready(self.deliver(page));
@@ -202,6 +218,10 @@ impl Subscription {
             if let Some(fetcher) = &mut leases.fetcher
                 && let Poll::Ready(end) = fetcher.poll(&leases.consumer, credit, cx)
             {
+                if let (Some(drain), Ok(())) = (drain, &end) {
+                    *drain = Drain::Granted;
+                    continue;
+                }
                 return Poll::Ready(
                     end.map_or_else(|why| Event::Ended(Some(why)), |()| Event::Nothing),
                 );
@@ -235,7 +255,75 @@ impl Subscription {
         }
     }
 
+    /// Takes the next step of a drain, and returns whether that is over.
+    fn has_drained(&mut self, credit: u32) -> bool {
+        let Some(counted) = self.counted.as_mut().filter(|it| it.drain.is_some()) else {
+            return false;
+        };
+        let is_over = match &mut self.source {
+            _ if counted.left() == 0 => true,
+            Source::Browser(_) => false,
+            Source::Browsed { .. } => true,
+            Source::Consumer(leases) => {
+                let consumer = &mut leases.consumer;
+                match (&mut leases.fetcher, counted.drain) {
+                    (None, _) => true,
+                    (Some(fetcher), Some(Drain::Asked)) if fetcher.filter.is_some() => {
+                        fetcher.drain();
+                        false
+                    }
+                    // Even if the credit is the same, this command finds all that was confirmed before.
+                    (_, Some(Drain::Asked)) if !consumer.is_changing_credit() => {
+                        (leases.credit, counted.drain) = (credit, Some(Drain::Granted));
+                        let set = consumer.set_credit(credit, None);
+                        set.expect("the credit is within the broker's bounds");
+                        false
+                    }
+                    (_, Some(Drain::Asked)) => false,
+                    _ => {
+                        let held = || consumer.load().map_or(0, |load| load.held);
+                        leases.settlements.is_empty()
+                            && consumer.is_idle()
+                            && held() <= self.ledger.len().into()
+                    }
+                }
+            }
+        };
+        if is_over {
+            counted.end_drain();
+        }
+        is_over
+    }
+
+    /// Takes back what exceeds the credit, which the client may have lowered meanwhile.
+    fn deliver_stored(&mut self, mut batch: Vec<v1::Delivery>) -> Event {
+        let count = (self.counted.as_mut()).map_or(batch.len(), |it| it.take(batch.len()));
+        for given in &mut batch {
+            let held = Held {
+                id: id_of(given, self.queue),
+                receipt: std::mem::take(&mut given.receipt),
+                name: None,
+                group: None,
+                priority: 0,
+            };
+            self.ledger.insert(given.delivery_id, held);
+        }
+        let surplus = batch.split_off(count);
+        if let (Some(first), Source::Browser(browser)) = (surplus.first(), &mut self.source) {
+            browser.go_back_to(first.offset);
+        }
+        let numbers = surplus.iter().map(|it| it.delivery_id).collect();
+        self.settle(numbers, SettleKind::Release, "");
+        let with_id = |given| (id_of(&given, self.queue), given);
+        Event::Stored(batch.into_iter().map(with_id).collect())
+    }
+
     fn deliver(&mut self, batch: Result<Vec<v1::Delivery>, Problem>) -> Event {
+        let batch = match batch {
+            Ok(batch) if self.has_jms_messages => batch,
+            Ok(batch) => return self.deliver_stored(batch),
+            Err(problem) => return Event::Ended(Some(problem)),
+        };
         let one = |mut given: v1::Delivery| {
             let (number, receipt) = (given.delivery_id, std::mem::take(&mut given.receipt));
             let mut delivery = convert(given, self.queue, &self.destination);
@@ -261,9 +349,6 @@ impl Subscription {
             delivery.needs_ack = self.acks != Acks::Automatic;
             delivery
         };
-        match batch {
-            Ok(batch) => Event::Deliveries(batch.into_iter().map(one).collect()),
-            Err(problem) => Event::Ended(Some(problem)),
-        }
+        Event::Deliveries(batch.into_iter().map(one).collect())
     }
 }

@@ -6,12 +6,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ticketrail_broker::limits::PROPERTY_BYTES_MAX;
-use ticketrail_broker::{AuthorizedBroker, CallKind, Credentials, Name, Namespace, Valid};
+use ticketrail_broker::{AuthorizedBroker, CallKind, Name, Namespace, Valid};
 use ticketrail_core::version::FILTERS;
-use ticketrail_gateway::listen::Connection;
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::sessions::ExclusiveQueues;
-use ticketrail_gateway::{Admitted, Call, Gateway, Route};
+use ticketrail_gateway::{Admitted, Route};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use tokio::time::Instant;
@@ -20,21 +19,13 @@ pub(crate) use self::destinations::queue_settings;
 use crate::codec::Connect;
 use crate::destination::hashed_name;
 use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, CHOSEN_ID_BYTES_MAX};
+use crate::port::Port;
 use crate::refusal::{Refusal, RefusalKind};
 
 /// Says which connection an exclusive queue belongs to, as a hash of its id.
 const CONNECTION_LABEL: &str = "tr.jms.connection";
 /// Says what an exclusive queue stands for.
 const PURPOSE_LABEL: &str = "tr.jms.for";
-
-/// Where a client has arrived.
-#[derive(Clone)]
-pub(crate) struct Port {
-    pub(crate) gateway: Arc<Gateway>,
-    pub(crate) connection: Arc<Connection>,
-    pub(crate) protocol: &'static str,
-    pub(crate) namespace: Arc<str>,
-}
 
 pub(crate) struct Link {
     pub(crate) port: Port,
@@ -44,29 +35,6 @@ pub(crate) struct Link {
     pub(crate) temporary: ExclusiveQueues,
     /// The empty queue that keeps other connections from its client id.
     lock: ExclusiveQueues,
-}
-
-impl Port {
-    pub(crate) fn method(&self, name: &str) -> String {
-        format!("{}/{name}", self.protocol)
-    }
-
-    async fn admit(
-        &self,
-        client: &Connect,
-        method: &str,
-        kind: CallKind,
-    ) -> Result<Admitted, Problem> {
-        let (user, password) = (&*client.user, &*client.password);
-        let credentials = match (user, password) {
-            ("", "") => Credentials::None,
-            _ => Credentials::Password { user, password },
-        };
-        let method = self.method(method);
-        let mut call = Call::new(&method, kind, credentials);
-        call.namespace = &self.namespace;
-        self.gateway.admit(&self.connection, &call).await
-    }
 }
 
 impl Link {
@@ -80,10 +48,7 @@ impl Link {
             listed.rename(format!("{name} {}", client.program).trim());
         }
         check_id("client id", client.client_id.as_bytes())?;
-        // A client should try another node rather than wait for one that is cut off.
-        port.gateway.admit_work(Route::Quorum)?;
-        let admitting = |_| port.admit(&client, "connect", CallKind::Read);
-        let broker = patiently_for(BUSY_WAIT_MAX, admitting).await?.broker;
+        let broker = authenticate(&port, &client).await?;
         let namespace = Namespace::new(&port.namespace)?;
         patiently(|deadline| broker.enter_namespace(namespace, deadline)).await?;
         if !broker.is_upgraded_to(FILTERS) {
@@ -101,7 +66,10 @@ impl Link {
         };
         let id = &link.client.client_id;
         let purpose = format!("client id {id}");
-        if has_chosen_id(&link.client) && !link.own(&link.lock, &purpose).await? {
+        if has_chosen_id(&link.client)
+            && !link.client.shares_client_id
+            && !link.own(&link.lock, &purpose).await?
+        {
             let text = format!(
                 "client `{id}` is already connected; give each connection its own client id"
             );
@@ -112,7 +80,9 @@ impl Link {
 
     /// Passes the gate with the connection's login.
     pub(crate) async fn admit(&self, method: &str, kind: CallKind) -> Result<Admitted, Problem> {
-        self.port.admit(&self.client, method, kind).await
+        self.port
+            .admit(self.client.credentials(), method, kind)
+            .await
     }
 
     pub(crate) fn namespace(&self) -> &str {
@@ -185,6 +155,16 @@ impl Link {
     }
 }
 
+pub(crate) async fn authenticate(
+    port: &Port,
+    client: &Connect,
+) -> Result<AuthorizedBroker, Refusal> {
+    // A client should try another node rather than wait for one that is cut off.
+    port.gateway.admit_work(Route::Quorum)?;
+    let admitting = |_| port.admit(client.credentials(), "connect", CallKind::Read);
+    Ok(patiently_for(BUSY_WAIT_MAX, admitting).await?.broker)
+}
+
 /// Java makes up a unique id for a connection that has none. It needs no lock.
 fn has_chosen_id(client: &Connect) -> bool {
     !client.client_id.is_empty() && !client.client_id.starts_with("ID:")
@@ -201,7 +181,10 @@ pub(crate) fn check_id(what: &str, id: &[u8]) -> Result<(), Refusal> {
 }
 
 /// Makes a call that may take effect twice. It is repeated while there is no leader or no capacity, and when its outcome is unknown.
-pub(crate) async fn patiently<T, F>(mut call: impl FnMut(Instant) -> F) -> Result<T, Problem>
+///
+/// # Errors
+/// Any other of the call, or the last of these after a while.
+pub async fn patiently<T, F>(mut call: impl FnMut(Instant) -> F) -> Result<T, Problem>
 where
     F: Future<Output = Result<T, Problem>>,
 {

@@ -17,7 +17,7 @@ pub(crate) use self::transaction::{Transactions, lost_delivery, rolled_back};
 use crate::destination::{Destination, DestinationKind};
 use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, ROOM_PAUSES};
 use crate::link::Link;
-use crate::message::Message;
+use crate::message::Content;
 use crate::refusal::{Refusal, RefusalKind};
 
 /// A checked message, with a copy for each of its destinations.
@@ -42,17 +42,18 @@ impl Checked {
     pub(crate) fn new(
         link: &Link,
         to: &Destination,
-        message: Message,
+        message: Content,
         may_repeat: bool,
     ) -> Result<Self, Refusal> {
         let parts = to.parts()?;
-        let repeats_as = may_repeat.then(|| {
-            let (producer, _) = message.id.rsplit_once(':').unwrap_or_default();
-            (
-                xxh3_128(message.id.as_bytes()),
-                xxh3_128(producer.as_bytes()),
-            )
-        });
+        let repeats_as = match &message {
+            Content::Jms(message) if may_repeat => {
+                let (producer, _) = message.id.rsplit_once(':').unwrap_or_default();
+                let [id, producer] = [&*message.id, producer].map(|it| xxh3_128(it.as_bytes()));
+                Some((id, producer))
+            }
+            _ => None,
+        };
         let sender = parts
             .iter()
             .any(Destination::is_topic)

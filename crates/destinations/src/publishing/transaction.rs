@@ -10,7 +10,7 @@ use ticketrail_core::limits::{
     PUBLISH_MESSAGES_MAX, REASON_BYTES_MAX, TRANSACTION_SETTLEMENTS_MAX,
 };
 use ticketrail_proto::error::Problem;
-use ticketrail_proto::v1::{self, SettleKind};
+use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 use super::{Checked, Manner, Tries, items, limits, prepare};
@@ -148,14 +148,11 @@ impl Open {
         manner: Manner,
     ) -> Result<(), Refusal> {
         let item = |(receipt, verdict): (Bytes, &Verdict)| {
-            let (kind, failure_reason) = match verdict {
-                Verdict::Reject(cause) => (SettleKind::Reject, cause.clone()),
-                Verdict::Ack | Verdict::Seen => (SettleKind::Ack, String::new()),
-            };
+            let (kind, cause) = verdict.kind();
             v1::SettleItem {
                 receipt,
                 kind: kind.into(),
-                failure_reason,
+                failure_reason: cause.to_owned(),
                 ..Default::default()
             }
         };

@@ -166,6 +166,12 @@ impl Gateway {
         self.broker.admission().hold(bound, holder, 1)
     }
 
+    /// The broker with the permissions of a caller that has passed the gate, for a look at this node's state that cannot wait.
+    #[must_use]
+    pub fn broker_for(&self, caller: &Caller) -> AuthorizedBroker {
+        self.broker.authorized_for(caller)
+    }
+
     fn record_and_check_tls(
         &self,
         connection: &Connection,

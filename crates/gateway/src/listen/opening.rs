@@ -13,7 +13,7 @@ use ticketrail_tls::{
     Certificates, ClientProtocol, HandshakeError, NodeProtocol, ShownCertificate, Stream,
     begins_with_tls, without_clock,
 };
-use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
@@ -107,6 +107,8 @@ impl Opening {
 pub struct Accepted {
     stream: Either<Stream<Guarded>, Cancellable<UnixStream>>,
     greeting: Option<Greeting>,
+    /// The first bytes, if they were looked at and are not read yet.
+    peeked: Vec<u8>,
     /// `None` once the first bytes are known to be no PROXY header.
     stray_header: Option<StrayHeader>,
     connection: Arc<Connection>,
@@ -308,6 +310,7 @@ impl Accepted {
         Self {
             stream: Either::Left(stream),
             greeting,
+            peeked: Vec::new(),
             stray_header: connection.client.as_ref().map(|_| StrayHeader::default()),
             connection,
             is_pipeline: false,
@@ -324,6 +327,7 @@ impl Accepted {
         Self {
             stream: Either::Right(stream),
             greeting: None,
+            peeked: Vec::new(),
             stray_header: None,
             connection: Arc::new(connection),
             is_pipeline: false,
@@ -334,6 +338,14 @@ impl Accepted {
     /// What the gate needs to know about this connection.
     pub fn connection(&self) -> &Arc<Connection> {
         &self.connection
+    }
+
+    /// Waits for the first bytes, and leaves them to be read.
+    pub(crate) async fn peek(&mut self, count: usize) -> io::Result<&[u8]> {
+        let mut first = vec![0; count];
+        self.read_exact(&mut first).await?;
+        self.peeked = first;
+        Ok(&self.peeked)
     }
 
     /// Whether the client has closed its side, even if that lies behind bytes which are not read yet.
@@ -376,6 +388,11 @@ impl AsyncRead for Accepted {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if !self.peeked.is_empty() {
+            let count = self.peeked.len().min(buf.remaining());
+            buf.put_slice(self.peeked.drain(..count).as_slice());
+            return Poll::Ready(Ok(()));
+        }
         if let Some(greeting) = &mut self.greeting
             && greeting.deadline.as_mut().poll(cx).is_ready()
         {

@@ -118,7 +118,14 @@ pub fn field_values(message: &v1::Message, field: &Part) -> FieldValues {
             let header = message.headers.iter().find(|header| header.key == *name);
             header.map(header_values).unwrap_or_default()
         }
-        Part::Property(name) => Vec::from_iter(property(message.properties.as_ref(), name)),
+        Part::Property(name) => match name.strip_prefix(ticketrail_core::filter::ANY_CASE_PREFIX) {
+            Some(name) => {
+                let mut headers = message.headers.iter();
+                let header = headers.find(|header| header.key.eq_ignore_ascii_case(name));
+                header.map(values_with_times).unwrap_or_default()
+            }
+            None => Vec::from_iter(property(message.properties.as_ref(), name)),
+        },
         Part::Body(path) if message.may_be_json_object() => {
             bytes += message.body.len();
             json_values(&message.body, path)
@@ -136,6 +143,18 @@ pub fn field_values(message: &v1::Message, field: &Part) -> FieldValues {
 pub fn passes_filter(message: &v1::Message, filter: &ticketrail_core::filter::Filter) -> bool {
     let read = |field: &Part| field_values(message, field);
     (filter.first_failure(&read, &mut Default::default())).is_none()
+}
+
+fn values_with_times(header: &v1::Header) -> Vec<Value> {
+    match header.value.as_ref().and_then(|it| it.value.as_ref()) {
+        Some(v1::header_value::Value::Time(time)) => {
+            let ms = time.seconds.saturating_mul(1_000);
+            vec![Value::Integer(
+                ms.saturating_add((time.nanos / 1_000_000).into()),
+            )]
+        }
+        _ => header_values(header),
+    }
 }
 
 /// SQS's arrays, and those of its numbers that have an unusual spelling, are stored as text with a label.

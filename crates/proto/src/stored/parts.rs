@@ -168,6 +168,7 @@ pub(crate) fn mode(value: SessionMode) -> Option<store::SessionMode> {
         plain_turns: value.plain_turns,
         sole: value.sole,
         passive: value.passive,
+        key: value.key.map_or(0, |key| key.0.get()),
     })
 }
 
@@ -178,6 +179,7 @@ pub(crate) fn mode_from(stored: Option<store::SessionMode>) -> SessionMode {
         plain_turns: stored.plain_turns,
         sole: stored.sole,
         passive: stored.passive,
+        key: std::num::NonZeroU64::new(stored.key).map(ticketrail_core::KeyHash),
     }
 }
 

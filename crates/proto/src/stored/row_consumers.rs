@@ -76,6 +76,7 @@ pub(super) fn lease(row: &LeaseRow) -> store::LeaseRow {
         deadline_ms: row.deadline.0,
         delivery_count: row.delivery_count,
         was_released: row.was_released,
+        was_deferred: row.was_deferred,
         granted_at_ms: row.granted_at.0,
         is_reserved: row.reservation == Reservation::Reserved,
         is_overdue: row.reservation == Reservation::Overdue,
@@ -96,5 +97,6 @@ pub(super) fn lease_from(row: store::LeaseRow) -> LeaseRow {
             (false, true) => Reservation::Overdue,
             (false, false) => Reservation::None,
         },
+        was_deferred: row.was_deferred,
     }
 }

@@ -380,6 +380,7 @@ fn mode() -> impl Strategy<Value = SessionMode> {
         plain_turns,
         sole,
         passive,
+        key: None,
     })
 }
 
@@ -425,6 +426,7 @@ fn consuming() -> impl Strategy<Value = Command> {
                     client,
                     consumer_name,
                     key_prefetch,
+                    offsets: Vec::new(),
                 })
             }
         ),

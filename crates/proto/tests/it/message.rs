@@ -41,6 +41,7 @@ fn extra_properties_and_type_labels_are_the_same_bytes_too() {
         key: vec![0xff, 0].into(),
         tombstone: true,
         record_time_ms: Some(-1),
+        amqp1: vec![0x45].into(),
     }));
     let public = encode_message(&message);
     let stored = StoredMessage::decode(public.clone()).unwrap();

@@ -164,6 +164,7 @@ impl Scene {
             client: None,
             consumer_name: String::new(),
             key_prefetch: 1,
+            offsets: Vec::new(),
         });
         match &self.cluster.propose(NODE, &[receive]).await[..] {
             [Outcome::Received { grants }] => grants.clone(),

@@ -508,6 +508,7 @@ pub(crate) fn receive(max_messages: u32, attempt: &str) -> Command {
         client: None,
         consumer_name: String::new(),
         key_prefetch: 1,
+        offsets: Vec::new(),
     })
 }
 

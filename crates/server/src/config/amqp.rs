@@ -1,4 +1,4 @@
-//! Section `[amqp]`: the ports for RabbitMQ's clients and tools.
+//! Section `[amqp]`: the ports for the clients and tools of RabbitMQ and Service Bus.
 
 use serde::Deserialize;
 use ticketrail_gateway::listen::Proxies;
@@ -9,7 +9,7 @@ use super::validated::{ConfigError, addresses, proxies};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawAmqp {
-    /// Addresses for AMQP 0-9-1: `host:port,...`. With `[tls]`, each also serves `amqps://` (default off).
+    /// Addresses for AMQP 0-9-1 and 1.0: `host:port,...`. With `[tls]`, each also serves `amqps://` (default off).
     pub listen: Option<String>,
     /// Load balancers that send a [PROXY header](clusters.md#client-addresses-behind-a-load-balancer) to `listen` (default none).
     pub proxy_protocol_from: Option<String>,
@@ -22,6 +22,10 @@ pub struct RawAmqp {
     pub management_writes: Option<bool>,
     /// Ends a connection whose client has been silent for two of its heartbeats. Set it behind a proxy, which hides a dead machine (default `false`).
     pub enforce_heartbeats: Option<bool>,
+    /// Addresses for [the administration API of Service Bus](migrating/service-bus.md#create-entities) (default off).
+    pub servicebus_listen: Option<String>,
+    /// Load balancers that send a PROXY header to `servicebus_listen` (default none).
+    pub servicebus_proxy_protocol_from: Option<String>,
 }
 
 /// Section `[amqp]`, validated. An empty list leaves its port closed.
@@ -39,6 +43,10 @@ pub struct AmqpConfig {
     pub management_writes: bool,
     /// Whether missed heartbeats end a connection.
     pub enforce_heartbeats: bool,
+    /// Where the administration API of Service Bus is served, each as `host:port`.
+    pub servicebus_listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `servicebus_listen`.
+    pub servicebus_proxy_protocol_from: Proxies,
 }
 
 impl RawAmqp {
@@ -59,6 +67,14 @@ impl RawAmqp {
             )?,
             management_writes: self.management_writes.unwrap_or(false),
             enforce_heartbeats: self.enforce_heartbeats.unwrap_or(false),
+            servicebus_listen: addresses(
+                "amqp.servicebus_listen",
+                self.servicebus_listen.as_deref(),
+            )?,
+            servicebus_proxy_protocol_from: proxies(
+                "amqp.servicebus_proxy_protocol_from",
+                self.servicebus_proxy_protocol_from.as_deref(),
+            )?,
         })
     }
 }

@@ -57,6 +57,10 @@ impl ServerConfig {
                 "amqp.management_listen",
                 self.amqp.management_listen.as_slice(),
             ),
+            (
+                "amqp.servicebus_listen",
+                self.amqp.servicebus_listen.as_slice(),
+            ),
             ("redis.listen", self.redis.listen.as_slice()),
             ("sqs.listen", self.sqs.listen.as_slice()),
             ("kafka.listen", self.kafka.listen.as_slice()),

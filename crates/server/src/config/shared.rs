@@ -41,6 +41,8 @@ fn values(config: &ServerConfig) -> Vec<(&'static str, Value)> {
         ("users.anonymous_names", json!(anonymous_names)),
         ("amqp.listen", list(&amqp.listen)),
         ("amqp.proxy_protocol_from", json!(amqp.proxy_protocol_from.to_setting())),
+        ("amqp.servicebus_listen", list(&amqp.servicebus_listen)),
+        ("amqp.servicebus_proxy_protocol_from", json!(amqp.servicebus_proxy_protocol_from.to_setting())),
         ("amqp.management_listen", list(&amqp.management_listen)),
         ("amqp.management_proxy_protocol_from", json!(amqp.management_proxy_protocol_from.to_setting())),
         ("amqp.management_writes", json!(amqp.management_writes)),

@@ -101,6 +101,7 @@ mod tests {
             client: None,
             consumer_name: String::new(),
             key_prefetch: 1,
+            offsets: Vec::new(),
         };
         let reject = SettleRange {
             queue: ORDERS,

@@ -13,7 +13,13 @@ impl PortNamespaces {
     pub(super) fn of(config: &ServerConfig) -> Self {
         let (redis, sqs, kafka) = (&config.redis, &config.sqs, &config.kafka);
         let activemq = &config.activemq;
-        let either = [&activemq.listen[..], &activemq.stomp_listen].concat();
+        let either = [
+            &activemq.listen[..],
+            &activemq.stomp_listen,
+            &config.amqp.listen,
+            &config.amqp.servicebus_listen,
+        ]
+        .concat();
         let ports = [
             ("activemq.namespace", &activemq.namespace, &either),
             ("redis.namespace", &redis.namespace, &redis.listen),

@@ -20,11 +20,11 @@ pub(crate) struct Protocol {
 }
 
 /// The protocols of one section stand together.
-pub(crate) static PROTOCOLS: [Protocol; 7] = [
+pub(crate) static PROTOCOLS: [Protocol; 8] = [
     Protocol {
         flag: "amqp",
         title: "RabbitMQ clients",
-        serves: "RabbitMQ's clients (AMQP 0-9-1)",
+        serves: "the clients of RabbitMQ and Service Bus (AMQP 0-9-1 and 1.0)",
         schemes: Some(["amqp", "amqps"]),
         usual_port: 5672,
         setting: ("amqp", "listen"),
@@ -36,6 +36,14 @@ pub(crate) static PROTOCOLS: [Protocol; 7] = [
         schemes: Some(["http", "https"]),
         usual_port: 15_672,
         setting: ("amqp", "management_listen"),
+    },
+    Protocol {
+        flag: "servicebus",
+        title: "Service Bus administration",
+        serves: "the administration API of Service Bus",
+        schemes: Some(["http", "https"]),
+        usual_port: 5300,
+        setting: ("amqp", "servicebus_listen"),
     },
     Protocol {
         flag: "redis",

@@ -28,6 +28,9 @@ pub(crate) struct Dev {
     /// Create the queues `demo.orders`, `demo.tasks` and `demo.orders.dead`, with light traffic
     #[arg(long)]
     pub(crate) demo: bool,
+    /// Apply this file at the start, as `topology apply` does: a topology, or the Config.json of the Service Bus emulator
+    #[arg(long, value_name = "FILE")]
+    pub(crate) topology: Option<PathBuf>,
     /// Require TLS and authentication, as a cluster from `init --secure` does. The data directory gets ca.pem and admin.token
     #[arg(long)]
     pub(crate) secure: bool,
@@ -151,7 +154,7 @@ pub struct Serve {
     #[arg(long, env = "TICKETRAIL_TLS_REQUIRE")]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tls_require: bool,
-    /// The addresses to serve RabbitMQ's clients on (AMQP 0-9-1), separated by commas [default: off]
+    /// The addresses to serve AMQP 0-9-1 and 1.0 on, for the clients of RabbitMQ and Service Bus, separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_AMQP_LISTEN", value_name = "LIST")]
     pub amqp_listen: Option<String>,
     /// The load balancers that send a PROXY header to --amqp-listen [default: none]
@@ -173,6 +176,16 @@ pub struct Serve {
     /// End an AMQP connection whose client has been silent for two of its heartbeats
     #[arg(long, env = "TICKETRAIL_AMQP_ENFORCE_HEARTBEATS", value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub amqp_enforce_heartbeats: Option<bool>,
+    /// The addresses to serve the administration API of Service Bus on [default: off]
+    #[arg(long, env = "TICKETRAIL_AMQP_SERVICEBUS_LISTEN", value_name = "LIST")]
+    pub amqp_servicebus_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --amqp-servicebus-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_AMQP_SERVICEBUS_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub amqp_servicebus_proxy_protocol_from: Option<String>,
     /// The addresses to serve Redis's lists and streams on, separated by commas [default: off]
     #[arg(long, env = "TICKETRAIL_REDIS_LISTEN", value_name = "LIST")]
     pub redis_listen: Option<String>,

@@ -71,7 +71,7 @@ The file declares queues (with the settings of `queue create`), exchanges, bindi
 #[derive(Debug, Clone, Args)]
 #[command(after_help = EXAMPLE)]
 pub(crate) struct ApplyFile {
-    /// The file, in TOML. `-` is standard input
+    /// The file, in TOML, or the Config.json of the Service Bus emulator. `-` is standard input
     pub(crate) file: PathBuf,
     /// Show the changes and the messages that they would delete, without making them
     #[arg(long)]

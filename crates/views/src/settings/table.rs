@@ -225,6 +225,22 @@ pub static SETTINGS: &[Setting] = &[
         ..BLANK
     },
     Setting {
+        name: "ignore_keys", flag: "--ignore-keys", owners: &[Queue], field: Switch(access!(ignore_keys)),
+        help: "Ordering keys have no effect in this queue. It cannot be changed later",
+        off: Some(("--no-ignore-keys", "Deliver the messages of each ordering key in order")),
+        shown: Some(("ordering keys", "ignored")),
+        form: form(16, "Ignores ordering keys", "", "cannot be changed later"),
+        ..BLANK
+    },
+    Setting {
+        name: "drop_expired", flag: "--drop-expired", owners: &[Queue], field: Switch(access!(drop_expired)),
+        help: "Drop expired messages, although the queue has a dead-letter target",
+        off: Some(("--no-drop-expired", "Send expired messages to the dead-letter target")),
+        shown: Some(("expired messages", "dropped")),
+        form: form(16, "Drops expired messages", "", "they do not become dead letters"),
+        ..BLANK
+    },
+    Setting {
         name: "compact", flag: "--compact", owners: &[Stream], field: Switch(access!(compact)),
         help: "A stream keeps only the last message of each ordering key, and refuses messages without a key. It needs no retention \
                limit. See `publish --tombstone`",

@@ -37,8 +37,8 @@ impl Pair {
             let view = key_view(queue, key);
             let core = self.core.key(queue.id, key);
             let what = || format!("a key of `{}`", queue.name);
-            equal_in(what, &Some(&view), &core.as_ref())?;
-            model.push(view);
+            equal_in(what, &view, &core)?;
+            model.extend(view);
         }
         model.retain(|view| view.waiting > 0 || view.is_held);
         let mut core = self.core.waiting_keys(queue.id, None, PAGE);
@@ -70,22 +70,22 @@ impl Pair {
     }
 }
 
-fn key_view(queue: &Queue, key: KeyHash) -> KeyView {
+fn key_view(queue: &Queue, key: KeyHash) -> Option<KeyView> {
     let line = queue.line_of(key);
-    let parked_at = match line[0].phase {
+    let parked_at = match line.first()?.phase {
         Phase::Parked { at, .. } => Some(at),
         _ => None,
     };
-    let waiting = line[1..].iter().filter(|m| m.is_aside());
+    let waiting = line.iter().filter(|m| m.is_aside());
     let published_at = waiting
         .clone()
         .min_by_key(|m| m.offset)
         .map(|m| m.published_at);
-    KeyView {
+    Some(KeyView {
         key,
         head: line[0].offset,
         waiting: waiting.count() as u64,
         since: parked_at.into_iter().chain(published_at).min(),
         is_held: parked_at.is_some(),
-    }
+    })
 }

@@ -47,6 +47,7 @@ impl Generator {
             client: self.client(),
             consumer_name: String::new(),
             key_prefetch: 1,
+            offsets: Vec::new(),
         })
     }
 

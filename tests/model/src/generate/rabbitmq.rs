@@ -160,5 +160,6 @@ pub(super) fn mode(dice: &mut Dice) -> SessionMode {
         plain_turns: dice.one_in(2),
         sole: dice.one_in(8),
         passive: dice.one_in(5),
+        key: None,
     }
 }

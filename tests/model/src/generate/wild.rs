@@ -392,6 +392,7 @@ fn command(dice: &mut Dice) -> Command {
             client: wild_letters::client(dice),
             consumer_name: name(dice),
             key_prefetch: wild_keys::key_prefetch(dice),
+            offsets: Vec::new(),
         }),
         13 => Command::AttachConsumer(AttachConsumer {
             namespace: name(dice),

@@ -262,6 +262,7 @@ pub fn receive(queue: &str, max_messages: u32, attempt: u64) -> Command {
         client: None,
         consumer_name: String::new(),
         key_prefetch: 1,
+        offsets: Vec::new(),
     })
 }
 

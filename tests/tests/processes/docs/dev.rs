@@ -16,9 +16,10 @@ const PATIENCE: Duration = Duration::from_secs(40);
 /// The ports of each node, from the cluster's first one: for clients, peers and metrics.
 const OWN_PORTS: [u16; 3] = [0, 100, 200];
 /// For each other protocol: its flag, its first port here, and that on the pages.
-const GATEWAYS: [(&str, u16, u16); 7] = [
+const GATEWAYS: [(&str, u16, u16); 8] = [
     ("--amqp", 10, 5672),
     ("--amqp-management", 20, 15_672),
+    ("--servicebus", 80, 5300),
     ("--redis", REDIS, 6379),
     ("--sqs", SQS, 9324),
     ("--kafka", 50, 9092),

@@ -1555,7 +1555,7 @@ class PeekedMessage(google.protobuf.message.Message):
     @property
     def time_remaining(self) -> google.protobuf.duration_pb2.Duration:
         """For a message in flight, the time until its lease expires. For a delayed message, the time until it is ready. Absent
-        otherwise.
+        otherwise, and for a message that a client of Service Bus has deferred: that stays delayed until it is asked for.
         """
 
     @property

@@ -336,6 +336,7 @@ class ExtraProperties(google.protobuf.message.Message):
     KEY_FIELD_NUMBER: builtins.int
     TOMBSTONE_FIELD_NUMBER: builtins.int
     RECORD_TIME_MS_FIELD_NUMBER: builtins.int
+    AMQP1_FIELD_NUMBER: builtins.int
     content_encoding: builtins.str
     """The encoding of the body, such as `gzip`."""
     message_id: builtins.str
@@ -366,6 +367,10 @@ class ExtraProperties(google.protobuf.message.Message):
     """
     record_time_ms: builtins.int
     """The time that a Kafka producer gave the record, in milliseconds since 1970."""
+    amqp1: builtins.bytes
+    """What AMQP 1.0 and Service Bus know of a message and no other field holds: opaque, up to 16 KiB. Copy it with the message. Since
+    release 0.5.0.
+    """
     def __init__(
         self,
         *,
@@ -381,9 +386,10 @@ class ExtraProperties(google.protobuf.message.Message):
         key: builtins.bytes = ...,
         tombstone: builtins.bool = ...,
         record_time_ms: builtins.int | None = ...,
+        amqp1: builtins.bytes = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_record_time_ms", b"_record_time_ms", "_timestamp", b"_timestamp", "record_time_ms", b"record_time_ms", "timestamp", b"timestamp"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_record_time_ms", b"_record_time_ms", "_timestamp", b"_timestamp", "amqp", b"amqp", "app_id", b"app_id", "aws", b"aws", "content_encoding", b"content_encoding", "key", b"key", "message_id", b"message_id", "record_time_ms", b"record_time_ms", "timestamp", b"timestamp", "tombstone", b"tombstone", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_record_time_ms", b"_record_time_ms", "_timestamp", b"_timestamp", "amqp", b"amqp", "amqp1", b"amqp1", "app_id", b"app_id", "aws", b"aws", "content_encoding", b"content_encoding", "key", b"key", "message_id", b"message_id", "record_time_ms", b"record_time_ms", "timestamp", b"timestamp", "tombstone", b"tombstone", "transient", b"transient", "type", b"type", "user_id", b"user_id"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_record_time_ms", b"_record_time_ms"]) -> typing.Literal["record_time_ms"] | None: ...
     @typing.overload

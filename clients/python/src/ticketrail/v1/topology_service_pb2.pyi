@@ -585,6 +585,8 @@ class QueueSettings(google.protobuf.message.Message):
     MAX_COMPACTION_LAG_FIELD_NUMBER: builtins.int
     TOMBSTONE_RETENTION_FIELD_NUMBER: builtins.int
     MAX_PARTITION_BYTES_FIELD_NUMBER: builtins.int
+    IGNORE_KEYS_FIELD_NUMBER: builtins.int
+    DROP_EXPIRED_FIELD_NUMBER: builtins.int
     kind: global___QueueKind.ValueType
     """Default WORK. Cannot be changed later."""
     max_deliveries: builtins.int
@@ -671,6 +673,14 @@ class QueueSettings(google.protobuf.message.Message):
     max_partition_bytes: builtins.int
     """Each partition of a stream deletes its oldest publishes while the others have this many bytes: at least 1; by default no
     limit. It is enforced about once a second. A policy's `max_bytes` replaces it.
+    """
+    ignore_keys: builtins.bool
+    """Ordering keys have no effect in this work queue. Its messages keep them. It cannot be changed later. A declaration without it fits a
+    queue that has it. Since release 0.5.0.
+    """
+    drop_expired: builtins.bool
+    """A work queue drops its expired messages, although it has `dead_letter`. A declaration without it fits a queue that has it. Since
+    release 0.5.0.
     """
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
@@ -790,9 +800,11 @@ class QueueSettings(google.protobuf.message.Message):
         max_compaction_lag: google.protobuf.duration_pb2.Duration | None = ...,
         tombstone_retention: google.protobuf.duration_pb2.Duration | None = ...,
         max_partition_bytes: builtins.int | None = ...,
+        ignore_keys: builtins.bool = ...,
+        drop_expired: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_partition_bytes", b"_max_partition_bytes", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "dead_letter", b"dead_letter", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_results", b"keep_results", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_compaction_lag", b"max_compaction_lag", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_partition_bytes", b"max_partition_bytes", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "min_compaction_lag", b"min_compaction_lag", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "retry_backoff", b"retry_backoff", "tombstone_retention", b"tombstone_retention"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_partition_bytes", b"_max_partition_bytes", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "auto_delete", b"auto_delete", "compact", b"compact", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "idle_expiry", b"idle_expiry", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_compaction_lag", b"max_compaction_lag", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_partition_bytes", b"max_partition_bytes", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "min_compaction_lag", b"min_compaction_lag", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer", "tombstone_retention", b"tombstone_retention"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_max_bytes", b"_max_bytes", "_max_deliveries", b"_max_deliveries", "_max_messages", b"_max_messages", "_max_partition_bytes", b"_max_partition_bytes", "_max_priority", b"_max_priority", "_messages_per_second", b"_messages_per_second", "_partitions", b"_partitions", "_priority_threshold", b"_priority_threshold", "auto_delete", b"auto_delete", "compact", b"compact", "dead_letter", b"dead_letter", "deduplication", b"deduplication", "deduplication_window", b"deduplication_window", "delivery_delay", b"delivery_delay", "drop_expired", b"drop_expired", "idle_expiry", b"idle_expiry", "ignore_keys", b"ignore_keys", "keep_forever", b"keep_forever", "keep_results", b"keep_results", "kind", b"kind", "lease_duration", b"lease_duration", "max_age", b"max_age", "max_bytes", b"max_bytes", "max_compaction_lag", b"max_compaction_lag", "max_deliveries", b"max_deliveries", "max_messages", b"max_messages", "max_partition_bytes", b"max_partition_bytes", "max_priority", b"max_priority", "message_ttl", b"message_ttl", "messages_per_second", b"messages_per_second", "min_compaction_lag", b"min_compaction_lag", "no_isolation", b"no_isolation", "on_key_failure", b"on_key_failure", "on_reject", b"on_reject", "overflow", b"overflow", "partitions", b"partitions", "priority_threshold", b"priority_threshold", "rabbitmq_rules", b"rabbitmq_rules", "retry_backoff", b"retry_backoff", "single_active_consumer", b"single_active_consumer", "tombstone_retention", b"tombstone_retention"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_max_bytes", b"_max_bytes"]) -> typing.Literal["max_bytes"] | None: ...
     @typing.overload

@@ -33,6 +33,10 @@ impl AttachmentHandle {
         self.session
     }
 
+    pub(crate) fn owner(&self) -> Owner {
+        self.owner
+    }
+
     /// The queue's id. A recreated queue has a new id.
     pub(crate) fn queue(&self) -> QueueId {
         self.queue

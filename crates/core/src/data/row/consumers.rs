@@ -102,6 +102,8 @@ pub struct LeaseRow {
     pub delivery_count: u32,
     /// Whether the messages were leased before, although `delivery_count` is 1.
     pub was_released: bool,
+    /// Whether they were [deferred](crate::command::SettleKind::DEFER), so that they are in no line, and return to that state.
+    pub was_deferred: bool,
     /// When it began; 0 where that was not recorded.
     pub granted_at: LeaseTime,
     /// How it stands to the other leases of its key.

@@ -169,8 +169,8 @@ impl QueueSettings {
     }
 
     /// The settings in which `wanted` differs from `self`. A setting left unset in `wanted` matches the default of any release.
-    /// An unset `auto_delete`, `max_priority`, `priority_threshold`, `rabbitmq_rules`, `no_isolation` or `partitions` matches any value. So does
-    /// `max_deliveries`, if `self` has `rabbitmq_rules`.
+    /// An unset `auto_delete`, `max_priority`, `priority_threshold`, `rabbitmq_rules`, `no_isolation`, `ignore_keys`, `drop_expired` or
+    /// `partitions` matches any value. So does `max_deliveries`, if `self` has `rabbitmq_rules`.
     pub fn differing(&self, wanted: &Self) -> impl Iterator<Item = Setting> {
         let all = Setting::ALL.iter().copied();
         all.filter(|setting| !self.satisfies(*setting, wanted))
@@ -202,6 +202,8 @@ impl QueueSettings {
             | Setting::MaxPriority
             | Setting::PriorityThreshold
             | Setting::RabbitmqRules
+            | Setting::IgnoreKeys
+            | Setting::DropExpired
             | Setting::NoIsolation => !wanted.is_set(setting) || self.has_same(setting, wanted),
             _ => self.has_same(setting, wanted),
         }

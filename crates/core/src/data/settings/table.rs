@@ -189,4 +189,15 @@ queue_settings! {
     MaxPartitionBytes(max_partition_bytes: Option<u64> = None),
     public_name: "max_partition_bytes", roles: [Stream], since: version::COMPACTION,
     form: Bytes(within(1, u64::MAX, "be at least 1"));
+
+    /// Whether no message joins the line of its key. It keeps the key for other queues. This cannot change: after the check of `partitions`,
+    /// an update fails with `InvalidField`.
+    IgnoreKeys(ignore_keys: bool = false),
+        public_name: "ignore_keys", roles: [WorkQueue], since: version::KEY_OWNERS,
+        form: Flag;
+
+    /// Whether a message that expires is dropped, although the queue has a dead-letter target.
+    DropExpired(drop_expired: bool = false),
+        public_name: "drop_expired", roles: [WorkQueue], since: version::RELEASE_0_5_0,
+        form: Flag;
 }

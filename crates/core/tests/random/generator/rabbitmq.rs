@@ -68,6 +68,7 @@ impl Generator {
             plain_turns: self.random.one_in(2),
             sole: self.random.one_in(4),
             passive: self.random.one_in(4),
+            key: None,
         };
         if c.exclusive && self.random.one_in(2) {
             let mut settings = self.settings();

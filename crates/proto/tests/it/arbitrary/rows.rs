@@ -453,6 +453,7 @@ fn message_row() -> impl Strategy<Value = Row> {
                     _ => Reservation::Overdue,
                 },
                 granted_at: LeaseTime(granted_at),
+                was_deferred: false,
             })
         }),
         (reason(), any::<u64>()).prop_map(|(reason, at)| Row::Parked(ParkedRow {

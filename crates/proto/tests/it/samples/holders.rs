@@ -32,6 +32,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         client: client(),
         consumer_name: String::new(),
         key_prefetch: 1,
+        offsets: Vec::new(),
     };
     let attach = AttachConsumer {
         namespace: namespace(),

@@ -74,6 +74,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         client: None,
         consumer_name: String::new(),
         key_prefetch: 5,
+        offsets: Vec::new(),
     });
     let attach = Command::AttachConsumer(AttachConsumer {
         namespace: "shop".to_owned(),

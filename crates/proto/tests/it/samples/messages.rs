@@ -78,6 +78,7 @@ pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
         client: None,
         consumer_name: "packer".to_owned(),
         key_prefetch: 1,
+        offsets: Vec::new(),
     });
     let attach = Command::AttachConsumer(AttachConsumer {
         namespace: "shop".to_owned(),

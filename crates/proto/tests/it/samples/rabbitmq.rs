@@ -13,6 +13,7 @@ const MODE: SessionMode = SessionMode {
     plain_turns: true,
     sole: true,
     passive: true,
+    key: None,
 };
 
 pub(super) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {

@@ -183,6 +183,7 @@ pub(crate) fn commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
                 client: None,
                 consumer_name: String::new(),
                 key_prefetch: 1,
+                offsets: Vec::new(),
             }),
         ),
         (

@@ -397,6 +397,7 @@ pub(super) fn lease() -> LeaseRow {
         granted_at: LeaseTime(0),
         was_released: false,
         reservation: Reservation::None,
+        was_deferred: false,
     }
 }
 

@@ -84,6 +84,10 @@ fn other_protocols(plan: &Plan, running: &BTreeMap<u64, Process>) -> Vec<String>
         return Vec::new();
     }
     let mut lines = gateway_ports::urls(&ports, plan.secure().is_some());
+    lines.extend(gateway_ports::service_bus_line(
+        &ports,
+        plan.secure().is_some(),
+    ));
     lines.extend(plan.secure().map(|files| {
         let ca = files.ca();
         format!(

@@ -8,11 +8,16 @@ use super::plan::own_ports;
 use crate::args::{Dev, PROTOCOLS, Protocol};
 use crate::failure::{Failure, Result};
 
+/// With TLS, the SDKs of Service Bus know no other port.
+const AMQPS_PORT: u16 = 5671;
+
 /// The ports of one protocol: one for each node, in a row.
 #[derive(Debug)]
 pub(super) struct GatewayPorts {
     protocol: &'static Protocol,
     first: u16,
+    /// A further port of the first node, which it opens if that is free.
+    extra: Option<u16>,
     /// The cluster's other ports, with their purposes.
     used: Vec<(Range<u16>, &'static str)>,
 }
@@ -40,6 +45,8 @@ impl GatewayPorts {
             let ports = Self {
                 protocol,
                 first,
+                extra: (args.secure && first == protocol.usual_port && protocol.flag == "amqp")
+                    .then_some(AMQPS_PORT),
                 used: used.clone(),
             };
             used.push((first..first + args.nodes, protocol.title));
@@ -59,12 +66,23 @@ impl GatewayPorts {
         // The usual ports of STOMP reach OpenWire's at the fourth node.
         let own = self.used.iter().find(|(row, _)| row.contains(&number));
         let why = own.map(|(_, purpose)| format!("is this cluster's port for {purpose}"));
+        let extra = self
+            .extra
+            .filter(|_| place == 0)
+            .and_then(|port| free_addresses(port).ok());
+        let with_extra = |own| {
+            [Some(own), extra]
+                .into_iter()
+                .flatten()
+                .collect::<Vec<_>>()
+                .join(",")
+        };
         GatewayPort {
             protocol: self.protocol,
             number,
             addresses: match why {
                 Some(why) => Err(io::Error::new(ErrorKind::AlreadyExists, why)),
-                None => free_addresses(number),
+                None => free_addresses(number).map(with_extra),
             },
         }
     }
@@ -111,6 +129,23 @@ pub(super) fn urls(ports: &[&GatewayPort], is_secure: bool) -> Vec<String> {
     PROTOCOLS.iter().filter_map(line).collect()
 }
 
+/// The connection string for the first open AMQP port. The emulator's stands for no login.
+pub(super) fn service_bus_line(ports: &[&GatewayPort], is_secure: bool) -> Option<String> {
+    let mut open = ports.iter().filter(|port| port.protocol.flag == "amqp");
+    let (number, addresses) =
+        open.find_map(|port| Some((port.number, port.addresses.as_ref().ok()?)))?;
+    let text = match is_secure {
+        false => format!(
+            "localhost:{number};SharedAccessKeyName=RootManageSharedAccessKey;SharedAccessKey=SAS_KEY_VALUE;UseDevelopmentEmulator=true;"
+        ),
+        true if addresses.contains(&format!(":{AMQPS_PORT}")) => {
+            "localhost;SharedAccessKeyName=ID;SharedAccessKey=SECRET, from `user create NAME --access-key`".to_owned()
+        }
+        true => return None,
+    };
+    Some(format!("Service Bus clients: Endpoint=sb://{text}"))
+}
+
 /// Both loopback addresses, since `localhost` may mean either. So a port that is taken on one counts as taken.
 fn free_addresses(port: u16) -> io::Result<String> {
     let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
@@ -136,6 +171,7 @@ mod tests {
             gateway_ports: ChosenPorts(Vec::from_iter(amqp.map(|port| (&PROTOCOLS[0], port)))),
             data_dir: "d".into(),
             demo: false,
+            topology: None,
             secure: false,
         }
     }

@@ -8,6 +8,7 @@ mod gateway_ports;
 mod keys;
 mod node;
 mod plan;
+mod start_topology;
 mod status_probe;
 
 use std::collections::BTreeMap;
@@ -25,6 +26,7 @@ use crate::server::Server;
 use keys::Key;
 use node::{Exit, Process};
 use plan::Plan;
+use start_topology::StartTopology;
 use status_probe::StatusProbe;
 
 /// How long the nodes may take to elect a leader after the start.
@@ -37,6 +39,11 @@ const WATCH_EVERY: Duration = Duration::from_millis(500);
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(super) async fn run(args: Dev, server: Server) -> Result {
+    let topology = args
+        .topology
+        .as_deref()
+        .map(StartTopology::read)
+        .transpose()?;
     (server.create_data_folder)(&args.data_dir)
         .map_err(|error| Failure::local(args.data_dir.display(), error))?;
     let plan = Plan::make(&args, server.new_token, server.new_signing_key)?;
@@ -53,7 +60,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
         leader: 0,
         term: 0,
     };
-    let result = cluster.live(args.demo).await;
+    let result = cluster.live(args.demo, topology).await;
     cluster.stop().await;
     result
 }
@@ -73,7 +80,7 @@ struct Cluster {
 }
 
 impl Cluster {
-    async fn live(&mut self, demo: bool) -> Result {
+    async fn live(&mut self, demo: bool, topology: Option<StartTopology>) -> Result {
         let mut stop = std::pin::pin!(signals::to_stop());
         for id in self.plan.ids() {
             if let Err(why) = self.start(id) {
@@ -81,7 +88,7 @@ impl Cluster {
             }
         }
         tokio::select! {
-            ready = self.until_ready() => ready?,
+            ready = self.until_ready(topology) => ready?,
             () = &mut stop => return Ok(()),
         }
         let demo = demo.then(|| demo::start(self.plan.admin_options(), self.plan.endpoints()));
@@ -150,7 +157,7 @@ impl Cluster {
 
     /// Waits until every node knows the leader and the newest state version is active: a queue that is created
     /// earlier gets the defaults of an older release.
-    async fn until_ready(&mut self) -> Result {
+    async fn until_ready(&mut self, topology: Option<StartTopology>) -> Result {
         let started = Instant::now();
         loop {
             if let Ok(exit) = self.exited.try_recv() {
@@ -167,6 +174,10 @@ impl Cluster {
             let is_late = started.elapsed() >= VERSION_TIMEOUT;
             if let Some(seen) = seen.filter(|seen| is_late || has_newest_version(seen)) {
                 (self.leader, self.term) = (seen.leader_node_id, seen.term);
+                // Scripts wait for the banner, so their queues exist by then.
+                if let Some(topology) = topology {
+                    say(&topology.apply(&self.plan).await?)?;
+                }
                 let console = console::start(&self.plan, self.orders.0.clone()).await;
                 let banner = banner::text(&self.plan, &seen, &self.running, &console);
                 return Ok(say(&banner)?);

@@ -9,6 +9,7 @@ mod import_users;
 use std::path::Path;
 
 use serde_json::json;
+use ticketrail_azure::{is_emulator_config, topology_of_emulator};
 use ticketrail_client::proto::topology_change::Subject;
 use ticketrail_client::proto::{ApplyTopologyRequest, ChangeKind, TopologyChange};
 use ticketrail_client::{Error, QueueSettings};
@@ -215,10 +216,15 @@ fn report(context: &Context, changes: &[TopologyChange], losses: &[Loss], is_don
     context.done(&sentence, &object)
 }
 
-fn declared(path: &Path) -> Result<Declared> {
+pub(super) fn declared(path: &Path) -> Result<Declared> {
     let wrong = |cause: &dyn std::fmt::Display| Failure::local(input_name(path), cause);
     let text = open_input(path).and_then(read_text);
     let text = text.map_err(|error| wrong(&error))?;
+    if is_emulator_config(&text) {
+        let mut declared = Declared::default();
+        declared.topology = topology_of_emulator(&text).map_err(|why| wrong(&why))?;
+        return Ok(declared);
+    }
     if text.trim_start().starts_with('{') {
         let why = "this file must be TOML, not JSON: for RabbitMQ's definitions, use `ticketrail topology import`";
         return Err(wrong(&why));
@@ -227,7 +233,7 @@ fn declared(path: &Path) -> Result<Declared> {
 }
 
 /// Converts a refusal to a failure that names the offending lines of the file, and says what to do.
-fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
+pub(super) fn explained(error: Error, declared: &Declared, path: &Path) -> Failure {
     if let Some(mistakes) = declared.refused_for(&error) {
         return Failure::Refused(format!("{}: {mistakes}", input_name(path)));
     }

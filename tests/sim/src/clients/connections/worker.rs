@@ -22,6 +22,7 @@ const PASSIVE: SessionMode = SessionMode {
     plain_turns: true,
     sole: false,
     passive: true,
+    key: None,
 };
 
 /// Auto-delete queues that may never have had a consumer, and so may stay.

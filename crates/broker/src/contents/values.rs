@@ -1,0 +1,209 @@
+//! Named values that a protocol stores for its clients, such as the state of a session.
+//!
+//! A value is the newest message of its ordering key, in a work queue that nobody consumes. So quotas, backups and the tools for messages
+//! need no code for it. A write appends, and then deletes the older messages of its key.
+
+use ticketrail_core::command::{Command, MessageRef, RemoveMessages};
+use ticketrail_core::limits::{KEY_BYTES_MAX, MOVED_PER_COMMAND_MAX};
+use ticketrail_core::{KeyHash, Offset, Owner, Peeked, QueueId, Right, SessionId, State};
+use ticketrail_proto::error::Problem;
+use ticketrail_proto::v1;
+use tokio::time::Instant;
+
+use crate::broker::AuthorizedBroker;
+use crate::consumer::Consumer;
+use crate::input::hashes::key_hash;
+use crate::input::message::NewMessage;
+use crate::input::names::Name;
+use crate::input::trace::Trace;
+use crate::input::valid::Valid;
+use crate::publishing::transact::Transaction;
+
+/// The values in one queue. The right to them has been checked.
+pub struct Values {
+    node: AuthorizedBroker,
+    namespace: String,
+    queue: String,
+}
+
+/// A consumer's session, on which a write can depend.
+#[derive(Clone, Copy, Debug)]
+pub struct Writer(SessionId, Owner);
+
+impl Consumer {
+    /// For writes that must fail once this consumer has ended.
+    #[must_use]
+    pub fn writer(&self) -> Writer {
+        let (_, handle) = self.handles();
+        Writer(handle.session(), handle.owner())
+    }
+}
+
+impl AuthorizedBroker {
+    /// The values that are kept in `queue` for the users of the queue or exchange `of`. The name of `queue` must not come from the client.
+    ///
+    /// # Errors
+    /// The caller lacks `right` on `of`.
+    pub async fn values(
+        &self,
+        of: Name<'_>,
+        right: Right,
+        queue: String,
+    ) -> Result<Values, Problem> {
+        let (namespace, name) = of.parts();
+        self.require(right, namespace, name).await?;
+        let node = self.broker().authorized_for(&self.broker().own_caller());
+        let namespace = namespace.to_owned();
+        Ok(Values {
+            node,
+            namespace,
+            queue,
+        })
+    }
+}
+
+impl Values {
+    /// Reads a value linearizably. Its name must not be empty.
+    ///
+    /// # Errors
+    /// No leader in time; this node cannot read it.
+    pub async fn get(&self, name: &str, deadline: Instant) -> Result<Option<v1::Message>, Problem> {
+        let broker = self.node.broker();
+        loop {
+            let line = broker.read(deadline, |state| self.line(state, key_hash(name)?));
+            let newest = line.await?.and_then(|(id, mut all)| Some((id, all.pop()?)));
+            let Some((id, newest)) = newest else {
+                return Ok(None);
+            };
+            // It may have been replaced meanwhile.
+            if let Some(read) = broker.peeked_message(id, newest, deadline).await? {
+                return Ok(read
+                    .into_public(false)?
+                    .message
+                    .filter(|it| !is_deletion(it)));
+            }
+        }
+    }
+
+    /// Reads some of the values, from an offset on, and says where to go on. Their ordering keys are their names.
+    ///
+    /// # Errors
+    /// Those of [`Self::get`].
+    pub async fn some(
+        &self,
+        from: Offset,
+        deadline: Instant,
+    ) -> Result<(Vec<v1::PeekedMessage>, Option<Offset>), Problem> {
+        let broker = self.node.broker();
+        let look = |state: &State| {
+            let id = state.queue(&self.namespace, &self.queue)?.id;
+            Some((id, state.peek(id, None, from, READ_AT_ONCE)))
+        };
+        let Some((id, found)) = broker.read(deadline, look).await? else {
+            return Ok((Vec::new(), None));
+        };
+        let (mut values, mut next, mut bytes) = (Vec::new(), None, 0);
+        for peeked in found {
+            if bytes >= READ_BYTES_MAX {
+                break;
+            }
+            let offset = peeked.offset;
+            next = Some(offset.plus(1));
+            let Some(read) = broker.peeked_message(id, peeked, deadline).await? else {
+                continue;
+            };
+            bytes += read.message.len();
+            let value = read.into_public(false)?;
+            let message = value.message.as_ref().filter(|it| !is_deletion(it));
+            let is_newest = |key| {
+                let last = |state: &State| Some(self.line(state, key)?.1.pop()?.offset);
+                self.node.replica().with_state(last) == Some(offset)
+            };
+            if message.and_then(key_of).is_some_and(is_newest) {
+                values.push(value);
+            }
+        }
+        Ok((values, next))
+    }
+
+    /// Stores a value, or deletes it. With a `writer`, that must still be connected. It may be repeated.
+    ///
+    /// # Errors
+    /// `SessionNotFound` for the writer; those of a publish.
+    pub async fn set(
+        &self,
+        name: &str,
+        value: Option<v1::Message>,
+        writer: Option<Writer>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (node, namespace, is_deleted) = (&self.node, &*self.namespace, value.is_none());
+        let mut message = value.unwrap_or_default();
+        let properties = message.properties.get_or_insert_default();
+        let extra = properties.extra.get_or_insert_default();
+        extra.tombstone = is_deleted;
+        match name.len() <= KEY_BYTES_MAX {
+            true => name.clone_into(&mut properties.group_key),
+            false => extra.key = name.to_owned().into(),
+        }
+        let queue = Name::foreign(namespace, &self.queue)?;
+        if !node.knows_queue(queue) {
+            let (settings, labels) = (Valid::queue_settings(None)?, Valid::no_labels());
+            node.declare_queue(queue, settings, labels, deadline)
+                .await?;
+        }
+        let (to, trace) = (self.queue.clone(), Trace::default());
+        let message = NewMessage::new(String::new(), to, true, &message, &trace, usize::MAX)?;
+        let session = writer.map(|Writer(session, owner)| (session, owner));
+        let transaction = Transaction::of_session((namespace, ""), session, message);
+        let published = node.transact(transaction, deadline).await?.published;
+        if let Some(refused) = published.refused.first() {
+            return Err(node.refusal_for(namespace, &refused.rejection));
+        }
+        let own = published.accepted.first().map(|it| it.first_message_id);
+        let line = (node.replica()).with_state(|state| self.line(state, key_hash(name)?));
+        let messages = line.into_iter().flat_map(|(_, all)| all);
+        let older = messages
+            .filter(|it| Some(it.message_id) < own || is_deleted && Some(it.message_id) == own);
+        let messages = Vec::from_iter(older.map(|it| MessageRef {
+            offset: it.offset,
+            message: it.message_id,
+        }));
+        if !messages.is_empty() {
+            let command = Command::RemoveMessages(RemoveMessages {
+                namespace: namespace.to_owned(),
+                queue: self.queue.clone(),
+                messages,
+                to_queue: None,
+            });
+            // The value is stored either way, and the next write tries again.
+            drop(node.log().submit(&command, deadline).await);
+        }
+        Ok(())
+    }
+
+    /// The messages of a key, oldest first.
+    fn line(&self, state: &State, key: KeyHash) -> Option<(QueueId, Vec<Peeked>)> {
+        let id = state.queue(&self.namespace, &self.queue)?.id;
+        let behind = state.waiting_for(id, key, MOVED_PER_COMMAND_MAX - 1);
+        let offsets = [state.key(id, key)?.head].into_iter().chain(behind);
+        Some((
+            id,
+            offsets.flat_map(|at| state.peek(id, None, at, 1)).collect(),
+        ))
+    }
+}
+
+/// How many values are looked up at a time, and their bytes, which one value may exceed.
+const READ_AT_ONCE: usize = 256;
+const READ_BYTES_MAX: usize = 256 << 10;
+
+fn key_of(message: &v1::Message) -> Option<KeyHash> {
+    let properties = message.properties.as_ref()?;
+    key_hash(&properties.group_key).or_else(|| key_hash(&properties.extra.as_ref()?.key))
+}
+
+fn is_deletion(message: &v1::Message) -> bool {
+    let extra = message.properties.as_ref().and_then(|it| it.extra.as_ref());
+    extra.is_some_and(|it| it.tombstone)
+}

@@ -1,0 +1,62 @@
+//! The tokens that a connection has put to `$cbs`.
+
+use std::sync::Arc;
+
+use ticketrail_destinations::{Connect, Port};
+
+use crate::entity::Access;
+use crate::error::{Result, UNAUTHORIZED};
+use crate::limits::CBS_TOKENS_MAX;
+use crate::login::{Grant, Login};
+
+pub(super) struct Logins {
+    pub(super) port: Port,
+    /// It counts only until the first token.
+    own: Option<Arc<Login>>,
+    grants: Vec<(Grant, Arc<Login>)>,
+}
+
+impl Logins {
+    pub(super) fn new(port: Port, own: Connect) -> Self {
+        let (own, grants) = (Some(Arc::new(Login::Sasl(own))), Vec::new());
+        Self { port, own, grants }
+    }
+
+    /// Replaces the token for the same entity.
+    pub(super) fn add(&mut self, grant: Grant) -> Result<()> {
+        self.own = None;
+        self.grants
+            .retain(|(it, _)| it.path != grant.path && !it.has_expired());
+        if self.grants.len() == CBS_TOKENS_MAX {
+            return Err(UNAUTHORIZED.because(format!(
+                "a connection may have {CBS_TOKENS_MAX} tokens; open another one"
+            )));
+        }
+        let login = Arc::new(grant.login.clone());
+        self.grants.push((grant, login));
+        Ok(())
+    }
+
+    pub(super) fn has_tokens(&self) -> bool {
+        self.own.is_none()
+    }
+
+    /// The newest login for an entity.
+    pub(super) fn access(&self, path: &Arc<str>) -> Result<Access> {
+        let grant = self
+            .grants
+            .iter()
+            .rfind(|(it, _)| it.covers(path) && !it.has_expired());
+        let login = grant.map(|(_, login)| login).or(self.own.as_ref());
+        let lacking = || {
+            UNAUTHORIZED.because(format!(
+                "this connection has no token for `{path}`, or that has expired; put one to `$cbs`"
+            ))
+        };
+        Ok(Access {
+            port: self.port.clone(),
+            login: Arc::clone(login.ok_or_else(lacking)?),
+            path: Arc::clone(path),
+        })
+    }
+}
