@@ -23,6 +23,13 @@ def pytest_runtest_makereport(
     return report
 
 
+def pytest_collectreport(report: pytest.CollectReport) -> None:
+    """With several workers, pytest goes on without a file that it cannot import."""
+    if report.failed:
+        with open(os.environ["OUTCOMES_FILE"], "a") as file:
+            print(json.dumps([report.nodeid, "failed", [report.longreprtext]]), file=file)
+
+
 def _describe(item: pytest.Item, raised: pytest.ExceptionInfo[BaseException]) -> str:
     """The test's line and the exception, since an `assert 0 == 1` alone says little."""
     # They differ for an inherited test.

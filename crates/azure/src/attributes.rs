@@ -25,6 +25,7 @@ pub(crate) const DELIVERIES: &str = "MaxDeliveryCount";
 pub(crate) const FORWARD: &str = "ForwardTo";
 pub(crate) const FORWARD_DEAD: &str = "ForwardDeadLetteredMessagesTo";
 pub(crate) const IDLE: &str = "AutoDeleteOnIdle";
+pub(crate) const MESSAGE_SIZE: &str = "MaxMessageSizeInKilobytes";
 /// These cannot change.
 pub(crate) const FIXED: [&str; 3] = [DUPLICATES, SESSIONS, "EnablePartitioning"];
 
@@ -86,7 +87,7 @@ pub(crate) fn attribute(name: &str) -> Option<(&'static str, Form)> {
         WINDOW => ("PT10M", Form::Span(20..=7 * 86_400)),
         DELIVERIES => ("10", Form::Count),
         "MaxSizeInMegabytes" => ("1024", Form::Count),
-        "MaxMessageSizeInKilobytes" => ("256", Form::Count),
+        MESSAGE_SIZE => ("256", Form::Count),
         "EnableBatchedOperations"
         | "DeadLetteringOnFilterEvaluationExceptions"
         | "SupportOrdering" => ("true", Form::Flag),

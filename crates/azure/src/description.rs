@@ -136,6 +136,23 @@ impl Description {
         }
     }
 
+    /// Refuses to promise larger messages than a node takes. The default promises nothing.
+    ///
+    /// # Errors
+    /// It names the setting to raise.
+    pub fn check_message_size(&self, bytes_max: usize) -> Result<(), String> {
+        let given = self
+            .get(MESSAGE_SIZE)
+            .filter(|it| Some(*it) != Self::new(self.kind).get(MESSAGE_SIZE));
+        let most = bytes_max / 1_024;
+        match given.and_then(|it| it.parse::<usize>().ok()) > Some(most) {
+            true => Err(format!(
+                "`{MESSAGE_SIZE}` may be {most}; raise `limits.body_bytes_max` for more"
+            )),
+            false => Ok(()),
+        }
+    }
+
     /// Where a subscription's messages go in place of its queue.
     #[must_use]
     pub fn forward_to(&self) -> Option<&str> {

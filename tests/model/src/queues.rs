@@ -434,6 +434,9 @@ impl Model {
                 self.reached("purges of messages in flight");
             }
             messages += self.remove_purged(id, &offsets(self, |m| m.phase == Phase::Ready));
+            if c.include_delayed {
+                messages += self.remove_purged(id, &offsets(self, Message::is_deferred));
+            }
             all = !more;
         }
         let rest = (!all).then_some(rest);

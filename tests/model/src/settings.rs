@@ -432,7 +432,7 @@ pub(super) fn differences(there: &QueueSettings, wanted: &QueueSettings) -> Vec<
         "deduplication_window_ms" => !same_window,
         "partitions" => !same_partitions,
         "auto_delete" | "max_priority" | "priority_threshold" | "rabbitmq_rules"
-        | "no_isolation" | "ignore_keys" | "drop_expired"
+        | "no_isolation" | "ignore_keys"
             if wanted.1 == *unset =>
         {
             false

@@ -13,7 +13,8 @@ def test_a_queue_is_created_changed_listed_and_deleted(bus, admin, name):
     queue = admin.create_queue(name, lock_duration=timedelta(seconds=30), user_metadata="<a> & b")
     with pytest.raises(ResourceExistsError):
         admin.create_queue(name.upper())
-    admin.update_queue(queue, max_delivery_count=3)
+    admin.update_queue(queue, max_delivery_count=3, dead_lettering_on_message_expiration=True)
+    assert admin.get_queue(name).dead_lettering_on_message_expiration
     (listed,) = (it for it in admin.list_queues() if it.name.startswith(name))
     assert (listed.lock_duration.seconds, listed.max_delivery_count, listed.user_metadata) == (30, 3, "<a> & b")
     admin.delete_queue(name)

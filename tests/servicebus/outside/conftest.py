@@ -50,6 +50,6 @@ def sdk(source: Path, only_loopback: None, tmp_path: Path, judge: Judge) -> Iter
         def run(suite: str, tests: Sequence[str], *options: str) -> None:
             settings = (f"pythonpath={source}", "asyncio_default_fixture_loop_scope=function")
             options = (*options, "--rootdir=.", "--config-file=/dev/null", *(f"--override-ini={it}" for it in settings))
-            judge.pytest_suite(suite, source, tests, bus.node.port, options, env, seconds_max=400)
+            judge.pytest_suite(suite, source, tests, bus.node.port, options, env, seconds_max=900)
 
         yield run

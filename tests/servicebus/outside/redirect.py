@@ -39,13 +39,18 @@ def preparer(prepare: Callable[..., Iterator[Arguments]]) -> Callable[..., Any]:
     prepared = contextlib.contextmanager(prepare)
 
     def decorate(test: Callable[..., Any], name_prefix: str = "", **options: Any) -> Callable[..., Any]:
+        def taken(arguments: Arguments) -> Arguments:
+            code = test.__code__
+            takes_any = code.co_flags & inspect.CO_VARKEYWORDS
+            return {name: it for name, it in arguments.items() if takes_any or name in code.co_varnames}
+
         def run(self: object, **given: Any) -> None:
             with prepared(given, **options) as more:
-                test(self, **given, **more)
+                test(self, **taken(given | more))
 
         async def run_async(self: object, **given: Any) -> None:
             with prepared(given, **options) as more:
-                await test(self, **given, **more)
+                await test(self, **taken(given | more))
 
         wrapper: Any = run_async if inspect.iscoroutinefunction(test) else run
         wrapper.__dict__.update(test.__dict__)
@@ -117,7 +122,7 @@ provide("sb_env_loader", ServiceBusPreparer=environment)
 provide(
     "devtools_testutils",
     AzureMgmtRecordedTestCase=type("AzureMgmtRecordedTestCase", (), {"is_live": True}),
-    AzureRecordedTestCase=object,
+    AzureRecordedTestCase=SimpleNamespace(await_prepared_test=pytest.mark.asyncio),
     CachedResourceGroupPreparer=nothing,
     RandomNameResourceGroupPreparer=nothing,
     get_credential=get_credential,

@@ -6808,8 +6808,7 @@ pub struct QueueSettings {
     /// queue that has it. Since release 0.5.0.
     #[prost(bool, tag = "32")]
     pub ignore_keys: bool,
-    /// A work queue drops its expired messages, although it has `dead_letter`. A declaration without it fits a queue that has it. Since
-    /// release 0.5.0.
+    /// A work queue drops its expired messages, although it has `dead_letter`. Since release 0.5.0.
     #[prost(bool, tag = "33")]
     pub drop_expired: bool,
 }

@@ -10,6 +10,7 @@ use ticketrail_core::command::{RunOptions, Timing};
 use ticketrail_core::limits::{
     DEDUPLICATION_ID_BYTES_MAX, KEY_BYTES_MAX, PRIORITY_DEFAULT, PRIORITY_MAX,
 };
+use ticketrail_core::version::{RELEASE_0_4_0, RELEASE_0_5_0};
 use ticketrail_core::{DeduplicationHash, KeyHash};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::stored::{decode_message, encode_message};
@@ -56,6 +57,8 @@ pub struct NewMessage {
 pub(crate) struct Extras {
     /// One such field, as a refusal names it.
     pub(crate) field: &'static str,
+    /// The state version from which all nodes deliver that field.
+    pub(crate) since: u32,
     /// The user whom the message names as its publisher; empty for none.
     pub(crate) user_id: String,
     /// Whether the message deletes its key in a compacted stream.
@@ -161,8 +164,13 @@ impl NewMessage {
 fn extras(message: &v1::Message) -> Option<Extras> {
     let properties = message.properties.as_ref();
     if let Some(extra) = properties.and_then(|given| given.extra.as_ref()) {
+        let (field, since) = match extra.amqp1.is_empty() {
+            true => ("`message.properties.extra`", RELEASE_0_4_0),
+            false => ("`message.properties.extra.amqp1`", RELEASE_0_5_0),
+        };
         return Some(Extras {
-            field: "`message.properties.extra`",
+            field,
+            since,
             user_id: extra.user_id.clone(),
             is_tombstone: extra.tombstone,
         });
@@ -170,6 +178,7 @@ fn extras(message: &v1::Message) -> Option<Extras> {
     let has_label = |header: &v1::Header| !header.type_label.is_empty();
     message.headers.iter().any(has_label).then(|| Extras {
         field: "`message.headers.type_label`",
+        since: RELEASE_0_4_0,
         user_id: String::new(),
         is_tombstone: false,
     })

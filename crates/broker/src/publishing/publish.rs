@@ -8,7 +8,7 @@ use ticketrail_core::command::{
     Allowance, ProducerSequence, Publish, PublishRequest, PublishRun, Taken,
 };
 use ticketrail_core::outcome::{AcceptedRange, RefusedItem, Rejection};
-use ticketrail_core::version::{COMPACTION, LASTING_NAMES, RELEASE_0_4_0};
+use ticketrail_core::version::{COMPACTION, LASTING_NAMES};
 use ticketrail_core::{Command, Outcome, Position, ProducerId, UserId, WallTime};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::stored::encode_message;
@@ -219,7 +219,7 @@ impl AuthorizedBroker {
         let Some(extras) = &message.extras else {
             return Ok(());
         };
-        if self.log().state_version() < RELEASE_0_4_0 {
+        if self.log().state_version() < extras.since {
             return Err(Problem::being_upgraded(extras.field));
         }
         if !extras.user_id.is_empty() && !self.caller().may_publish_as(&extras.user_id) {

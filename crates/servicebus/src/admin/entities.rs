@@ -217,6 +217,7 @@ impl Request<'_> {
         first_rule: Option<Rule>,
         is_update: bool,
     ) -> Result<Found> {
+        wanted.check_message_size(self.body_bytes_max)?;
         let (kind, of_topic) = (wanted.kind, path.rsplit_once(SUBSCRIPTIONS));
         let topic = match (kind, of_topic) {
             (Kind::Subscription, Some((topic, _))) => Some(self.find_as(topic, Kind::Topic).await?),

@@ -78,6 +78,7 @@ struct Request<'a> {
     namespace: Namespace<'a>,
     namespace_name: &'a str,
     deadline: Instant,
+    body_bytes_max: usize,
     host: &'a str,
     /// The scheme and the host.
     base: String,
@@ -163,6 +164,7 @@ impl Peer {
             namespace: Namespace::new(&port.namespace)?,
             namespace_name: &port.namespace,
             deadline: deadline(),
+            body_bytes_max: port.gateway.limits.body_bytes_max,
             host,
             base: format!("{scheme}://{host}"),
         };

@@ -408,7 +408,10 @@ fn command(dice: &mut Dice) -> Command {
             consumer_name: name(dice),
             key_prefetch: wild_keys::key_prefetch(dice),
             user: UserId::ANONYMOUS,
-            mode: SessionMode::default(),
+            mode: SessionMode {
+                key: dice.maybe(20, number).map(ticketrail_core::KeyHash::new),
+                ..SessionMode::default()
+            },
             declaration: None,
             queue_owner: None,
         }),

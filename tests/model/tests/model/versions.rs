@@ -222,7 +222,9 @@ fn a_stored_message_has_no_part_that_the_newest_release_lacks() {
             .any(|part| part.ends_with(".text")),
         "void"
     );
-    let new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
+    let mut new = &today.parts("StoredMessage") - &released.parts("StoredMessage");
+    // `AuthorizedBroker::check_extras` holds this back.
+    new.remove("StoredExtraProperties.amqp1");
     assert!(
         new.is_empty(),
         "hold back messages with {new:?} in `Broker::understood` and `AuthorizedBroker::publish`, then except it here"

@@ -169,7 +169,7 @@ impl QueueSettings {
     }
 
     /// The settings in which `wanted` differs from `self`. A setting left unset in `wanted` matches the default of any release.
-    /// An unset `auto_delete`, `max_priority`, `priority_threshold`, `rabbitmq_rules`, `no_isolation`, `ignore_keys`, `drop_expired` or
+    /// An unset `auto_delete`, `max_priority`, `priority_threshold`, `rabbitmq_rules`, `no_isolation`, `ignore_keys` or
     /// `partitions` matches any value. So does `max_deliveries`, if `self` has `rabbitmq_rules`.
     pub fn differing(&self, wanted: &Self) -> impl Iterator<Item = Setting> {
         let all = Setting::ALL.iter().copied();
@@ -203,7 +203,6 @@ impl QueueSettings {
             | Setting::PriorityThreshold
             | Setting::RabbitmqRules
             | Setting::IgnoreKeys
-            | Setting::DropExpired
             | Setting::NoIsolation => !wanted.is_set(setting) || self.has_same(setting, wanted),
             _ => self.has_same(setting, wanted),
         }
