@@ -41,22 +41,22 @@ async fn a_stream_is_replayed_from_the_disk_beside_other_traffic() {
     assert_eq!(stats.acknowledged, messages);
 }
 
-/// The reader is the bottleneck, so cores and disks are idle.
+/// The reader takes 10 MB a second, five times the rate of a paused backlog. Its messages are large, so that cores and disks are idle.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "it measures a rate, with a release build"]
 async fn a_backlog_that_delays_no_publish_keeps_its_speed() {
     let cluster = Cluster::builder().alone().start().await;
     cluster.queue("old").create().await;
     cluster.queue("new").create().await;
-    fill(&cluster, &Messages::to("old", BODY_BYTES, 50), 400_000).await;
-    let mut reader = command(&cluster, READER);
+    fill(&cluster, &Messages::to("old", 32 * BODY_BYTES, 20), 12_000).await;
+    let mut reader = command(&cluster, "consume old --ack --raw --prefetch 10");
     let mut reader = reader.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(reader.stdout.take().unwrap()).lines();
     let mut time_for = async |count| {
         let (began, mut turns) = (Instant::now(), interval(millis(10)));
         turns.set_missed_tick_behavior(MissedTickBehavior::Delay);
         for read in 0..count {
-            if read % 100 == 0 {
+            if read % 3 == 0 {
                 turns.tick().await;
             }
             let line = timeout(secs(60), lines.next_line()).await;
@@ -73,9 +73,9 @@ async fn a_backlog_that_delays_no_publish_keeps_its_speed() {
         }
     };
 
-    let alone = time_for(100_000).await;
+    let alone = time_for(3_000).await;
     let beside = tokio::select! {
-        time = time_for(100_000) => time,
+        time = time_for(3_000) => time,
         () = publish_for_ever() => unreachable!(),
     };
     let speed = alone.div_duration_f64(beside);
