@@ -7,7 +7,13 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from azure.servicebus import ServiceBusClient, ServiceBusMessage, ServiceBusReceivedMessage, ServiceBusReceiver
+from azure.servicebus import (
+    ServiceBusClient,
+    ServiceBusMessage,
+    ServiceBusReceivedMessage,
+    ServiceBusReceiver,
+    TransportType,
+)
 from azure.servicebus.management import ServiceBusAdministrationClient
 from support import PATIENCE_S, Node, Site
 
@@ -44,12 +50,14 @@ class Bus(Site):
         self.cli("user", "allow", user, rights, names)
         return Policy(*(line.partition("=")[2] for line in printed.splitlines()))
 
-    def client(self, policy: Policy | None = None, **options: Any) -> ServiceBusClient:
-        return ServiceBusClient.from_connection_string(
-            (policy or self.root).connection_string("localhost"),
-            connection_verify=str(self.ca),
-            **{"retry_total": 0, **options},
-        )
+    def options(self) -> dict[str, Any]:
+        """With TLS, the SDK takes another port than 5671 only as a custom endpoint."""
+        endpoint = {"custom_endpoint_address": f"localhost:{self.node.port}", "transport_type": TransportType.Amqp}
+        return {"connection_verify": str(self.ca), "retry_total": 0, **endpoint}
+
+    def client(self, policy: Policy | None = None) -> ServiceBusClient:
+        text = (policy or self.root).connection_string("localhost")
+        return ServiceBusClient.from_connection_string(text, **self.options())
 
     @contextlib.contextmanager
     def administration(self, policy: Policy | None = None) -> Iterator[ServiceBusAdministrationClient]:

@@ -7,7 +7,6 @@ import pytest
 from azure.servicebus import ServiceBusClient
 from azure.servicebus.management import ServiceBusAdministrationClient
 from bus import Bus
-from loopback import redirect_connections
 from support import Cluster, Node
 
 NUMBERS = itertools.count(1)
@@ -16,8 +15,6 @@ NUMBERS = itertools.count(1)
 @pytest.fixture(scope="session")
 def bus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Bus]:
     with Bus(tmp_path_factory.mktemp("bus")) as bus:
-        # With TLS, the SDK knows no other port.
-        redirect_connections(lambda port: bus.node.port if port == 5671 else port)
         yield bus
 
 

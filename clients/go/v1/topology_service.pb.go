@@ -1125,8 +1125,7 @@ type QueueSettings struct {
 	// Ordering keys have no effect in this work queue. Its messages keep them. It cannot be changed later. A declaration without it fits a
 	// queue that has it. Since release 0.5.0.
 	IgnoreKeys bool `protobuf:"varint,32,opt,name=ignore_keys,json=ignoreKeys,proto3" json:"ignore_keys,omitempty"`
-	// A work queue drops its expired messages, although it has `dead_letter`. A declaration without it fits a queue that has it. Since
-	// release 0.5.0.
+	// A work queue drops its expired messages, although it has `dead_letter`. Since release 0.5.0.
 	DropExpired bool `protobuf:"varint,33,opt,name=drop_expired,json=dropExpired,proto3" json:"drop_expired,omitempty"`
 }
 

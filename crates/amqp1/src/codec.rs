@@ -39,13 +39,16 @@ pub trait Dialect: Send {
     fn take(&mut self, link: LinkId, event: Event, endpoint: &mut Endpoint, out: &mut BytesMut);
 
     /// As [`Codec::poll`].
+    ///
+    /// # Errors
+    /// The connection must end.
     fn poll(
         &mut self,
         has_room: bool,
         endpoint: &mut Endpoint,
         out: &mut BytesMut,
         cx: &mut Context<'_>,
-    );
+    ) -> Result<(), Error>;
 
     /// As [`Codec::load`], without the bytes of the endpoint.
     fn load(&self) -> Load;
@@ -147,6 +150,9 @@ impl Amqp1 {
 
 impl Codec for Amqp1 {
     fn frame(&mut self, input: &[u8]) -> Result<Frame, Refusal> {
+        if let Some(error) = &self.failure {
+            return Err(Refusal::other(&error.description));
+        }
         Ok(self.endpoint.extent(input))
     }
 
@@ -209,8 +215,11 @@ impl Codec for Amqp1 {
     }
 
     fn poll(&mut self, has_room: bool, out: &mut BytesMut, cx: &mut Context<'_>) {
-        if let Some(other) = &mut self.other {
-            other.poll(has_room, &mut self.endpoint, out, cx);
+        if let Some(other) = &mut self.other
+            && let Err(error) = other.poll(has_room, &mut self.endpoint, out, cx)
+        {
+            self.failure = Some(error);
+            cx.waker().wake_by_ref();
         }
         self.endpoint.flush(out);
     }

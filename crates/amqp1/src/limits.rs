@@ -16,3 +16,7 @@ pub(crate) const FRAME_BYTES_MIN: usize = 512;
 pub(crate) const SENDER_CREDIT: u32 = 1_000;
 /// The frames of a connection that may wait for the windows of their sessions, beside one batch of deliveries.
 pub(crate) const UNSENT_BYTES_MAX: usize = 64 << 20;
+/// The links of one disposition whose outcome has an error or annotations.
+pub(crate) const SETTLED_LINKS_MAX: usize = 16;
+/// The settlements that all open transactions of a connection remember.
+pub(crate) const RECORDED_SETTLEMENTS_MAX: usize = 100_000;

@@ -152,7 +152,7 @@ fn false_lengths_and_deep_nesting_are_refused_before_they_take_memory() {
         (&[0xb1, 0xff, 0xff, 0xff, 0xff, b'a'][..], "longer than"),
         (
             &[0xf0, 0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x40],
-            "20,000 values",
+            "more values than bytes",
         ),
         (&deep, "nested"),
     ] {

@@ -8,6 +8,7 @@ use ticketrail_gateway::listen::Proxies;
 use ticketrail_gateway::{Protocol, SharedPort};
 use ticketrail_grpc::Grpc;
 use ticketrail_kafka::Kafka;
+use ticketrail_mqtt::MQTT;
 use ticketrail_openwire::OPENWIRE;
 use ticketrail_redis::{Redis, RedisSettings};
 use ticketrail_server::{KafkaConfig, Listeners, RunError, ServerConfig};
@@ -62,6 +63,11 @@ pub(crate) async fn bind(config: &ServerConfig) -> Result<Listeners, RunError> {
             STOMP,
             &activemq.stomp_listen,
             &activemq.stomp_proxy_protocol_from,
+        ),
+        (
+            MQTT,
+            &activemq.mqtt_listen,
+            &activemq.mqtt_proxy_protocol_from,
         ),
     ] {
         let protocol = || ActiveMq::new(wire, &activemq.namespace);

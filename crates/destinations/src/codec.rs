@@ -1,15 +1,17 @@
 //! What a protocol implements, and what its clients may ask.
 
+use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use ticketrail_broker::Credentials;
+use futures::future::BoxFuture;
 use ticketrail_core::limits::REASON_BYTES_MAX;
 use ticketrail_filters::Dialect;
 use ticketrail_proto::v1;
 
 use crate::destination::Destination;
+use crate::link::{Connect, Link};
 use crate::message::{Content, Message};
 use crate::port::Port;
 use crate::refusal::Refusal;
@@ -32,6 +34,11 @@ pub trait Codec: Send {
         requests: &mut Vec<Request>,
         out: &mut BytesMut,
     ) -> Result<(), Refusal>;
+
+    /// A settlement that gets no answer, and does not wait for earlier requests.
+    fn take_settlement(&mut self) -> Option<Settle> {
+        None
+    }
 
     /// Answers the oldest request that has no answer yet.
     fn answer(&mut self, refusal: Option<&Refusal>, out: &mut BytesMut);
@@ -185,10 +192,23 @@ pub enum Action {
     Commit(Bytes),
     /// Drops its messages. Its deliveries stay with the client, unsettled.
     Rollback(Bytes),
+    /// Does work of the protocol's own. A failure that nobody awaits ends the connection.
+    Run(Work),
     /// Only takes its turn for an answer.
     Nothing,
     /// The same, for a request that the codec has refused.
     Refuse(Refusal),
+}
+
+/// Work with the connection's login.
+pub struct Work(pub Box<dyn FnOnce(Arc<Link>) -> Working + Send>);
+
+type Working = BoxFuture<'static, Result<(), Refusal>>;
+
+impl std::fmt::Debug for Work {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Work")
+    }
 }
 
 /// Credit that each delivery uses up, and that no ack refills.
@@ -198,44 +218,6 @@ pub struct Credit {
     pub total: u64,
     /// Whether the rest lapses once the messages that are ready now have been delivered.
     pub drains: bool,
-}
-
-/// A login. Its `Debug` leaves the secret out.
-#[derive(Clone, Default)]
-pub struct Connect {
-    /// The user's name; may be empty.
-    pub user: String,
-    /// The password, or a token.
-    pub password: String,
-    /// The id that only one connection may have; empty for none.
-    pub client_id: String,
-    /// Whether other connections may have that id after all.
-    pub shares_client_id: bool,
-    /// An id that stays the same when a client with `failover:` connects again.
-    pub connection_id: String,
-    /// Whether the client has `failover:`, so that its program does not notice the end of a connection.
-    pub has_failover: bool,
-    /// Whether it is connecting again. It then repeats its requests, and reads none of their answers.
-    pub is_restored: bool,
-    /// The client's program, in the form of a user agent.
-    pub program: String,
-}
-
-impl Connect {
-    /// What it presents to the gate.
-    #[must_use]
-    pub fn credentials(&self) -> Credentials<'_> {
-        match (&*self.user, &*self.password) {
-            ("", "") => Credentials::None,
-            (user, password) => Credentials::Password { user, password },
-        }
-    }
-}
-
-impl std::fmt::Debug for Connect {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Connect({})", self.connection_id)
-    }
 }
 
 /// A message to send.

@@ -15,7 +15,8 @@ use xxhash_rust::xxh3::xxh3_128;
 use crate::limits::COMPOSITE_MAX;
 use crate::refusal::{Refusal, RefusalKind};
 
-pub(crate) const TOPICS: &str = "amq.topic";
+/// The exchange of all topics.
+pub const TOPICS: &str = "amq.topic";
 /// Temporary topics have their own exchange, so that no wildcard matches them.
 pub(crate) const TEMPORARY_TOPICS: &str = "amq.direct";
 pub(crate) const DEAD_LETTERS: &str = "ActiveMQ.DLQ";
@@ -188,7 +189,8 @@ pub(crate) fn hashed_name(of: &str) -> String {
 }
 
 /// The queue of a durable subscription. No two pairs of names have the same.
-pub(crate) fn subscription_queue(client_id: &str, name: &str) -> String {
+#[must_use]
+pub fn subscription_queue(client_id: &str, name: &str) -> String {
     let client_id = client_id.replace('%', "%25").replace(':', "%3A");
     format!("subscription:{client_id}:{name}")
 }

@@ -12,8 +12,8 @@
 //! | `destination` | the names of queues and topics, and what they are here |
 //! | `message` | a message of JMS, to and from the form that all protocols share |
 //! | `port` | where a client has arrived |
-//! | `codec` | what a protocol implements, and what its clients may ask |
 //! | `link` | a client that has logged in, and the queues and bindings that it needs |
+//! | `codec` | what a protocol implements, and what its clients may ask |
 //! | `consuming` | subscriptions, selectors, browsers and acks |
 //! | `publishing` | sends and transactions |
 //! | `connection` | reading, writing, and the order of requests |
@@ -34,8 +34,8 @@ mod refusal;
 
 pub use codec::*;
 pub use connection::ActiveMq;
-pub use destination::{Destination, DestinationKind};
-pub use link::patiently;
+pub use destination::{Destination, DestinationKind, TOPICS, subscription_queue};
+pub use link::{Connect, Link, patiently};
 pub use message::{BodyKind, Content, Message, now_ms, property};
 pub use port::Port;
 pub use refusal::{Refusal, RefusalKind};

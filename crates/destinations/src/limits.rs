@@ -37,3 +37,5 @@ pub(crate) const ROOM_PAUSES: (Duration, Duration) =
     (Duration::from_millis(20), Duration::from_secs(1));
 /// How long a client may be silent until its protocol has agreed on heartbeats.
 pub(crate) const FIRST_SILENCE_MAX: Duration = Duration::from_secs(30);
+/// The output at which no more frames are read. A codec answers some of them by itself.
+pub(crate) const UNREAD_BYTES_MAX: usize = 32 << 20;

@@ -1,5 +1,6 @@
 //! Why a request is refused.
 
+use ticketrail_gateway::runtime::Notices;
 use ticketrail_proto::error::{Problem, Reason};
 
 /// A refusal, with the broker's reason for the metrics.
@@ -36,7 +37,14 @@ pub enum RefusalKind {
     Other,
 }
 
+static NOTICES: Notices = Notices::new("ActiveMQ client");
+
 impl Refusal {
+    /// Writes it to the node's log, once.
+    pub fn log(&self) {
+        NOTICES.once(&format!("refused: {}", self.problem.message()));
+    }
+
     /// A mistake of the client.
     pub fn new(kind: RefusalKind, text: impl Into<String>) -> Self {
         let problem = Problem::new(Reason::InvalidField, text);

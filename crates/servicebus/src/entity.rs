@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_azure::{DEAD_LETTERS, Description, KIND_LABEL, Kind, Labels, SUBSCRIPTIONS, label};
+use ticketrail_azure::{
+    DEAD_LETTERS, Description, KIND_LABEL, Kind, Labels, SESSION_STATE, SUBSCRIPTIONS, label,
+};
 use ticketrail_broker::{AuthorizedBroker, CallKind, Name, Resource};
 use ticketrail_core::Right;
 use ticketrail_core::version::KEY_OWNERS;
@@ -66,6 +68,11 @@ impl Access {
             .caller()
             .require(right, Resource::name(self.namespace(), path))
             .await?;
+        if path.ends_with(SESSION_STATE) {
+            return Err(NOT_ALLOWED.because(format!(
+                "`{path}` is no entity; ask a session for its state"
+            )));
+        }
         let is_sending = right == Right::Publish;
         if is_sending && (path.contains(SUBSCRIPTIONS) || path.ends_with(DEAD_LETTERS)) {
             return Err(NOT_ALLOWED.because(format!(

@@ -20,7 +20,7 @@ pub(crate) const SESSION_WAIT_MAX: Duration = Duration::from_secs(300);
 /// The head and the body of a request to the administration API.
 pub(crate) const ADMIN_HEAD_BYTES_MAX: usize = 32 << 10;
 pub(crate) const ADMIN_BODY_BYTES_MAX: usize = 128 << 10;
-/// How deep its XML may be nested.
-pub(crate) const XML_DEPTH_MAX: usize = 32;
 /// The entities of one page of a list.
 pub(crate) const LISTED_ENTITIES_MAX: usize = 100;
+/// The messages of a batch, as on Service Bus.
+pub(crate) const BATCH_PARTS_MAX: usize = 4_500;

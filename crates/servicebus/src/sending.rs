@@ -14,7 +14,8 @@ use ticketrail_proto::error::Reason;
 use ticketrail_proto::v1::header_value::Value;
 
 use crate::entity::{Access, Entity};
-use crate::error::{INVALID, NOT_ALLOWED, Result, unsupported};
+use crate::error::{INVALID, NOT_ALLOWED, Result, TOO_LARGE, unsupported};
+use crate::limits::BATCH_PARTS_MAX;
 
 /// The format of a message whose sections of data are whole messages.
 const BATCH_FORMAT: u32 = 0x8001_3700;
@@ -50,6 +51,11 @@ pub(crate) async fn send(
                 ));
             }
         };
+        if parts.len() > BATCH_PARTS_MAX {
+            return Err(TOO_LARGE.because(format!(
+                "a batch may have {BATCH_PARTS_MAX} messages; send smaller ones"
+            )));
+        }
         for part in parts {
             messages.push(check(access, &entity, Message::decode(part)?)?);
         }

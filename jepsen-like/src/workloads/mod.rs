@@ -69,6 +69,8 @@ pub enum Workload {
     Kafka,
     /// ActiveMQ's Java client with `failover:`, and workers with each mode of ack
     Jms,
+    /// Microsoft's SDK for Service Bus, on a queue with sessions and their states
+    Sessions,
     /// Messages that one protocol publishes and another consumes
     Crossing,
     /// Workers that hand jobs from queue to queue, as the users of each of those protocols do
@@ -124,6 +126,7 @@ impl Load {
                 Workload::Sqs => protocols::sqs(&mut load).await,
                 Workload::Kafka => protocols::kafka(&mut load),
                 Workload::Jms => protocols::jms(&mut load).await,
+                Workload::Sessions => protocols::sessions(&mut load).await,
                 Workload::Crossing => protocols::crossing(&mut load).await,
                 Workload::HandOver => protocols::hand_over(&mut load).await,
                 Workload::ExactlyOnce => exactly_once::start(&mut load, plan.inputs).await,

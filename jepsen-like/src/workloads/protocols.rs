@@ -84,6 +84,17 @@ pub(super) async fn jms(load: &mut Load) {
     );
 }
 
+pub(super) async fn sessions(load: &mut Load) {
+    load.admin.create_queue("sessions", settings()).await;
+    let rules = Rules {
+        key_batches: true,
+        expects: vec![Evidence::Acks, Evidence::Redelivery],
+        ..Rules::default()
+    };
+    load.track("sessions".into(), rules);
+    load.programs(["servicebus send sessions"], ["servicebus work sessions"]);
+}
+
 pub(super) async fn crossing(load: &mut Load) {
     for queue in ["amqp-to-sqs", "sqs-to-redis", "redis-to-amqp"] {
         load.admin.create_queue(queue, settings()).await;

@@ -79,6 +79,7 @@ class Node(Server):
         self.endpoint, self.peer, self.metrics_address = (f"{HOST}:{self.reserve_port()}" for _ in range(3))
         self.kafka_port, self.redis_port, self.sqs_port = (self.reserve_port() for _ in range(3))
         self.openwire_port, self.stomp_port, self.servicebus_port = (self.reserve_port() for _ in range(3))
+        self.mqtt_port = self.reserve_port()
         self.kafka_address = f"{HOST}:{self.kafka_port}"
         self.sqs_url = f"http://{HOST}:{self.sqs_port}"
         self.data = folder / "data"
@@ -180,7 +181,8 @@ class Cluster:
         for node in self.nodes:
             node.flags.append(f"--bootstrap={members}")
             if activemq:
-                for setting, port in ("listen", node.openwire_port), ("stomp_listen", node.stomp_port):
+                ports = {"listen": node.openwire_port, "stomp_listen": node.stomp_port, "mqtt_listen": node.mqtt_port}
+                for setting, port in ports.items():
                     node.config = f'activemq.{setting} = "{HOST}:{port}"\n{node.config}'
             if redis:
                 node.config = f'redis.listen = "{HOST}:{node.redis_port}"\n{node.config}'

@@ -16,7 +16,8 @@ FAILED_FILE = os.environ.get("TICKETRAIL_FAILED_FILE")
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     about = "start the server whose protocol this is, and run the tests against it"
-    parser.addoption("--activemq", "--rabbitmq", "--redis", dest="original", action="store_true", help=about)
+    flags = ("--activemq", "--mosquitto", "--rabbitmq", "--redis")
+    parser.addoption(*flags, dest="original", action="store_true", help=about)
     parser.addoption("--outside-test", default="", metavar="WORD", help="run only the clients' tests with this word")
     for protocol in OPTIONAL_PORTS:
         parser.addini(f"{protocol}_port", "whether the nodes open this port", type="bool", default=False)

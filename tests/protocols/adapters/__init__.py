@@ -7,9 +7,10 @@ from adapters.grpc import Grpc
 from adapters.kafka import Kafka
 from adapters.openwire import OpenWire
 from adapters.redis import Redis
+from adapters.servicebus import ServiceBus
 from adapters.sqs import Sqs
 from adapters.stomp import Stomp
 
-PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka, OpenWire, Stomp, Amqp1]
+PROTOCOLS: list[type[Client]] = [Grpc, Amqp, Redis, Sqs, Kafka, OpenWire, Stomp, Amqp1, ServiceBus]
 
 __all__ = ["PROTOCOLS", "Access", "Client", "new_name"]

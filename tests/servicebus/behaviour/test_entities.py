@@ -1,10 +1,11 @@
 """The administration API, rules, and the emulator's file."""
 
 import http.client
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from azure.core.exceptions import HttpResponseError, ResourceExistsError, ResourceNotFoundError
+from azure.servicebus import ServiceBusMessage
 from azure.servicebus.management import CorrelationRuleFilter, SqlRuleAction, SqlRuleFilter
 from bus import emulator_client, emulator_config, peek, send
 
@@ -41,6 +42,18 @@ def test_each_subscription_gets_one_copy_of_what_its_rules_match(admin, client, 
     for subscription, copies in {"all": ["large", "red"], "large": ["large"], "red": ["red"], "none": []}.items():
         with client.get_subscription_receiver(name, subscription) as receiver:
             assert peek(receiver) == copies, subscription
+
+
+def test_a_topic_cancels_only_its_own_scheduled_messages(admin, client, name):
+    admin.create_topic(name)
+    admin.create_subscription(name, "all")
+    admin.create_queue(other := f"{name}.other")
+    later = datetime.now(UTC) + timedelta(hours=1)
+    with client.get_topic_sender(name) as topic, client.get_queue_sender(other) as queue:
+        numbers = [it.schedule_messages(ServiceBusMessage("one"), later)[0] for it in (topic, queue)]
+        topic.cancel_scheduled_messages(numbers)
+    with client.get_subscription_receiver(name, "all") as own, client.get_queue_receiver(other) as foreign:
+        assert (peek(own), peek(foreign)) == ([], ["one"])
 
 
 def test_what_is_not_supported_is_refused_by_name_and_changes_nothing(admin, name):

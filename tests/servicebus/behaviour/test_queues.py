@@ -59,7 +59,7 @@ def test_operators_see_a_dead_letter_with_its_reason(bus, admin, client, name):
         receiver.dead_letter_message(receive(receiver)[0], reason="Unpaid", error_description="card expired")
         (letter,) = wait_for(lambda: dead.peek_messages(sequence_number=1))
     assert (letter.dead_letter_reason, letter.dead_letter_error_description) == ("Unpaid", "card expired")
-    assert "Unpaid" in bus.cli("dead", "list", name)
+    assert "Unpaid" in bus.cli("dead", "list", f"{name}/$deadletterqueue")
 
 
 def test_a_lock_expires_and_a_renewal_moves_its_end(admin, client, name):
@@ -171,7 +171,7 @@ def test_the_client_for_asyncio_sends_and_receives(bus, admin, name):
 
     async def run():
         text = bus.root.connection_string("localhost")
-        client = aio.ServiceBusClient.from_connection_string(text, connection_verify=str(bus.ca))
+        client = aio.ServiceBusClient.from_connection_string(text, **bus.options())
         async with client, client.get_queue_sender(name) as sender, client.get_queue_receiver(name) as receiver:
             await sender.send_messages(ServiceBusMessage("one"))
             return await receiver.receive_messages(max_wait_time=PATIENCE_S)

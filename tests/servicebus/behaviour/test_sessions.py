@@ -35,6 +35,8 @@ def test_a_holder_whose_lock_has_expired_cannot_change_the_state(admin, client, 
     with client.get_queue_receiver(name, session_id="a") as first:
         first.session.set_state("first")
         receive(first)
+        with pytest.raises(ServiceBusError, match="no entity"):
+            send(client, f"{name}/$state", "forged", session_id="a")
         with client.get_queue_receiver(name, session_id=NEXT_AVAILABLE_SESSION, max_wait_time=PATIENCE_S) as second:
             with pytest.raises(SessionLockLostError):
                 first.session.set_state("late")

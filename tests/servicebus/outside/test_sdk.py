@@ -15,7 +15,7 @@ def test_messaging(sdk):
 
 
 def test_messaging_with_asyncio(sdk):
-    sdk("asyncio", [f"async_tests/test_{name}_async.py" for name in TOPICS], *SIDE_BY_SIDE)
+    sdk("asyncio", [f"async_tests/test_{name}_async.py" for name in TOPICS], "--asyncio-mode=auto", *SIDE_BY_SIDE)
 
 
 def test_administration(sdk):

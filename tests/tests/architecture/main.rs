@@ -35,6 +35,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("openwire", &["proto", "destinations"]),
     ("stomp", &["proto", "destinations"]),
+    ("mqtt", &["core", "proto", "broker", "destinations"]),
     ("amqp1", &["core", "proto", "destinations"]),
     ("azure", &["api"]),
     (
@@ -81,6 +82,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
             "destinations",
             "openwire",
             "stomp",
+            "mqtt",
             "amqp1",
             "servicebus",
             "server",
@@ -98,6 +100,7 @@ const PROTOCOLS: &[&str] = &[
     "kafka",
     "openwire",
     "stomp",
+    "mqtt",
     "servicebus",
 ];
 

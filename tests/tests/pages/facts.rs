@@ -14,7 +14,7 @@ const GUARANTEES: &str = "tests/guarantees.md";
 const LIMITS_PAGE: &str = "docs/limits.md";
 const TROUBLESHOOTING: &str = "docs/troubleshooting.md";
 /// Where the limits are.
-const LIMITS: [&str; 11] = [
+const LIMITS: [&str; 12] = [
     "crates/broker/src/input/limits.rs",
     "crates/core/src/data/limits.rs",
     "crates/gateway/src/limits.rs",
@@ -24,6 +24,7 @@ const LIMITS: [&str; 11] = [
     "crates/sqs/src/limits.rs",
     "crates/kafka/src/limits.rs",
     "crates/destinations/src/limits.rs",
+    "crates/mqtt/src/limits.rs",
     "crates/amqp1/src/limits.rs",
     "crates/servicebus/src/limits.rs",
 ];

@@ -14,6 +14,7 @@ use crate::endpoint::{
     Attach, Endpoint, Event, LinkId, Outcome, Reply, Settlement, Terminus, Ticket, Transfer,
 };
 use crate::error::Error;
+use crate::limits::RECORDED_SETTLEMENTS_MAX;
 use crate::message::{Message, Properties};
 use crate::wire::{Value, code};
 
@@ -23,6 +24,8 @@ pub(crate) struct ActiveMq {
     links: HashMap<LinkId, Link>,
     /// The deliveries that each open transaction settles.
     transactions: HashMap<Bytes, Vec<(LinkId, Settlement)>>,
+    /// How many deliveries those name.
+    recorded: usize,
     last_transaction: u64,
     /// The requests of the present frame.
     pub(crate) requests: Vec<Request>,
@@ -89,6 +92,9 @@ impl ActiveMq {
             (Event::Transfer(transfer), Some(Role::Sender(to))) => {
                 let content = match transfer.format {
                     0 => addresses::content(transfer.payload, to.as_ref()),
+                    Transfer::TOO_LARGE => Err(Refusal::other(
+                        "a message is too large; see `limits.body_bytes_max`",
+                    )),
                     _ => Err(Refusal::unsupported(
                         "this format of messages",
                         "use the standard's",
@@ -265,7 +271,7 @@ impl ActiveMq {
         self.ask(last, true, Answer::Detached(id));
     }
 
-    fn settle(&mut self, id: LinkId, settlement: Settlement) {
+    fn settle(&mut self, id: LinkId, mut settlement: Settlement) {
         let verdict = match &settlement.outcome {
             Outcome::Accepted => Verdict::Ack,
             Outcome::Rejected(Some(error)) => {
@@ -281,6 +287,12 @@ impl ActiveMq {
             } => Verdict::Fail,
             Outcome::Modified { .. } | Outcome::Released => Verdict::Release,
         };
+        // The details may be large, and the answer does not need them.
+        match &mut settlement.outcome {
+            Outcome::Rejected(error) => *error = None,
+            Outcome::Modified { annotations, .. } => *annotations = Default::default(),
+            Outcome::Accepted | Outcome::Released => {}
+        }
         let action = Action::Settle(Settle {
             subscription: Some(subscription(id)),
             deliveries: Deliveries::Each(
@@ -296,14 +308,16 @@ impl ActiveMq {
         if let Some(transaction) = &settlement.transaction {
             self.ask(action, false, Answer::Nothing);
             // A longer transaction has failed, and its deliveries return with their link.
-            let open = self
+            let recorded = self.recorded + settlement.deliveries.len();
+            if let Some(all) = self
                 .transactions
                 .get_mut(transaction)
-                .filter(|it| it.len() < u16::MAX.into());
-            return open
-                .into_iter()
-                .zip([settlement])
-                .for_each(|(all, it)| all.push((id, it)));
+                .filter(|_| recorded <= RECORDED_SETTLEMENTS_MAX)
+            {
+                self.recorded = recorded;
+                all.push((id, settlement));
+            }
+            return;
         }
         let tickets = Vec::from_iter(
             settlement
@@ -365,6 +379,7 @@ impl ActiveMq {
     /// Unless it commits, the deliveries that the client has settled return to their queues. It keeps the others.
     fn discharge(&mut self, id: Bytes, fails: bool, ticket: Option<Ticket>) {
         let all = self.transactions.remove(&id).unwrap_or_default();
+        self.recorded -= all.iter().map(|(_, it)| it.deliveries.len()).sum::<usize>();
         let unsettled = all.iter().filter(|_| !fails).flat_map(|(_, it)| {
             let tickets = it.deliveries.iter().filter_map(|(_, ticket)| *ticket);
             tickets.map(|ticket| (ticket, it.outcome.clone()))

@@ -134,7 +134,11 @@ impl Terminus {
             is_durable: value.at(1).integer() > Some(0),
             is_dynamic: value.at(4).is_true(),
             copies: is_source && value.at(6).text() == Some("copy"),
-            filters: value.at(7).clone().into_map(),
+            filters: if is_source {
+                value.at(7).clone().into_map()
+            } else {
+                Map::default()
+            },
             capabilities: capabilities
                 .filter_map(|it| Some(it.text()?.to_owned()))
                 .collect(),
@@ -230,4 +234,9 @@ impl Outcome {
 pub(super) fn symbols<'a>(names: impl IntoIterator<Item = &'a str>) -> Value {
     let all = Vec::from_iter(names.into_iter().map(Value::symbol));
     (!all.is_empty()).then_some(Value::Array(all)).into()
+}
+
+impl Transfer {
+    /// The format of what is left of a transaction's message that was too large. It lets that transaction fail.
+    pub(crate) const TOO_LARGE: u32 = u32::MAX;
 }

@@ -9,7 +9,7 @@ use super::{
     Transfer, framing,
 };
 use crate::error::Error;
-use crate::limits::{AMQP1_LINKS_MAX, LINK_NAME_BYTES_MAX, SENDER_CREDIT};
+use crate::limits::{AMQP1_LINKS_MAX, LINK_NAME_BYTES_MAX, SENDER_CREDIT, SETTLED_LINKS_MAX};
 use crate::message::Message;
 use crate::wire::{Value, code};
 
@@ -322,7 +322,9 @@ impl Endpoint {
             return Err(framing("a receiver cannot send"));
         }
         if link.is_detached {
-            return Ok(());
+            // Its transaction must not commit without it.
+            let lost = || framing("a message of a transaction came on a link that has ended");
+            return transaction_of(fields.at(7)).map_or(Ok(()), |_| Err(lost()));
         }
         let (mut transfer, mut kept) = link.arriving.take().unwrap_or_else(|| {
             let number = fields.at(1).uint().unwrap_or(0);
@@ -369,12 +371,15 @@ impl Endpoint {
                 };
                 arrivals.push(Arrival::Link(id, Event::Transfer(transfer)));
             }
+            None if transfer.transaction.is_some() => {
+                transfer.format = Transfer::TOO_LARGE;
+                arrivals.push(Arrival::Link(id, Event::Transfer(transfer)));
+            }
             None => {
                 let text = format!("a message may have {most} bytes; see `limits.body_bytes_max`");
                 let error = Error::new("amqp:link:message-size-exceeded", text);
                 // The SDKs of Service Bus report the cause only if it comes as an outcome. Without one, the link ends.
-                let Some(ticket) = transfer.ticket.filter(|_| transfer.transaction.is_none())
-                else {
+                let Some(ticket) = transfer.ticket else {
                     self.detach(id, Some(&error), out);
                     arrivals.push(Arrival::Link(id, Event::Detach(false)));
                     return Ok(());
@@ -394,7 +399,7 @@ impl Endpoint {
         channel: u16,
         fields: &Value,
         arrivals: &mut Vec<Arrival>,
-    ) {
+    ) -> Result<(), Error> {
         let (is_settled, transaction) = (fields.at(3).is_true(), transaction_of(fields.at(4)));
         let state = if transaction.is_some() {
             fields.at(4).at(1)
@@ -410,7 +415,7 @@ impl Endpoint {
         let (true, Some(first), Some(outcome)) =
             (fields.at(0).is_true(), fields.at(1).uint(), outcome)
         else {
-            return;
+            return Ok(());
         };
         let (last, unsettled) = (
             fields.at(2).uint().unwrap_or(first),
@@ -422,7 +427,16 @@ impl Endpoint {
         let named = unsettled
             .range(first..=if last < first { u32::MAX } else { last })
             .chain(wrapped);
-        let named = Vec::from_iter(named.map(|(id, (link, tag))| (*id, *link, tag.clone())));
+        let mut named = Vec::from_iter(named.map(|(id, (link, tag))| (*id, *link, tag.clone())));
+        named.sort_by_key(|(_, link, _)| *link);
+        // Each link gets a copy of the outcome.
+        let has_details = matches!(&outcome, Outcome::Rejected(Some(_)))
+            || matches!(&outcome, Outcome::Modified { annotations, .. } if !annotations.0.is_empty());
+        if has_details && named.chunk_by(|one, next| one.1 == next.1).count() > SETTLED_LINKS_MAX {
+            return Err(framing(
+                "an outcome with details names too many links; settle each by itself",
+            ));
+        }
         for of_link in named.chunk_by(|one, next| one.1 == next.1) {
             let delivery = |(id, link, tag): &(u32, LinkId, Bytes)| {
                 // Within a transaction, the client may still decide otherwise after a rollback.
@@ -439,6 +453,7 @@ impl Endpoint {
             };
             arrivals.push(Arrival::Link(of_link[0].1, Event::Settlement(settlement)));
         }
+        Ok(())
     }
 
     pub(super) fn read_detach(

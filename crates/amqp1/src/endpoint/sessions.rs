@@ -89,7 +89,7 @@ impl Endpoint {
             }
             (code::ATTACH, _) => self.read_attach(channel, fields, arrivals, out)?,
             (code::TRANSFER, _) => self.read_transfer(channel, fields, payload, arrivals, out)?,
-            (code::DISPOSITION, _) => self.read_disposition(channel, fields, arrivals),
+            (code::DISPOSITION, _) => self.read_disposition(channel, fields, arrivals)?,
             (code::DETACH, _) => self.read_detach(channel, fields, arrivals)?,
             _ => return Err(framing("a frame is of an unknown kind")),
         }

@@ -17,7 +17,8 @@ pub(crate) struct Reader {
 
 impl Reader {
     pub(crate) fn new(bytes: Bytes) -> Self {
-        let values_left = AMQP1_VALUES_MAX;
+        // The elements of an array may take no bytes, and each takes memory.
+        let values_left = AMQP1_VALUES_MAX.min(bytes.len() + 256);
         Self { bytes, values_left }
     }
 
@@ -67,8 +68,8 @@ impl Reader {
         constructor: u8,
         depth: usize,
     ) -> Result<Value> {
-        self.values_left =
-            (self.values_left.checked_sub(1)).ok_or("there are more than 20,000 values")?;
+        self.values_left = (self.values_left.checked_sub(1))
+            .ok_or("there are more values than bytes, or more than 20,000")?;
         let value = self.plain(constructor, depth)?;
         Ok(match descriptor {
             Some(descriptor) => Value::Described(Box::new((descriptor, value))),
@@ -133,7 +134,12 @@ impl Reader {
                 if !descriptor.as_ref().is_none_or(is_small) {
                     return Err("an array has a descriptor that is no number or symbol");
                 }
+                let copied = descriptor
+                    .as_ref()
+                    .and_then(Value::text)
+                    .map_or(0, |it| it.len() / 8);
                 for _ in 0..count {
+                    self.values_left = self.values_left.saturating_sub(copied);
                     all.push(self.described(descriptor.clone(), of_all, depth)?);
                 }
             }

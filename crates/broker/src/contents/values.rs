@@ -85,6 +85,20 @@ impl Values {
         }
     }
 
+    /// The offset behind all values that are stored now.
+    ///
+    /// # Errors
+    /// No leader in time.
+    pub async fn end(&self, deadline: Instant) -> Result<Offset, Problem> {
+        let end = |state: &State| Some(state.queue(&self.namespace, &self.queue)?.next_offset);
+        Ok(self
+            .node
+            .broker()
+            .read(deadline, end)
+            .await?
+            .unwrap_or(Offset(0)))
+    }
+
     /// Reads some of the values, from an offset on, and says where to go on. Their ordering keys are their names.
     ///
     /// # Errors

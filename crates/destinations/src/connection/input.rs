@@ -9,7 +9,9 @@ use ticketrail_gateway::connection::{NoInput, Reader};
 use ticketrail_proto::error::{Problem, Reason};
 
 use crate::codec::{Action, Codec, Frame, Load, Request};
-use crate::limits::{BACKLOG_BYTES_MAX, FREE_FRAME_BYTES_MAX, REQUEST_OVERHEAD_BYTES};
+use crate::limits::{
+    BACKLOG_BYTES_MAX, FREE_FRAME_BYTES_MAX, REQUEST_OVERHEAD_BYTES, UNREAD_BYTES_MAX,
+};
 use crate::refusal::{Refusal, RefusalKind};
 
 pub(super) struct Input {
@@ -105,7 +107,7 @@ impl Input {
         cx: &mut Context<'_>,
     ) -> Poll<Result<(), End>> {
         let mut decoded = Vec::new();
-        while !self.is_full() {
+        while !self.is_full() && out.len() < UNREAD_BYTES_MAX {
             let (frame, arrived) = (codec.frame(&self.reader.bytes), self.reader.bytes.len());
             let taken = codec.load().arriving_bytes;
             let expected = match frame.map_err(End::Refused)? {

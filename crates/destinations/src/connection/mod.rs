@@ -261,6 +261,10 @@ impl Connection {
         fired(&mut self.drains, cx);
         loop {
             self.socket.exchange(is_busy, cx);
+            if let Some(settle) = self.socket.take_settlement() {
+                // It fails only for deliveries that have returned to their queue.
+                drop(self.subscriptions.settle(&settle));
+            }
             if self.socket.is_written() {
                 self.subscriptions.note_written();
             }

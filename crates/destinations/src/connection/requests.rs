@@ -6,20 +6,18 @@ use bytes::Bytes;
 use futures::FutureExt;
 use ticketrail_broker::{CallKind, Share, WhenWoken};
 use ticketrail_gateway::metrics::OpenCall;
-use ticketrail_gateway::runtime::Notices;
 use ticketrail_proto::error::Reason;
 
 use super::Connection;
 use super::announcements::Announcements;
 use super::input::End;
-use crate::codec::{Action, Connect, Request, Seen, Settle, Subscribe, Verdict};
+use crate::codec::{Action, Request, Seen, Settle, Subscribe, Verdict};
 use crate::consuming;
 use crate::destination::Destination;
+use crate::link::Connect;
 use crate::link::{Link, authenticate};
 use crate::publishing::{Manner, lost_delivery, rolled_back};
 use crate::refusal::{Refusal, RefusalKind};
-
-static NOTICES: Notices = Notices::new("ActiveMQ client");
 
 impl Connection {
     pub(super) async fn take(&mut self, request: Request, reservation: Option<Share>) {
@@ -89,7 +87,7 @@ impl Connection {
             refusal => {
                 // Programs repeat their requests at every reconnect, and many never show the answer.
                 if let Some(why) = refusal.as_ref().filter(|it| it.kind != RefusalKind::Stale) {
-                    NOTICES.once(&format!("refused: {}", why.problem.message()));
+                    why.log();
                 }
                 self.socket.answer(refusal.as_ref());
             }
@@ -157,6 +155,11 @@ impl Connection {
             Action::Create(destination) => {
                 self.change(&link, "create", link.create(&destination))
                     .await
+            }
+            Action::Run(work) => {
+                let done = self.beside(work.0(link)).await;
+                self.end_if_unheard(&done, is_awaited);
+                done
             }
             Action::WatchTemporary => {
                 self.socket.announcements = Some(Announcements::new(link));
@@ -247,7 +250,7 @@ impl Connection {
             && why.kind != RefusalKind::Node
             && !self.link.as_ref().is_some_and(|it| it.client.has_failover)
         {
-            NOTICES.once(&format!("refused: {}", why.problem.message()));
+            why.log();
             self.end_with(End::Refused(why.clone()));
         }
     }

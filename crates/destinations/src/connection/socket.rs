@@ -12,10 +12,10 @@ use tokio::time::{Instant, Sleep, sleep};
 
 use super::announcements::Announcements;
 use super::input::{End, Input};
-use crate::codec::{Codec, Delivery, Heartbeats, Sizes, StoredDelivery, Wire};
+use crate::codec::{Codec, Delivery, Heartbeats, Settle, Sizes, StoredDelivery, Wire};
 use crate::consuming::Output;
 use crate::destination::Destination;
-use crate::limits::{DELIVERY_BYTES_MAX, FIRST_SILENCE_MAX, OUTPUT_BYTES_MAX};
+use crate::limits::{DELIVERY_BYTES_MAX, FIRST_SILENCE_MAX, OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX};
 use crate::port::Port;
 use crate::refusal::Refusal;
 
@@ -80,6 +80,10 @@ impl Socket {
         self.codec.load().is_busy
     }
 
+    pub(super) fn take_settlement(&mut self) -> Option<Settle> {
+        self.codec.take_settlement()
+    }
+
     pub(super) fn finish(&mut self) {
         self.codec.finish();
     }
@@ -107,12 +111,14 @@ impl Socket {
         loop {
             let (codec, out) = (&mut *self.codec, &mut self.writer.bytes);
             self.input.read(codec, out, is_busy, cx);
-            let (was_full, had_room) = (self.input.is_full(), self.has_room(cx));
+            let is_full =
+                |it: &Self| it.input.is_full() || it.writer.bytes.len() >= UNREAD_BYTES_MAX;
+            let (was_full, had_room) = (is_full(self), self.has_room(cx));
             self.codec.poll(had_room, &mut self.writer.bytes, cx);
             self.input.note_load(self.codec.load());
             self.write(cx);
             // Nothing else would wake the task for what can go on now.
-            if (!was_full || self.input.is_full()) && (had_room || !self.has_room(cx)) {
+            if (!was_full || is_full(self)) && (had_room || !self.has_room(cx)) {
                 return;
             }
         }

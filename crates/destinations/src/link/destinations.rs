@@ -2,8 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_broker::{FoundQueue, Name, Namespace, Resource, Valid};
+use ticketrail_broker::limits::PAGE_MAX;
+use ticketrail_broker::{FoundQueue, Name, Namespace, PageSize, Resource, Valid};
+use ticketrail_core::ExchangeId;
 use ticketrail_core::limits::PRIORITY_DEFAULT;
+use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{Binding, Right};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::settings::duration;
@@ -12,7 +15,7 @@ use ticketrail_rabbitmq::Exchange;
 
 use super::{Link, patiently};
 use crate::destination::{
-    DEAD_LETTERS, Destination, DestinationKind, hashed_name, subscription_queue,
+    DEAD_LETTERS, Destination, DestinationKind, TOPICS, hashed_name, subscription_queue,
 };
 use crate::refusal::{Refusal, RefusalKind};
 
@@ -154,7 +157,11 @@ impl Link {
         self.delete_queue(&queue, true).await
     }
 
-    pub(crate) async fn bind(
+    /// Subscribes a queue to a topic.
+    ///
+    /// # Errors
+    /// A permission is missing, or the cluster has no room.
+    pub async fn bind(
         &self,
         queue: &str,
         topic: &Destination,
@@ -171,8 +178,80 @@ impl Link {
         Ok(patiently(binding).await?)
     }
 
+    /// Undoes [`Self::bind`], and succeeds if there is no such binding.
+    ///
+    /// # Errors
+    /// A permission is missing.
+    pub async fn unbind(
+        &self,
+        queue: &str,
+        topic: &Destination,
+        filter: &str,
+    ) -> Result<(), Refusal> {
+        let (binding, namespace) = (
+            self.binding(queue, topic, filter)?,
+            Namespace::new(self.namespace())?,
+        );
+        match patiently(|deadline| {
+            self.broker
+                .delete_binding(namespace, binding.clone(), deadline)
+        })
+        .await
+        {
+            Err(problem) if problem.reason() != Reason::BindingNotFound => Err(problem.into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// The topics to which a queue is bound, each with its filter.
+    ///
+    /// # Errors
+    /// A permission is missing.
+    pub async fn topics_of(&self, queue: &str) -> Result<Vec<(Destination, String)>, Refusal> {
+        let (namespace, size) = (
+            Namespace::new(self.namespace())?,
+            PageSize::new(None, PAGE_MAX)?,
+        );
+        let (mut topics, mut from) = (Vec::new(), (ExchangeId(0), 0));
+        loop {
+            let list = async |deadline| {
+                let filter = Valid::binding_filter(BindingFilter::ToQueue(queue))?;
+                self.broker
+                    .list_bindings(namespace, filter, from, size, deadline)
+                    .await
+            };
+            let page = patiently(list).await?;
+            let Some(&((exchange, last), ..)) = page.last() else {
+                return Ok(topics);
+            };
+            for (_, binding, _) in page.into_iter().filter(|(_, it, _)| it.exchange == TOPICS) {
+                let filter = binding
+                    .rule
+                    .filter
+                    .map(|it| it.text().to_owned())
+                    .unwrap_or_default();
+                topics.push((
+                    DestinationKind::Topic.named(binding.rule.key.replace('#', ">")),
+                    filter,
+                ));
+            }
+            from = (exchange, last + 1);
+        }
+    }
+
+    /// Whether a queue exists, linearizably.
+    ///
+    /// # Errors
+    /// The client has no permission on it.
+    pub async fn has_queue(&self, name: &str) -> Result<bool, Refusal> {
+        Ok(self.find_queue(name, Right::Consume).await?.is_some())
+    }
+
     /// Succeeds if the queue is missing, too.
-    pub(super) async fn delete_queue(&self, name: &str, if_unused: bool) -> Result<(), Refusal> {
+    ///
+    /// # Errors
+    /// A permission is missing, or with `if_unused` it has a consumer.
+    pub async fn delete_queue(&self, name: &str, if_unused: bool) -> Result<(), Refusal> {
         let (broker, queue) = (&self.broker, self.name(name)?.into());
         let delete =
             || patiently(|until| broker.delete_queue_if(queue, false, if_unused, true, until));

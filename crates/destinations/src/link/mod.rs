@@ -1,12 +1,16 @@
 //! A client that has logged in. `destinations` creates and deletes the queues and bindings that it needs.
 
 mod destinations;
+mod login;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use ticketrail_broker::limits::PROPERTY_BYTES_MAX;
-use ticketrail_broker::{AuthorizedBroker, CallKind, Name, Namespace, Valid};
+use ticketrail_broker::{AuthorizedBroker, CallKind, Name, Namespace, Valid, Values};
+use ticketrail_core::Right;
 use ticketrail_core::version::FILTERS;
 use ticketrail_gateway::runtime::patiently_for;
 use ticketrail_gateway::sessions::ExclusiveQueues;
@@ -16,18 +20,19 @@ use ticketrail_proto::v1;
 use tokio::time::Instant;
 
 pub(crate) use self::destinations::queue_settings;
-use crate::codec::Connect;
+pub use self::login::Connect;
 use crate::destination::hashed_name;
 use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, CHOSEN_ID_BYTES_MAX};
 use crate::port::Port;
 use crate::refusal::{Refusal, RefusalKind};
 
-/// Says which connection an exclusive queue belongs to, as a hash of its id.
+/// Says which connection an exclusive queue belongs to, as a hash of its user and its id.
 const CONNECTION_LABEL: &str = "tr.jms.connection";
 /// Says what an exclusive queue stands for.
 const PURPOSE_LABEL: &str = "tr.jms.for";
 
-pub(crate) struct Link {
+/// A client that has logged in.
+pub struct Link {
     pub(crate) port: Port,
     pub(crate) client: Connect,
     pub(crate) broker: AuthorizedBroker,
@@ -35,6 +40,7 @@ pub(crate) struct Link {
     pub(crate) temporary: ExclusiveQueues,
     /// The empty queue that keeps other connections from its client id.
     lock: ExclusiveQueues,
+    has_lost_id: AtomicBool,
 }
 
 impl Link {
@@ -63,6 +69,7 @@ impl Link {
             broker,
             temporary,
             lock,
+            has_lost_id: AtomicBool::new(false),
         };
         let id = &link.client.client_id;
         let purpose = format!("client id {id}");
@@ -83,6 +90,15 @@ impl Link {
         self.port
             .admit(self.client.credentials(), method, kind)
             .await
+    }
+
+    /// The values that a protocol keeps in `queue` for those who have `right` on the queue or exchange `of`.
+    ///
+    /// # Errors
+    /// The client lacks that, or its login has ended.
+    pub async fn values(&self, of: &str, right: Right, queue: String) -> Result<Values, Refusal> {
+        let broker = self.admit("other", CallKind::Read).await?.broker;
+        Ok(broker.values(self.name(of)?, right, queue).await?)
     }
 
     pub(crate) fn namespace(&self) -> &str {
@@ -110,9 +126,17 @@ impl Link {
         };
         tokio::select! {
             problem = self.broker.caller().shut_out() => problem.into(),
-            problem = self.lock.ended() => lost("its client id", problem),
+            problem = self.lock.ended() => {
+                self.has_lost_id.store(true, Relaxed);
+                lost("its client id", problem)
+            }
             problem = self.temporary.lost() => lost("a temporary destination", problem),
         }
+    }
+
+    /// Whether another connection may have its client id by now.
+    pub fn has_lost_id(&self) -> bool {
+        self.has_lost_id.load(Relaxed)
     }
 
     pub(crate) async fn close(&self) {
@@ -123,7 +147,11 @@ impl Link {
     /// earlier connection, whose node may not have noticed the end of that.
     async fn own(&self, queues: &ExclusiveQueues, purpose: &str) -> Result<bool, Refusal> {
         let (broker, namespace, name) = (&self.broker, self.namespace(), hashed_name(purpose));
-        let connection = hashed_name(&self.client.connection_id);
+        let connection = hashed_name(&format!(
+            "{}\n{}",
+            broker.caller().name(),
+            self.client.connection_id
+        ));
         let labels = [(CONNECTION_LABEL, &*connection), (PURPOSE_LABEL, purpose)];
         let labels = BTreeMap::from(labels.map(|(key, text)| (key.to_owned(), text.to_owned())));
         let settings = queue_settings(v1::RejectPolicy::Park);

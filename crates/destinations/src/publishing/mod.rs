@@ -10,6 +10,7 @@ use ticketrail_core::Rejection;
 use ticketrail_core::command::{Allowance, RunOptions};
 use ticketrail_core::limits::PUBLISH_MESSAGES_MAX;
 use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::v1;
 use tokio::time::{Instant, sleep};
 use xxhash_rust::xxh3::xxh3_128;
 
@@ -85,6 +86,33 @@ impl Checked {
 
     pub(crate) fn count(&self) -> usize {
         self.copies.len()
+    }
+}
+
+impl Link {
+    /// Stores messages for one destination, all or none. With the same `request`, it stores nothing twice.
+    ///
+    /// # Errors
+    /// Those of a send that is awaited.
+    pub async fn send(
+        self: &Arc<Self>,
+        to: &Destination,
+        all: Vec<v1::Message>,
+        request: Option<u128>,
+    ) -> Result<(), Refusal> {
+        let checked = all
+            .into_iter()
+            .map(|it| Checked::new(self, to, Content::Stored(it), false));
+        let mut checked = checked.collect::<Result<Vec<_>, _>>()?;
+        let Some(first) = checked.first_mut() else {
+            return Ok(());
+        };
+        first.repeats_as = request.map(|id| (id, 0));
+        let manner = Manner {
+            is_awaited: true,
+            is_of_worker: false,
+        };
+        send(Arc::clone(self), &checked, manner).await
     }
 }
 

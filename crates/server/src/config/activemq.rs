@@ -17,7 +17,11 @@ pub struct RawActiveMq {
     pub stomp_listen: Option<String>,
     /// Load balancers that send a PROXY header to `stomp_listen` (default none).
     pub stomp_proxy_protocol_from: Option<String>,
-    /// The namespace of all queues and topics. Give all nodes the same (default `default`).
+    /// Addresses for MQTT, likewise (default off).
+    pub mqtt_listen: Option<String>,
+    /// Load balancers that send a PROXY header to `mqtt_listen` (default none).
+    pub mqtt_proxy_protocol_from: Option<String>,
+    /// The namespace of all queues and topics, also for AMQP 1.0 and Service Bus. Give all nodes the same (default `default`).
     pub namespace: Option<String>,
 }
 
@@ -32,7 +36,11 @@ pub struct ActiveMqConfig {
     pub stomp_listen: Vec<String>,
     /// The load balancers that send a PROXY header to `stomp_listen`.
     pub stomp_proxy_protocol_from: Proxies,
-    /// The namespace of both. It need not exist.
+    /// Where MQTT is served.
+    pub mqtt_listen: Vec<String>,
+    /// The load balancers that send a PROXY header to `mqtt_listen`.
+    pub mqtt_proxy_protocol_from: Proxies,
+    /// The namespace of all of them. It need not exist.
     pub namespace: String,
 }
 
@@ -48,6 +56,11 @@ impl RawActiveMq {
             stomp_proxy_protocol_from: proxies(
                 "activemq.stomp_proxy_protocol_from",
                 self.stomp_proxy_protocol_from.as_deref(),
+            )?,
+            mqtt_listen: addresses("activemq.mqtt_listen", self.mqtt_listen.as_deref())?,
+            mqtt_proxy_protocol_from: proxies(
+                "activemq.mqtt_proxy_protocol_from",
+                self.mqtt_proxy_protocol_from.as_deref(),
             )?,
             namespace: namespace("activemq.namespace", self.namespace.as_deref())?,
         })

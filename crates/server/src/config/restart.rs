@@ -69,6 +69,7 @@ impl ServerConfig {
                 "activemq.stomp_listen",
                 self.activemq.stomp_listen.as_slice(),
             ),
+            ("activemq.mqtt_listen", self.activemq.mqtt_listen.as_slice()),
         ];
         let mut all = Vec::new();
         for (setting, addresses) in settings {

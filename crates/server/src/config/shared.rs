@@ -70,6 +70,8 @@ fn values(config: &ServerConfig) -> Vec<(&'static str, Value)> {
         ("activemq.proxy_protocol_from", json!(activemq.proxy_protocol_from.to_setting())),
         ("activemq.stomp_listen", list(&activemq.stomp_listen)),
         ("activemq.stomp_proxy_protocol_from", json!(activemq.stomp_proxy_protocol_from.to_setting())),
+        ("activemq.mqtt_listen", list(&activemq.mqtt_listen)),
+        ("activemq.mqtt_proxy_protocol_from", json!(activemq.mqtt_proxy_protocol_from.to_setting())),
         ("activemq.namespace", json!(activemq.namespace)),
         ("limits.body_bytes_max", json!(limits.body_bytes_max)),
         ("limits.batch_messages_max", json!(limits.batch_messages_max)),

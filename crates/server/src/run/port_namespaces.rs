@@ -16,6 +16,7 @@ impl PortNamespaces {
         let either = [
             &activemq.listen[..],
             &activemq.stomp_listen,
+            &activemq.mqtt_listen,
             &config.amqp.listen,
             &config.amqp.servicebus_listen,
         ]

@@ -126,6 +126,10 @@ impl Peer {
     ) -> Result<(StatusCode, String)> {
         let (port, (head, body)) = (&self.0, request.into_parts());
         let given = percent_decode_str(head.uri.path().trim_matches('/')).decode_utf8_lossy();
+        // A signature would be checked against what follows it.
+        if given.contains("://") {
+            return Err(INVALID.because("a path must not have `://`"));
+        }
         let path = path_of(&format!("sb://host/{given}"));
         // Scripts for the emulator wait for this.
         if path == "health"
@@ -139,10 +143,12 @@ impl Peer {
             return Err(UNAUTHORIZED.because("a web page cannot use this API"));
         }
         let text = |name| head.headers.get(name).and_then(|it| it.to_str().ok());
-        let login = match text(header::AUTHORIZATION) {
-            Some(token) => Grant::read(token, &path, &port.gateway)?.login,
-            None => Login::Sasl(Connect::default()),
-        };
+        let grant = text(header::AUTHORIZATION)
+            .map(|token| Grant::read(token, &path, &port.gateway))
+            .transpose()?;
+        let login = grant
+            .as_ref()
+            .map_or_else(|| Login::Sasl(Connect::default()), |it| it.login.clone());
         let access = Access {
             port: port.clone(),
             login: Arc::new(login),
@@ -184,6 +190,30 @@ impl Peer {
                 let is_update = head.headers.contains_key(header::IF_MATCH);
                 let entry = match (xml::read(&body)?, rule) {
                     (Given::Entity(wanted, first_rule), None) => {
+                        let targets = [
+                            (wanted.forward_to(), "servicebussupplementaryauthorization"),
+                            (
+                                wanted.forward_dead_letters_to(),
+                                "servicebusdlqsupplementaryauthorization",
+                            ),
+                        ];
+                        for (target, name) in targets {
+                            // A signature for one entity needs a second one to send messages to another.
+                            if let Some(target) = target
+                                .filter(|it| grant.as_ref().is_some_and(|grant| !grant.covers(it)))
+                            {
+                                let lacking = || {
+                                    UNAUTHORIZED.because(format!("forwarding to `{target}` needs a signature for it in `{name}`"))
+                                };
+                                let token = head
+                                    .headers
+                                    .get(name)
+                                    .and_then(|it| it.to_str().ok())
+                                    .ok_or_else(lacking)?;
+                                let second = Grant::read(token, target, &port.gateway)?;
+                                port.admit(second.login.credentials(), method, kind).await?;
+                            }
+                        }
                         request
                             .entry(&request.put(&path, wanted, first_rule, is_update).await?)
                             .await?

@@ -6,7 +6,6 @@ use roxmltree::{Document, Node};
 use ticketrail_azure::{CORRELATION_FIELDS, Description, Filter, Kind, Rule, Typed};
 
 use crate::error::{INVALID, Result, unsupported};
-use crate::limits::XML_DEPTH_MAX;
 
 const ATOM: &str = "http://www.w3.org/2005/Atom";
 const CONNECT: &str = "http://schemas.microsoft.com/netservices/2010/10/servicebus/connect";
@@ -23,7 +22,6 @@ pub(super) enum Given {
 pub(super) fn read(body: &[u8]) -> Result<Given> {
     let text =
         str::from_utf8(body).map_err(|_| INVALID.because("the body must be XML in UTF-8"))?;
-    check_depth(text)?;
     let document = Document::parse(text).map_err(|error| {
         INVALID.because(format!("the body is no XML that is allowed here: {error}"))
     })?;
@@ -62,34 +60,6 @@ pub(super) fn read(body: &[u8]) -> Result<Given> {
         .map(read_rule)
         .transpose()?;
     Ok(Given::Entity(description, rule))
-}
-
-/// The parser recurses. This counts each tag that may open an element, and is never too low for what the parser has read.
-fn check_depth(text: &str) -> Result<()> {
-    let is_plain = !text.contains("<!") && text.matches("<?").count() <= 1;
-    let (mut depth, mut quote, mut before) = (0_usize, None, ' ');
-    let mut is_in_tag = false;
-    for letter in text.chars() {
-        match (letter, before, quote) {
-            (_, _, Some(open)) => quote = Some(open).filter(|it| *it != letter),
-            ('"' | '\'', _, _) if is_in_tag && is_plain => quote = Some(letter),
-            ('<', _, _) => (depth, is_in_tag) = (depth + 1, true),
-            ('/', '<', _) if is_plain => depth = depth.saturating_sub(2),
-            ('>', '/' | '?', _) if is_in_tag && is_plain => {
-                (depth, is_in_tag) = (depth.saturating_sub(1), false)
-            }
-            ('>', _, _) => is_in_tag = false,
-            _ => {}
-        }
-        if depth > XML_DEPTH_MAX {
-            let text = format!(
-                "the body's elements may be nested {XML_DEPTH_MAX} deep; leave out comments, CDATA and document types"
-            );
-            return Err(INVALID.because(text));
-        }
-        before = letter;
-    }
-    Ok(())
 }
 
 fn child<'a, 'b>(parent: Node<'a, 'b>, name: &str) -> Option<Node<'a, 'b>> {

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures::FutureExt as _;
+use ticketrail_broker::Caller;
 use ticketrail_destinations::{Connect, Port};
 
 use crate::entity::Access;
@@ -13,7 +15,7 @@ pub(super) struct Logins {
     pub(super) port: Port,
     /// It counts only until the first token.
     own: Option<Arc<Login>>,
-    grants: Vec<(Grant, Arc<Login>)>,
+    grants: Vec<(Grant, Arc<Login>, Caller)>,
 }
 
 impl Logins {
@@ -23,18 +25,27 @@ impl Logins {
     }
 
     /// Replaces the token for the same entity.
-    pub(super) fn add(&mut self, grant: Grant) -> Result<()> {
+    pub(super) fn add(&mut self, grant: Grant, caller: Caller) -> Result<()> {
         self.own = None;
         self.grants
-            .retain(|(it, _)| it.path != grant.path && !it.has_expired());
+            .retain(|(it, ..)| it.path != grant.path && !it.has_expired());
         if self.grants.len() == CBS_TOKENS_MAX {
             return Err(UNAUTHORIZED.because(format!(
                 "a connection may have {CBS_TOKENS_MAX} tokens; open another one"
             )));
         }
         let login = Arc::new(grant.login.clone());
-        self.grants.push((grant, login));
+        self.grants.push((grant, login, caller));
         Ok(())
+    }
+
+    /// Fails once the secret or the user of a token has ended.
+    pub(super) fn check(&self) -> Result<()> {
+        let ended = self
+            .grants
+            .iter()
+            .find_map(|(.., caller)| caller.shut_out().now_or_never());
+        ended.map_or(Ok(()), |problem| Err(problem.into()))
     }
 
     pub(super) fn has_tokens(&self) -> bool {
@@ -46,8 +57,8 @@ impl Logins {
         let grant = self
             .grants
             .iter()
-            .rfind(|(it, _)| it.covers(path) && !it.has_expired());
-        let login = grant.map(|(_, login)| login).or(self.own.as_ref());
+            .rfind(|(it, ..)| it.covers(path) && !it.has_expired());
+        let login = grant.map(|(_, login, _)| login).or(self.own.as_ref());
         let lacking = || {
             UNAUTHORIZED.because(format!(
                 "this connection has no token for `{path}`, or that has expired; put one to `$cbs`"

@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::task::Context;
 
 use bytes::BytesMut;
-use ticketrail_amqp1::{Attach, Dialect, Endpoint, Event, LinkId, Map, Outcome, Reply, Settlement};
+use ticketrail_amqp1::{
+    Attach, Dialect, Endpoint, Error, Event, LinkId, Map, Outcome, Reply, Settlement,
+};
 use ticketrail_azure::{DEAD_LETTERS, KIND_LABEL, SUBSCRIPTIONS};
 use ticketrail_broker::Name;
 use ticketrail_destinations::{Connect, Load, Port, Wire};
@@ -296,7 +298,7 @@ impl ServiceBus {
             }
             Done::Granted(to, id, grant) => {
                 let answer = grant
-                    .and_then(|it| self.logins.add(it))
+                    .and_then(|(grant, caller)| self.logins.add(grant, caller))
                     .map(|()| Some(Map::default()));
                 self.token_checks
                     .get_or_insert_with(|| interval(TOKEN_CHECK_EVERY))
@@ -309,7 +311,7 @@ impl ServiceBus {
 }
 
 impl Receiving {
-    /// A message is deleted only after it was written, so a node that dies in between loses none.
+    /// With receive-and-delete, a message is completed while it is written.
     fn deliver(
         &mut self,
         id: LinkId,
@@ -352,6 +354,9 @@ impl Receiving {
 
 impl Dialect for ServiceBus {
     fn logged_in(&mut self, login: &Connect) {
+        if let Some(listed) = &self.logins.port.connection.client {
+            listed.rename(login.program.trim());
+        }
         self.logins = Logins::new(self.logins.port.clone(), login.clone());
     }
 
@@ -433,12 +438,13 @@ impl Dialect for ServiceBus {
         endpoint: &mut Endpoint,
         out: &mut BytesMut,
         cx: &mut Context<'_>,
-    ) {
+    ) -> std::result::Result<(), Error> {
         while self
             .token_checks
             .as_mut()
             .is_some_and(|it| it.poll_tick(cx).is_ready())
         {
+            self.logins.check().map_err(|it| it.error())?;
             self.check_tokens(endpoint, out);
         }
         // After one batch, the connection writes before it asks for more.
@@ -457,6 +463,7 @@ impl Dialect for ServiceBus {
         while let Some(done) = self.work.poll(has_room || self.is_ending, cx) {
             self.tell(done, endpoint, out);
         }
+        Ok(())
     }
 
     fn load(&self) -> Load {

@@ -46,9 +46,10 @@ impl ServiceBus {
                     return Err(unsupported("this operation on `$cbs`", "use `put-token`"));
                 }
                 let grant = Grant::read(body.text().unwrap_or_default(), &audience, &port.gateway)?;
-                port.admit(grant.login.credentials(), "connect", CallKind::Read)
+                let admitted = port
+                    .admit(grant.login.credentials(), "connect", CallKind::Read)
                     .await?;
-                Ok(grant)
+                Ok((grant, admitted.broker.caller().clone()))
             };
             let call = self.begin_call("connect");
             let counted = async move {

@@ -10,6 +10,7 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use ticketrail_amqp1::{Error, LinkId, Map, Outcome, Ticket, Value};
+use ticketrail_broker::Caller;
 use ticketrail_proto::receipt::ShortReceipt;
 
 use crate::entity::Access;
@@ -26,7 +27,7 @@ pub(super) enum Done {
     /// To the request with this id, on this link.
     Answered(Option<LinkId>, Value, Result<Option<Map>>),
     /// The same for a token.
-    Granted(Option<LinkId>, Value, Result<Grant>),
+    Granted(Option<LinkId>, Value, Result<(Grant, Caller)>),
     Closed(LinkId, Option<Error>),
 }
 

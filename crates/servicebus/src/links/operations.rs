@@ -1,15 +1,19 @@
 //! The requests to an entity's `$management`.
 
+use std::collections::BTreeSet;
+
 use std::time::Duration;
 
 use ticketrail_amqp1::{Map, Value};
 use ticketrail_azure::{SESSION_STATE, SUBSCRIPTIONS};
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, PAGE_MAX};
 use ticketrail_broker::{
-    CallKind, MessageFilter, Namespace, PageSize, PeekQuery, Valid, Values, Writer,
+    AuthorizedBroker, CallKind, MessageFilter, Namespace, PageSize, PeekQuery, Valid, Values,
+    Writer,
 };
 use ticketrail_core::limits::CANCELLED_PER_COMMAND_MAX;
-use ticketrail_core::{MessageId, Offset, Right};
+use ticketrail_core::view::BindingFilter;
+use ticketrail_core::{Destination, ExchangeId, MessageId, Offset, Right};
 use ticketrail_destinations::{now_ms, patiently};
 use ticketrail_proto::receipt::ShortReceipt;
 use ticketrail_proto::v1;
@@ -321,9 +325,11 @@ impl Operation {
                 ticketrail_broker::Resource::name(self.access.namespace(), &prefix),
             )
             .await?;
-        broker
-            .cancel_delayed(namespace, None, ids, deadline())
-            .await?;
+        for queue in queues_behind(broker, namespace, path).await? {
+            broker
+                .cancel_delayed(namespace, Some(queue), ids.clone(), deadline())
+                .await?;
+        }
         Ok(())
     }
 
@@ -361,6 +367,40 @@ impl Operation {
         });
         Ok(patiently(|deadline| states.set(session, state.clone(), self.holder, deadline)).await?)
     }
+}
+
+/// The queues that a topic's messages can reach. A signature for the topic must not cancel messages in others.
+async fn queues_behind(
+    broker: &AuthorizedBroker,
+    namespace: Namespace<'_>,
+    topic: String,
+) -> Result<BTreeSet<String>> {
+    let (mut queues, mut topics, size) = (
+        BTreeSet::new(),
+        BTreeSet::from([topic.clone()]),
+        PageSize::new(None, PAGE_MAX)?,
+    );
+    let mut pages = vec![(topic, (ExchangeId(0), 0))];
+    while let Some((topic, from)) = pages.pop() {
+        let filter = Valid::binding_filter(BindingFilter::Of(&topic))?;
+        let page = broker
+            .list_bindings(namespace, filter, from, size, deadline())
+            .await?;
+        pages.extend(
+            page.last()
+                .map(|&((exchange, last), ..)| (topic.clone(), (exchange, last + 1))),
+        );
+        for (_, binding, _) in page.into_iter().filter(|(_, it, _)| it.exchange == topic) {
+            match binding.to {
+                Destination::Queue(queue) => drop(queues.insert(queue)),
+                Destination::Exchange(next) if topics.insert(next.clone()) => {
+                    pages.push((next, (ExchangeId(0), 0)))
+                }
+                Destination::Exchange(_) => {}
+            }
+        }
+    }
+    Ok(queues)
 }
 
 fn offset_of(number: i64) -> Offset {

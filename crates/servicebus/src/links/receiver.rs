@@ -93,9 +93,12 @@ async fn long_poll(
         () = access.port.gateway.stopping.refuses() => std::future::pending().await,
         admitted = access.admit("pull", CallKind::Receive) => admitted?,
     };
-    let broker = admitted.broker.clone();
+    let (broker, port) = (admitted.broker.clone(), &access.port);
     let entity = access.entity(&broker, Right::Consume).await?;
-    let received = receive(&access, &broker, credit, wait, Vec::new()).await?;
+    let call = port.gateway.calls.begin(&port.method("pull"));
+    let received = receive(&access, &broker, credit, wait, Vec::new()).await;
+    call.end(received.as_ref().err().map(|it| &it.problem));
+    let received = received?;
     let reader = Reader {
         access,
         broker,

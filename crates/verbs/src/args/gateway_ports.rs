@@ -20,7 +20,7 @@ pub(crate) struct Protocol {
 }
 
 /// The protocols of one section stand together.
-pub(crate) static PROTOCOLS: [Protocol; 8] = [
+pub(crate) static PROTOCOLS: [Protocol; 9] = [
     Protocol {
         flag: "amqp",
         title: "RabbitMQ clients",
@@ -84,6 +84,14 @@ pub(crate) static PROTOCOLS: [Protocol; 8] = [
         schemes: None,
         usual_port: 61_613,
         setting: ("activemq", "stomp_listen"),
+    },
+    Protocol {
+        flag: "mqtt",
+        title: "MQTT clients",
+        serves: "the clients of MQTT 3.1 and 3.1.1",
+        schemes: Some(["mqtt", "mqtts"]),
+        usual_port: 1883,
+        setting: ("activemq", "mqtt_listen"),
     },
 ];
 

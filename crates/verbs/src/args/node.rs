@@ -297,7 +297,17 @@ pub struct Serve {
         value_name = "LIST"
     )]
     pub activemq_stomp_proxy_protocol_from: Option<String>,
-    /// The namespace of the queues and topics of OpenWire and STOMP [default: default]
+    /// The addresses to serve MQTT on, separated by commas [default: off]
+    #[arg(long, env = "TICKETRAIL_ACTIVEMQ_MQTT_LISTEN", value_name = "LIST")]
+    pub activemq_mqtt_listen: Option<String>,
+    /// The load balancers that send a PROXY header to --activemq-mqtt-listen [default: none]
+    #[arg(
+        long,
+        env = "TICKETRAIL_ACTIVEMQ_MQTT_PROXY_PROTOCOL_FROM",
+        value_name = "LIST"
+    )]
+    pub activemq_mqtt_proxy_protocol_from: Option<String>,
+    /// The namespace of the queues and topics of OpenWire, STOMP, MQTT, AMQP 1.0 and Service Bus [default: default]
     #[arg(long, env = "TICKETRAIL_ACTIVEMQ_NAMESPACE", value_name = "NAME")]
     pub activemq_namespace: Option<String>,
     /// The address to serve the console on. Visitors log in if the cluster requires authentication. Otherwise, if other machines can reach

@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(40);
 /// The ports of each node, from the cluster's first one: for clients, peers and metrics.
 const OWN_PORTS: [u16; 3] = [0, 100, 200];
 /// For each other protocol: its flag, its first port here, and that on the pages.
-const GATEWAYS: [(&str, u16, u16); 8] = [
+const GATEWAYS: [(&str, u16, u16); 9] = [
     ("--amqp", 10, 5672),
     ("--amqp-management", 20, 15_672),
     ("--servicebus", 80, 5300),
@@ -25,6 +25,7 @@ const GATEWAYS: [(&str, u16, u16); 8] = [
     ("--kafka", 50, 9092),
     ("--activemq", 60, 61_616),
     ("--stomp", 70, 61_613),
+    ("--mqtt", 75, 1883),
 ];
 const REDIS: u16 = 30;
 const SQS: u16 = 40;

@@ -679,9 +679,7 @@ class QueueSettings(google.protobuf.message.Message):
     queue that has it. Since release 0.5.0.
     """
     drop_expired: builtins.bool
-    """A work queue drops its expired messages, although it has `dead_letter`. A declaration without it fits a queue that has it. Since
-    release 0.5.0.
-    """
+    """A work queue drops its expired messages, although it has `dead_letter`. Since release 0.5.0."""
     @property
     def lease_duration(self) -> google.protobuf.duration_pb2.Duration:
         """The time that a consumer has to settle or extend a delivery: above 0 and up to 12 h; default 30 s. A consumer may ask for

@@ -8,7 +8,7 @@ use super::plan::own_ports;
 use crate::args::{Dev, PROTOCOLS, Protocol};
 use crate::failure::{Failure, Result};
 
-/// With TLS, the SDKs of Service Bus know no other port.
+/// With TLS, a connection string of Service Bus can name no other port.
 const AMQPS_PORT: u16 = 5671;
 
 /// The ports of one protocol: one for each node, in a row.
