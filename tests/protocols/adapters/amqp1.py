@@ -25,7 +25,7 @@ class Amqp1(Client):
     at_full_quota = "REJECTED"
     at_short_disk = "REJECTED"
     without_right = "may not"
-    without_tls = "amqps://"
+    without_tls = "Authentication failed"  # SASL has no text.
 
     may_pause_reading_for_ever = True
     answers_in_one_piece = False

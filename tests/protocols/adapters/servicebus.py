@@ -7,6 +7,7 @@ import time
 
 from azure.core.credentials import AccessToken
 from azure.servicebus import ServiceBusClient, ServiceBusMessage, TransportType
+from azure.servicebus._pyamqp._transport import DEFAULT_SOCKET_SETTINGS
 from azure.servicebus.exceptions import ServiceBusError
 
 from adapters.amqp import Amqp
@@ -16,6 +17,8 @@ QUEUE = """<entry xmlns="http://www.w3.org/2005/Atom"><content type="application
 <QueueDescription xmlns="http://schemas.microsoft.com/netservices/2010/10/servicebus/connect">
 <LockDuration>PT5S</LockDuration></QueueDescription></content></entry>"""
 NO_LOGIN = "SharedAccessSignature sr=localhost&sig=&se=9999999999&skn=RootManageSharedAccessKey"
+# The SDK ends a connection that takes no bytes for a second, and relies on its retries.
+DEFAULT_SOCKET_SETTINGS["TCP_USER_TIMEOUT"] = 0
 
 
 class ServiceBus(Client):

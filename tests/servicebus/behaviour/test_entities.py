@@ -67,6 +67,7 @@ def test_what_is_not_supported_is_refused_by_name_and_changes_nothing(admin, nam
     assert f"{name}-forwards" not in [queue.name for queue in admin.list_queues()]
 
 
+USAGE = 2
 ENTITIES = b'<!DOCTYPE entry [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;&a;">]><entry>&b;</entry>'
 
 
@@ -85,6 +86,7 @@ def test_the_file_of_the_emulator_is_applied_once(cluster, node, tmp_path, name)
     topic = {"Name": name, "Properties": {"DefaultMessageTimeToLive": "PT1H"}, "Subscriptions": subscriptions}
     file = emulator_config(tmp_path, [{"Name": f"{name}.queue", "Properties": {"MaxDeliveryCount": 3}}], [topic])
     assert "+" in cluster.cli("topology", "apply", file).stdout
+    assert cluster.cli("topology", "apply", file, "--delete-others", "--dry-run", check=False).returncode != USAGE
     assert "+" not in cluster.cli("topology", "apply", file).stdout
     with emulator_client(node) as client, client.get_subscription_receiver(name, "json") as receiver:
         send(client, name, "other")

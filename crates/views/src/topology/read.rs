@@ -172,7 +172,13 @@ impl Declared {
 
     /// Whether the file declares no queue, exchange, binding, schedule or policy.
     pub fn is_empty(&self) -> bool {
-        self.lines.iter().all(Vec::is_empty)
+        let it = &self.topology;
+        it.queues.len()
+            + it.exchanges.len()
+            + it.bindings.len()
+            + it.schedules.len()
+            + it.policies.len()
+            == 0
     }
 
     /// The mistakes for which the cluster refuses the whole file, with their lines.
