@@ -88,7 +88,9 @@ def work(queue: str) -> None:
 def hold_a_session(queue: str, counters: Counters, client: Client, node: Node) -> None:
     """A worker may ask for a session that another has, outlast its lock, or leave with a message in hand."""
     wanted = str(random.choice(SESSIONS)) if tester.fails(0.3) else NEXT_AVAILABLE_SESSION
-    with connect(node) as bus, bus.get_queue_receiver(queue, session_id=wanted, max_wait_time=1) as receiver:
+    # Without a prefetch, the SDK returns a message that arrives between two receives, and may keep the next one.
+    options = {"session_id": wanted, "max_wait_time": 1, "prefetch_count": 10}
+    with connect(node) as bus, bus.get_queue_receiver(queue, **options) as receiver:
         counter = counters.read(client, receiver.session)
         while True:
             start, messages = now(), receiver.receive_messages(10, max_wait_time=0.2)
