@@ -32,12 +32,13 @@ fn a_short_run_of_the_other_protocols_breaks_no_promise() {
 }
 
 #[test]
-#[ignore = "needs Python and Java"]
+#[ignore = "needs Python"]
 fn a_short_run_of_sessions_breaks_no_promise() {
     passes("--minutes 0.4 --workload sessions --nemesis power-cut,isolate-leader --unprivileged");
 }
 
 #[test]
+#[ignore = "needs Python and Java"]
 fn a_short_run_of_jms_breaks_no_promise() {
     passes("--minutes 0.4 --workload jms --nemesis power-cut,isolate-leader --unprivileged");
 }

@@ -78,6 +78,8 @@ class Amqp1(Client):
         return bodies
 
     def close(self):
+        # Proton does not notice a node that dies meanwhile.
+        self.connection.timeout = 3
         with contextlib.suppress(ProtonException):
             self.connection.close()
 
