@@ -1,3 +1,5 @@
+use std::task::{Context, Waker};
+
 use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
 use ticketrail_destinations::{Codec, Frame, Sizes};
@@ -61,6 +63,7 @@ fn feed(input: &[u8]) -> (BytesMut, Option<String>) {
         }
         requests.iter().for_each(|_| codec.answer(None, &mut out));
     }
+    codec.poll(true, &mut out, &mut Context::from_waker(Waker::noop()));
     (out, None)
 }
 

@@ -232,7 +232,7 @@ mod tests {
     }
 
     #[test]
-    fn entities_and_deep_nesting_are_refused() {
+    fn entities_are_refused_and_deep_nesting_takes_no_stack() {
         assert!(refusal("<!DOCTYPE a [<!ENTITY b SYSTEM 'b.txt'>]><a>&b;</a>").contains("DTD"));
         for open in [
             "<a>",
@@ -241,7 +241,7 @@ mod tests {
             "<a><![CDATA[</a>]]>",
             "<a><?b </a>?>",
         ] {
-            assert!(refusal(&open.repeat(30_000)).contains("nested"), "{open}");
+            assert!(refusal(&open.repeat(30_000)).contains("no XML"), "{open}");
         }
     }
 
