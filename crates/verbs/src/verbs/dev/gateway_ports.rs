@@ -187,7 +187,7 @@ mod tests {
     fn only_the_default_cluster_gets_the_usual_ports() {
         assert_eq!(
             first_ports(7400, None).unwrap(),
-            [5672, 15_672, 6379, 9324, 9092, 61_616, 61_613]
+            [5672, 15_672, 5300, 6379, 9324, 9092, 61_616, 61_613, 1883]
         );
         assert!(first_ports(8400, None).unwrap().is_empty());
     }
@@ -199,7 +199,8 @@ mod tests {
             ..args(7400, None)
         })
         .unwrap();
-        let why = planned.last().unwrap().probe(3).why_closed().unwrap();
+        let stomp = planned.iter().find(|it| it.protocol.flag == "stomp");
+        let why = stomp.unwrap().probe(3).why_closed().unwrap();
         assert!(
             why.contains("61616 for STOMP clients is this cluster's"),
             "{why}"
