@@ -183,6 +183,10 @@ pub const SCENES: &[(&str, Scene)] = &[
     ("status records by the thousand", statuses::many_records),
     ("outputs at a quota", statuses::full_quota),
     ("a schedule that cannot publish", statuses::failing_schedule),
+    (
+        "a consumer that is kept free in vain",
+        letters::kept_free_in_vain,
+    ),
 ];
 
 /// One queue uses the whole quota, and each further one half of what is left of the reserve.

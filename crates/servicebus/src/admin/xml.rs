@@ -132,7 +132,7 @@ pub(super) fn escaped(text: &str) -> String {
         match letter {
             '<' | '>' | '&' | '"' | '\r' => _ = write!(out, "&#{};", u32::from(letter)),
             '\t' | '\n' => out.push(letter),
-            _ if letter < ' ' || letter >= '\u{fffe}' && letter <= '\u{ffff}' => {
+            _ if letter < ' ' || matches!(letter, '\u{fffe}' | '\u{ffff}') => {
                 out.push(char::REPLACEMENT_CHARACTER)
             }
             _ => out.push(letter),

@@ -408,10 +408,7 @@ fn command(dice: &mut Dice) -> Command {
             consumer_name: name(dice),
             key_prefetch: wild_keys::key_prefetch(dice),
             user: UserId::ANONYMOUS,
-            mode: SessionMode {
-                key: dice.maybe(20, number).map(ticketrail_core::KeyHash::new),
-                ..SessionMode::default()
-            },
+            mode: SessionMode::default(),
             declaration: None,
             queue_owner: None,
         }),

@@ -1,5 +1,6 @@
 //! What clients of RabbitMQ need, with any values in any field.
 
+use ticketrail_core::KeyHash;
 use ticketrail_core::SessionId;
 use ticketrail_core::command::{Command, Declare, Fetch, QueueDeclaration};
 
@@ -14,6 +15,7 @@ pub(super) fn change(dice: &mut Dice, command: &mut Command) {
     match command {
         Command::AttachConsumer(c) => {
             c.mode = dice.maybe(2, mode).unwrap_or_default();
+            c.mode.key = dice.maybe(10, number).map(KeyHash::new);
             c.declaration = dice.maybe(3, |dice| {
                 Box::new(QueueDeclaration {
                     settings: settings(dice),

@@ -1,8 +1,8 @@
 //! Dead letters, jobs and leases by the thousand.
 
 use ticketrail_core::command::{
-    ChangeJob, Command, CreateBinding, CreateNamespace, CreateQueue, EndLeases, ForwardDeadLetters,
-    JobChange, Receive, SettleKind, StartJob, UpdateQueue,
+    AttachConsumer, ChangeJob, Command, CreateBinding, CreateNamespace, CreateQueue, EndLeases,
+    ForwardDeadLetters, JobChange, Receive, SettleKind, StartJob, UpdateQueue,
 };
 use ticketrail_core::outcome::{Outcome, Rejection};
 use ticketrail_core::{
@@ -12,7 +12,7 @@ use ticketrail_core::{
 
 use super::Played;
 use super::fanout::exchange;
-use super::stage::{Stage, dead_letters_to, publish, receive, start_job};
+use super::stage::{Stage, attach, dead_letters_to, publish, receive, start_job};
 use crate::jobs::unread;
 
 /// All that was rejected is retried, moved, taken back and deleted, while more is parked.
@@ -193,5 +193,26 @@ pub(super) fn many_holders() -> Played {
         })
     };
     while let Outcome::LeasesEnded { more: true, .. } = stage.one(end())? {}
+    stage.end()
+}
+
+/// A message must go alone, and the only consumer never finishes the one that it holds.
+pub(super) fn kept_free_in_vain() -> Played {
+    let mut stage = Stage::new()?;
+    stage.queue("jobs", dead_letters_to("dead", 4))?;
+    stage.publish("jobs", 2)?;
+    stage.receive("jobs", 1, 1)?;
+    stage.one(Command::AttachConsumer(AttachConsumer {
+        lease_ms: Some(600_000),
+        ..attach("jobs", 1, 1, 5)
+    }))?;
+    stage.sleep(4_000)?;
+    stage.publish("jobs", 1)?;
+    let Command::Publish(mut urgent) = publish("jobs", 1, None) else {
+        unreachable!("it is a publish");
+    };
+    urgent.runs[0].priority += 1;
+    stage.one(Command::Publish(urgent))?;
+    stage.sleep(2 * limits::KEPT_FREE_MS_MAX)?;
     stage.end()
 }
