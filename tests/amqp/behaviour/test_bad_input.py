@@ -104,7 +104,7 @@ def test_more_channels_than_channel_max_get_530(raw):
     assert raw.call(Channel.Open(), Connection.Close, CHANNELS_MAX + 1).reply_code == 530
 
 
-@pytest.mark.parametrize("greeting", [b"AMQP\x00\x01\x00\x00", b"GET / HT"])
+@pytest.mark.parametrize("greeting", [b"AMQP\x01\x01\x08\x00", b"GET / HT"])
 @pytest.mark.differs  # RabbitMQ resets the connection.
 def test_another_protocol_is_answered_with_the_supported_one(node, greeting):
     with RawClient(node) as raw:
