@@ -583,6 +583,10 @@ impl Asking {
                 settings: settings.clone()
             });
             self.expect(since, field, topology.create_queue(create).await);
+            // No update can change it.
+            if field == "ignore_keys" {
+                continue;
+            }
             cluster.queue(&name).create().await;
             let paths = field.split('.').take(1).map(str::to_owned).collect();
             let update = with!(UpdateQueueRequest {
