@@ -196,23 +196,24 @@ pub(super) fn many_holders() -> Played {
     stage.end()
 }
 
-/// A message must go alone, and the only consumer never finishes the one that it holds.
+/// A message must go alone, and the only consumer never finishes the one that it holds. In the second queue, an urgent one comes meanwhile.
 pub(super) fn kept_free_in_vain() -> Played {
     let mut stage = Stage::new()?;
-    stage.queue("jobs", dead_letters_to("dead", 4))?;
-    stage.publish("jobs", 2)?;
-    stage.receive("jobs", 1, 1)?;
-    stage.one(Command::AttachConsumer(AttachConsumer {
-        lease_ms: Some(600_000),
-        ..attach("jobs", 1, 1, 5)
-    }))?;
-    stage.sleep(4_000)?;
-    stage.publish("jobs", 1)?;
-    let Command::Publish(mut urgent) = publish("jobs", 1, None) else {
-        unreachable!("it is a publish");
-    };
-    urgent.runs[0].priority += 1;
-    stage.one(Command::Publish(urgent))?;
-    stage.sleep(2 * limits::KEPT_FREE_MS_MAX)?;
+    for (queue, session, urgency) in [("calm", 1, 0), ("urgent", 2, 1)] {
+        stage.queue(queue, dead_letters_to("dead", 4))?;
+        stage.publish(queue, 2)?;
+        stage.receive(queue, 1, session)?;
+        stage.one(Command::AttachConsumer(AttachConsumer {
+            lease_ms: Some(600_000),
+            ..attach(queue, session.into(), session, 5)
+        }))?;
+        stage.sleep(4_000)?;
+        let Command::Publish(mut next) = publish(queue, 1, None) else {
+            unreachable!("it is a publish");
+        };
+        next.runs[0].priority += urgency;
+        stage.one(Command::Publish(next))?;
+        stage.sleep(2 * limits::KEPT_FREE_MS_MAX)?;
+    }
     stage.end()
 }
