@@ -92,7 +92,7 @@ pub use data::permission::{Permission, Right, pattern_matches};
 pub use data::places::{End, Located, TimedOffset};
 pub use data::policy::{Policies, Policy, PolicyScope, PolicyValueStatus};
 pub use data::quota::{Quota, QuotaUse};
-pub use data::reserved::{PLACEHOLDER_PREFIX, is_reserved};
+pub use data::reserved::{PLACEHOLDER_PREFIX, VALUES_SUFFIX, is_reserved};
 pub use data::row::{Counters, Row, RowKey};
 pub use data::schedule::{
     OccurrenceOutcome, Occurrences, OnMissed, Recurrence, ScheduleName, ScheduleRow,

@@ -115,7 +115,8 @@ impl Queue {
         };
         let is_the_brokers = is_reserved(name)
             || name.starts_with("amq.rabbitmq.reply-to.")
-            || name.starts_with(DELAY_QUEUE_PREFIX);
+            || name.starts_with(DELAY_QUEUE_PREFIX)
+            || name.ends_with("/$state");
         is_in_scope && !is_the_brokers && pattern.matches(name)
     }
 

@@ -20,7 +20,7 @@ use crate::data::policy::Policy;
 /// A queue, stream or group follows the first of the [`crate::Policies`] whose scope has it and whose pattern matches its name, or for a group
 /// its stream's name. A work queue is a quorum queue if its label `tr.amqp.arguments` contains `"x-queue-type":"quorum"`. A group with
 /// positions follows none, and neither does anything with a name that [is reserved](crate::is_reserved) or begins with `amq.rabbitmq.reply-to.`
-/// or [`super::DELAY_QUEUE_PREFIX`].
+/// or [`super::DELAY_QUEUE_PREFIX`], or ends with [`crate::VALUES_SUFFIX`].
 ///
 /// # The settings in effect
 ///

@@ -13,3 +13,6 @@ pub fn is_reserved(name: &str) -> bool {
 
 /// The exchange that keeps bindings for a deleted queue has this name, followed by the queue's. The permissions on the queue apply to it.
 pub const PLACEHOLDER_PREFIX: &str = "amq.deleted.";
+
+/// A queue whose name ends so has values that a protocol stores for its clients, such as the states of sessions. No policy applies to it.
+pub const VALUES_SUFFIX: &str = "/$state";

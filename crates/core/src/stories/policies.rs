@@ -248,16 +248,18 @@ fn a_policy_applies_only_to_its_kind_and_not_to_the_brokers_own_queues() {
     ];
     script.run(change(all, &[]));
     let (reply, delay) = ("amq.rabbitmq.reply-to.1", "amq.delayed.later");
-    for (name, arguments) in [("q", QUORUM), ("c", "{}"), (reply, "{}"), (delay, "{}")] {
-        script.run(declare(name, arguments, |_| {}));
+    script.run(declare("q", QUORUM, |_| {}));
+    for name in ["c", reply, delay, "c/$state"] {
+        script.run(declare(name, "{}", |_| {}));
     }
     script.run(group("g", StreamPosition::Earliest, impatient()));
     for (queue, name) in [("c", "classic"), ("q", "quorum"), ("s", "streams")] {
         assert_eq!(script.queue(queue).policy, Some(name));
     }
     assert_eq!(script.queue(&of_s("g")).policy, Some("groups"));
-    assert_eq!(script.queue(reply).policy, None);
-    assert_eq!(script.queue(delay).policy, None);
+    for exempt in [reply, delay, "c/$state"] {
+        assert_eq!(script.queue(exempt).policy, None);
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use crate::command::DELAY_QUEUE_PREFIX;
 use crate::data::group_name::split_group;
 use crate::data::labels::Labels;
 use crate::data::policy::{Policies, Policy, PolicyScope, PolicyValueStatus};
-use crate::data::reserved::is_reserved;
+use crate::data::reserved::{VALUES_SUFFIX, is_reserved};
 use crate::data::row::LabelsOf;
 use crate::data::settings::{DeadLetter, Overflow, QueueChanges, QueueSettings, Setting};
 use crate::queue::Queue;
@@ -35,6 +35,7 @@ fn is_the_brokers(name: &str) -> bool {
     is_reserved(name)
         || name.starts_with(DIRECT_REPLY_PREFIX)
         || name.starts_with(DELAY_QUEUE_PREFIX)
+        || name.ends_with(VALUES_SUFFIX)
 }
 
 impl State {
