@@ -55,6 +55,39 @@ def test_a_publisher_waits_at_a_full_queue(cluster, connect, device, name):
     assert connect(name, False).until("two") == ["one"]
 
 
+def test_a_full_queue_keeps_a_will_from_nobody_else(cluster, connect, raw, device, name):
+    connect(name, False, manual_ack=True).subscribe(name)
+    cluster.cli("queue", "update", f"subscription:{name}:mqtt", "--max-messages=1", "--yes")
+    device.publish(name, "one")
+    device.subscribe(name)
+    raw(will=name).close()
+    assert device.receive().payload == b"gone"
+
+
+def test_a_subscriber_gets_more_retained_messages_than_its_queue_holds(cluster, connect, device, name):
+    for number in "123":
+        device.publish(f"{name}/{number}", number, retain=True)
+    subscriber = connect(name, False)
+    cluster.cli("queue", "update", f"subscription:{name}:mqtt", "--max-messages=1", "--yes")
+    subscriber.subscribe(f"{name}/+")
+    assert subscriber.until("3") == ["1", "2"]
+
+
+@pytest.mark.parametrize("options", [{"qos": 1, "retain": True}, {"qos": 2}], ids=["retained", "qos-2"])
+def test_at_a_full_quota_a_publisher_waits_and_a_subscriber_with_a_will_makes_room(new_cluster, connect, options):
+    cluster = new_cluster()
+    (node,) = cluster.nodes
+    first, publisher = connect("screen", False, at=node.mqtt_port), connect("sensor", False, at=node.mqtt_port)
+    first.subscribe("a")
+    first.close()
+    publisher.publish("a", large := "x" * 10_000)
+    cluster.cli("namespace", "quota", "default", "--max-bytes=9000")
+    publisher.paho.publish("a", "waiting", **options)
+    wait_for(lambda: node.metric('quota_refusals_total{namespace="default"}') > 1)
+    assert connect("screen", False, at=node.mqtt_port, will=("b", "gone")).until("waiting") == [large]
+    assert publisher.answer()
+
+
 def test_a_client_that_has_filled_its_own_queue_can_still_acknowledge_and_ping(cluster, raw, name):
     client = raw(name, clean=False)
     client.call(packet(0x82, b"\x00\x01" + text(name) + b"\x01"))
@@ -73,10 +106,12 @@ def test_a_user_can_do_only_what_it_may(tmp_path, connect):
         site.cli("user", "allow", "sensor", "publish", "amq.topic")
         site.cli("user", "allow", "screen", "consume", "amq.topic")
 
-        def log_in(user, token=""):
-            return connect(f"{user}-1", at=site.node.mqtt_port, ca=site.ca, login=(user, token or tokens[user]))
+        def log_in(user, token="", **more):
+            login = user, token or tokens[user]
+            return connect(f"{user}-1", at=site.node.mqtt_port, ca=site.ca, login=login, **more)
 
         assert log_in("sensor", "wrong").code == NOT_AUTHORIZED
+        assert log_in("screen", will=("a", "forged")).code == NOT_AUTHORIZED
         sensor, screen = log_in("sensor"), log_in("screen")
         assert log_in("sensor", tokens["screen"]).code == ID_REJECTED
         sensor.publish("a", "allowed", retain=True)

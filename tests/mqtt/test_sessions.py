@@ -2,6 +2,7 @@
 
 import pytest
 from raw import packet, text
+from support import wait_for
 
 
 def test_a_persistent_session_collects_until_a_clean_one_ends_it(connect, device, name):
@@ -51,6 +52,40 @@ def test_a_will_is_published_unless_its_client_says_goodbye(connect, raw, device
     assert device.receive().topic == f"{name}/broken"
     raw(will=f"{name}/silent", alive_s=1)
     assert device.receive().topic == f"{name}/silent"
+
+
+def test_the_will_of_a_connection_comes_before_the_messages_of_the_one_that_takes_over(connect, device, name):
+    device.subscribe(name)
+    connect(name, will=(name, "offline", 1, True))
+    second = connect(name, will=(name, "offline again", 1, True))
+    second.publish(name, "online", retain=True)
+    second.close()
+    connect(name).publish(name, "end")
+    assert device.until("end") == ["offline", "online"]
+    device.subscribe(name)
+    assert device.receive().payload == b"online"
+
+
+def test_the_wills_of_a_killed_node_are_published_once(new_cluster, connect):
+    cluster = new_cluster(3)
+    cluster.cli("policy", "set", "short", "^mqtt", "--max-messages=1", "--overflow=drop-head", "--yes")
+    killed, port = cluster.follower(), cluster.leader().mqtt_port
+    watcher = connect(at=port)
+    watcher.subscribe("status/+")
+    connect("spared", at=port, will=("status/spared", "spared", 1))
+    for name in "lost", "back", "":
+        connect(name, at=killed.mqtt_port, will=(f"status/{name}", f"offline {name}", 1, True))
+    killed.kill()
+    connect("back", at=port).publish("status/back", "online", retain=True)
+    received = [watcher.receive().payload.decode() for _ in range(4)]
+    assert sorted(received) == ["offline ", "offline back", "offline lost", "online"]
+    assert received.index("offline back") < received.index("online")
+    with cluster.client() as observer:
+        wait_for(lambda: observer.stats("mqtt/wills/$state").ready == 1)
+    watcher.publish("status/end", "end")
+    assert watcher.until("end") == []
+    watcher.subscribe("status/back", "status/lost")
+    assert [watcher.receive().payload for _ in range(2)] == [b"online", b"offline lost"]
 
 
 def test_a_message_of_qos_2_is_stored_once_however_often_its_steps_are_repeated(raw, device, name):

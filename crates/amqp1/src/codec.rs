@@ -3,7 +3,7 @@
 //! A client that names a user is logged in before its connection opens. One that does not may still send a token to another dialect, so it
 //! is logged in as `anonymous` only when it attaches a link of ActiveMQ's.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::task::Context;
 use std::time::Duration;
 
@@ -24,6 +24,7 @@ pub const AMQP1: Wire = Wire {
     codec: |sizes, _| codec(sizes, None),
     has_jms_messages: false,
     connection_time_min: Duration::ZERO,
+    upkeep: None,
     turn_away: |_| Vec::new(),
 };
 
@@ -70,7 +71,7 @@ pub fn codec(sizes: Sizes, other: Option<Box<dyn Dialect>>) -> Box<dyn Codec> {
         endpoint: Endpoint::new(sizes.frame_bytes_max),
         activemq: ActiveMq::default(),
         other,
-        claimed: HashSet::new(),
+        claimed: BTreeSet::new(),
         login: Some(Connect::default()),
         has_user: false,
         failure: None,
@@ -83,7 +84,7 @@ struct Amqp1 {
     activemq: ActiveMq,
     other: Option<Box<dyn Dialect>>,
     /// The links of the other dialect.
-    claimed: HashSet<LinkId>,
+    claimed: BTreeSet<LinkId>,
     /// `None` once it has been asked for.
     login: Option<Connect>,
     has_user: bool,
@@ -115,7 +116,8 @@ impl Amqp1 {
 
     fn open(&mut self, open: Open, out: &mut BytesMut) {
         let login = self.login.get_or_insert_default();
-        (login.client_id, login.shares_client_id) = (open.container, !open.is_sole);
+        login.shares_client_id = !open.is_sole || Connect::is_made_up(&open.container);
+        login.client_id = open.container;
         (login.program, login.connection_id) =
             (open.program, format!("ID:{:032x}", rand::random::<u128>()));
         self.other.iter_mut().for_each(|it| it.logged_in(login));

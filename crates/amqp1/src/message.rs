@@ -50,8 +50,11 @@ impl Properties {
     pub const REPLY_TO_GROUP_ID: usize = 12;
 
     pub(crate) fn of(list: Value) -> Self {
-        let mut all = list.into_list().into_iter();
-        Self(std::array::from_fn(|_| all.next().unwrap_or_default()))
+        let mut all = Self::default();
+        for (own, given) in all.0.iter_mut().zip(list.into_list()) {
+            *own = given;
+        }
+        all
     }
 }
 

@@ -4,6 +4,7 @@
 //! that no field holds exactly, the annotations, the delivery annotations and the footer. It is stored, so it may only grow at its end.
 
 use bytes::Bytes;
+use prost::Message as _;
 use ticketrail_core::limits::{KEY_BYTES_MAX, PRIORITY_DEFAULT, PRIORITY_MAX, TTL_MS_MAX};
 use ticketrail_destinations::{BodyKind, now_ms};
 use ticketrail_proto::settings::duration;
@@ -56,6 +57,9 @@ impl Message {
             )
         });
         let mut take = |place: usize| {
+            if matches!(rest[place], Value::Null) {
+                return String::new();
+            }
             let text = text_of(place, &rest[place]);
             if !text.is_empty() && value_of(place, &text) == rest[place] {
                 rest[place] = Value::Null;
@@ -84,16 +88,17 @@ impl Message {
             IMPLIED_TYPES[usize::from(form)].clone_into(&mut content_type);
             rest[Properties::CONTENT_TYPE] = Value::Bool(false);
         }
-        extra.amqp1 = without_last_nulls([
-            Value::Ubyte(form),
-            Some(without_last_nulls(rest))
-                .filter(|it| !it.elements().is_empty())
-                .into(),
-            self.annotations.into(),
-            self.delivery_annotations.into(),
-            self.footer.into(),
-        ])
-        .encode();
+        let maps = [self.annotations, self.delivery_annotations, self.footer];
+        // Data without a content type is what any other protocol's bytes become.
+        let is_plain = content_type.is_empty()
+            && rest.iter().all(|it| matches!(it, Value::Null))
+            && maps.iter().all(|it| it.0.is_empty());
+        if !is_plain {
+            let rest = Some(without_last_nulls(rest)).filter(|it| !it.elements().is_empty());
+            let [first, second, third] = maps.map(Value::from);
+            let kept = [Value::Ubyte(form), rest.into(), first, second, third];
+            extra.amqp1 = without_last_nulls(kept).encode();
+        }
         let header = |(key, value)| match key {
             Value::String(key) | Value::Symbol(key) => Ok(properties::store(key, value)),
             _ => Err(Error::malformed(
@@ -101,6 +106,17 @@ impl Message {
             )),
         };
         let priority = self.priority.filter(|it| *it != PRIORITY_DEFAULT);
+        let ttl = ttl.map(|ms| ms as u64).filter(|ms| *ms <= TTL_MS_MAX);
+        let properties = v1::Properties {
+            priority: priority.map(|it| it.min(PRIORITY_MAX).into()),
+            ttl: ttl.map(duration),
+            group_key,
+            content_type,
+            correlation_id,
+            reply_to,
+            extra: (extra.encoded_len() > 0).then(|| Box::new(extra)),
+            ..Default::default()
+        };
         Ok(v1::Message {
             body,
             headers: self
@@ -109,19 +125,7 @@ impl Message {
                 .into_iter()
                 .map(header)
                 .collect::<Result<_, _>>()?,
-            properties: Some(v1::Properties {
-                priority: priority.map(|it| it.min(PRIORITY_MAX).into()),
-                ttl: ttl
-                    .map(|ms| ms as u64)
-                    .filter(|ms| *ms <= TTL_MS_MAX)
-                    .map(duration),
-                group_key,
-                content_type,
-                correlation_id,
-                reply_to,
-                extra: Some(Box::new(extra)),
-                ..Default::default()
-            }),
+            properties: Some(properties).filter(|it| it.encoded_len() > 0),
         })
     }
 
@@ -129,7 +133,8 @@ impl Message {
     #[must_use]
     pub fn restore(stored: v1::Message, has_texts: bool) -> Self {
         let extra = stored.properties.as_ref().and_then(|it| it.extra.as_ref());
-        let kept = extra.and_then(|it| Reader::new(it.amqp1.clone()).value().ok());
+        let kept = extra.filter(|it| !it.amqp1.is_empty());
+        let kept = kept.and_then(|it| Reader::new(it.amqp1.clone()).value().ok());
         let mut kept = kept.unwrap_or_default().into_list().into_iter();
         let mut next = || kept.next().unwrap_or_default();
         // Another client may have changed the body.
@@ -155,10 +160,11 @@ impl Message {
             (Properties::CONTENT_ENCODING, extra.content_encoding),
             (Properties::GROUP_ID, group),
         ] {
-            if all[place] == Value::Bool(false) && IMPLIED_TYPES.contains(&&*text) {
-                all[place] = Value::Null;
-            } else if text_of(place, &all[place]) != text {
-                all[place] = (!text.is_empty()).then(|| value_of(place, &text)).into();
+            match &mut all[place] {
+                Value::Null if text.is_empty() => {}
+                kept @ Value::Bool(false) if IMPLIED_TYPES.contains(&&*text) => *kept = Value::Null,
+                kept if text_of(place, kept) == text => {}
+                other => *other = (!text.is_empty()).then(|| value_of(place, &text)).into(),
             }
         }
         all[Properties::CREATION_TIME] = extra.record_time_ms.map(Value::Timestamp).into();

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use ticketrail_destinations::{Codec, Frame, Sizes};
 
 use crate::endpoint::AMQP_HEADER;
+use crate::limits::AMQP1_LINKS_MAX;
 use crate::message::{Body, Message, Properties};
 use crate::wire::{Map, Reader, Value, code, put_fields};
 
@@ -181,4 +182,34 @@ fn a_message_beyond_the_limit_is_rejected() {
     let (out, end) = feed(&[attached(), part.clone(), part.clone(), part, last].concat());
     assert!(String::from_utf8_lossy(&out).contains("amqp:link:message-size-exceeded"));
     assert_eq!(end, None);
+}
+
+#[test]
+fn a_connection_ends_when_it_has_too_many_links_or_a_name_is_too_long() {
+    let attach = |name: &str, handle| frame(code::ATTACH, &[name.into(), Value::Uint(handle)], b"");
+    let many = (2..=AMQP1_LINKS_MAX as u32).flat_map(|handle| attach("a", handle));
+    for more in [many.collect(), attach(&"a".repeat(1_025), 2)] {
+        let (_, end) = feed(&[attached(), more].concat());
+        assert!(end.unwrap().contains("may have 10000 links"));
+    }
+}
+
+#[test]
+fn an_array_cannot_multiply_its_descriptor() {
+    // A hundred nulls, each described by a list.
+    let array = [0xe0, 7, 100, 0x00, 0xc0, 2, 1, 0x40, 0x40];
+    let error = Reader::new(Bytes::copy_from_slice(&array)).value();
+    assert!(error.unwrap_err().contains("no number or symbol"));
+}
+
+#[test]
+fn plain_data_is_stored_without_properties() {
+    let message = Message {
+        is_durable: true,
+        body: Body::Data("text".into()),
+        ..Message::default()
+    };
+    let stored = message.clone().store().unwrap();
+    assert_eq!(stored.properties, None);
+    assert_eq!(Message::restore(stored, true), message);
 }

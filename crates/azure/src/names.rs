@@ -2,8 +2,6 @@
 
 /// What follows the name of a queue or a subscription in that of its dead-letter queue.
 pub const DEAD_LETTERS: &str = "/$deadletterqueue";
-/// The same for the queue that keeps the state of its sessions.
-pub const SESSION_STATE: &str = "/$state";
 /// What stands between a topic and a subscription in the name of the subscription's queue.
 pub const SUBSCRIPTIONS: &str = "/subscriptions/";
 

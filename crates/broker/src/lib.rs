@@ -110,7 +110,7 @@ pub use contents::peek::{PeekPage, PeekQuery, PeekedMessage, PeekedPart};
 pub use contents::picker::Picker;
 pub use contents::reader::PeekFilter;
 pub use contents::search::{Offered, SearchCursor, SearchProgress, SearchScope};
-pub use contents::values::{Values, Writer};
+pub use contents::values::{Values, Write, Writer};
 pub use dead_letters::{
     DeadLetterGroup, DeadLetterSummary, FailureGroup, JobRequest, Replacement, receive_count,
 };

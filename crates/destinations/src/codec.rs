@@ -1,5 +1,6 @@
 //! What a protocol implements, and what its clients may ask.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::Context;
 use std::time::Duration;
@@ -8,6 +9,7 @@ use bytes::{Bytes, BytesMut};
 use futures::future::BoxFuture;
 use ticketrail_core::limits::REASON_BYTES_MAX;
 use ticketrail_filters::Dialect;
+use ticketrail_gateway::Gateway;
 use ticketrail_proto::v1;
 
 use crate::destination::Destination;
@@ -109,7 +111,12 @@ pub struct Wire {
     pub connection_time_min: Duration,
     /// Encodes the reason for a client that is turned away before it has said anything.
     pub turn_away: fn(&str) -> Vec<u8>,
+    /// Its work beside the connections.
+    pub upkeep: Option<Upkeep>,
 }
+
+/// Work in a namespace that goes on while a port is served.
+pub type Upkeep = fn(&Gateway, &str) -> BoxFuture<'static, Infallible>;
 
 /// The node's limits.
 #[derive(Clone, Copy, Debug)]

@@ -38,5 +38,6 @@ pub use destination::{Destination, DestinationKind, TOPICS, subscription_queue};
 pub use link::{Connect, Link, patiently};
 pub use message::{BodyKind, Content, Message, now_ms, property};
 pub use port::Port;
+pub use publishing::with_room;
 pub use refusal::{Refusal, RefusalKind};
 pub use ticketrail_filters::Dialect;

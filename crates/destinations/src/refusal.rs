@@ -37,7 +37,7 @@ pub enum RefusalKind {
     Other,
 }
 
-static NOTICES: Notices = Notices::new("ActiveMQ client");
+static NOTICES: Notices = Notices::new("client of ActiveMQ, AMQP 1.0 or MQTT");
 
 impl Refusal {
     /// Writes it to the node's log, once.

@@ -1,7 +1,7 @@
 //! What each packet asks for, and its answer. MQTT has no error but the end of the connection.
 
 use std::collections::{HashMap, HashSet, VecDeque};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Context;
 use std::time::Duration;
 
@@ -19,8 +19,9 @@ use crate::packet::{
     self, CONNACK, Hello, PINGRESP, PUBACK, PUBCOMP, PUBREC, Packet, Publish, SUBACK, UNSUBACK,
 };
 use crate::publication::Publication;
-use crate::session::{Session, publish, retain};
+use crate::session::{Session, retain};
 use crate::topics::pattern_of;
+use crate::wills::{self, Will};
 
 /// MQTT, for [`ticketrail_destinations::ActiveMq`].
 pub const MQTT: Wire = Wire {
@@ -30,6 +31,7 @@ pub const MQTT: Wire = Wire {
     has_jms_messages: false,
     connection_time_min: Duration::ZERO,
     turn_away: |_| vec![CONNACK, 2, 0, UNAVAILABLE],
+    upkeep: Some(wills::publish_orphans),
 };
 
 /// The codes of `CONNACK`.
@@ -65,8 +67,12 @@ pub(crate) struct Mqtt {
     done: Vec<DeliveryId>,
     /// The messages of QoS 2 whose `PUBREL` is missing, if the session is clean.
     unreleased: HashSet<u16>,
-    will: Option<Publication>,
-    publishing_will: Option<BoxFuture<'static, ()>>,
+    /// It is here from when it is stored.
+    will: Arc<Mutex<Option<Will>>>,
+    will_bytes: usize,
+    /// Whether the client has said goodbye, or was never accepted.
+    is_will_void: bool,
+    ending_will: Option<BoxFuture<'static, ()>>,
 }
 
 impl Mqtt {
@@ -109,10 +115,11 @@ impl Mqtt {
                 "a persistent session needs a client id",
             ));
         }
-        self.will = hello
+        let will = hello
             .will
             .map(|it| Publication::check(it, self.body_bytes_max))
             .transpose()?;
+        self.will_bytes = will.as_ref().map_or(0, |it| it.payload.len());
         let silence_max = Duration::from_millis(1_500 * u64::from(hello.keep_alive_s));
         self.heartbeats = Some(Heartbeats {
             silence_max,
@@ -129,15 +136,27 @@ impl Mqtt {
             } else {
                 session.queue.name.clone()
             },
-            client_id: hello.client_id,
+            // A will needs the lock of a client id.
+            client_id: match has_id || will.is_none() {
+                true => hello.client_id,
+                false => session.queue.name.clone(),
+            },
             user: hello.user,
             password: hello.password,
             program: "MQTT".to_owned(),
             ..Default::default()
         };
         self.ask(Action::Connect(Box::new(connect)), Answer::Nothing);
+        let own_will = Arc::clone(&self.will);
         self.run(&session, Answer::Nothing, move |it, link| async move {
-            it.open(link, has_id).await
+            if has_id {
+                wills::publish_earlier(&link).await?;
+            }
+            if let Some(will) = will {
+                let will = wills::store(&link, will).await?;
+                *own_will.lock().unwrap_or_else(PoisonError::into_inner) = Some(will);
+            }
+            it.open(&link, has_id).await
         });
         if !hello.is_clean {
             self.consume(&session);
@@ -265,7 +284,9 @@ impl Mqtt {
             Packet::Ping if self.is_greeted => packet::write(PINGRESP, &[], out),
             Packet::Ping => self.ask(Action::Nothing, Answer::Pong),
             Packet::Disconnect => {
-                self.will = None;
+                // The client may connect again at once, so this does not wait for its earlier requests.
+                self.is_will_void = true;
+                self.finish();
                 self.ask(Action::Close, Answer::Nothing);
             }
         }
@@ -274,7 +295,7 @@ impl Mqtt {
 
     fn refuse_connection(&mut self, code: u8, out: &mut BytesMut) {
         if !std::mem::replace(&mut self.is_greeted, true) {
-            self.will = None;
+            self.is_will_void = true;
             packet::write(CONNACK, &[&[0, code]], out);
         }
     }
@@ -393,30 +414,21 @@ impl Codec for Mqtt {
     }
 
     fn load(&self) -> Load {
-        let working_bytes = self.will.as_ref().map_or(0, |it| it.payload.len());
         Load {
-            is_busy: self.publishing_will.is_some(),
-            working_bytes,
+            is_busy: self.ending_will.is_some(),
+            working_bytes: self.will_bytes,
             ..Load::default()
         }
     }
 
     fn poll(&mut self, _: bool, _: &mut BytesMut, cx: &mut Context<'_>) {
-        self.publishing_will
-            .take_if(|it| it.poll_unpin(cx).is_ready());
+        self.ending_will.take_if(|it| it.poll_unpin(cx).is_ready());
     }
 
     fn finish(&mut self) {
-        let link = self.session.as_ref().and_then(|it| it.known().link.take());
-        // The will could otherwise come behind the first messages of the client's next connection.
-        let link = link.filter(|it| !it.has_lost_id());
-        if let (Some(will), Some(link), true) = (self.will.take(), link, self.is_greeted) {
-            let publishing = async move {
-                publish(&link, &will, None)
-                    .await
-                    .unwrap_or_else(|why| why.log())
-            };
-            self.publishing_will = Some(publishing.boxed());
+        let mut will = self.will.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(will) = will.take() {
+            self.ending_will = Some(will.end(self.is_greeted && !self.is_will_void).boxed());
         }
     }
 }

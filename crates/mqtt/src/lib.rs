@@ -11,6 +11,7 @@
 //! | `topics` | topics and filters, as routing keys and patterns |
 //! | `publication` | a message, to and from the form that all protocols share |
 //! | `session` | the queue and the bindings of a client, and retained messages |
+//! | `wills` | the message that is published when a client is lost |
 //! | `codec` | what each packet asks for, and its answer |
 //!
 //! Start reading at `codec.rs`.
@@ -24,5 +25,6 @@ mod session;
 #[cfg(test)]
 mod tests;
 mod topics;
+mod wills;
 
 pub use codec::MQTT;

@@ -71,6 +71,18 @@ impl Publication {
         message
     }
 
+    /// As it is stored until it is published, which must happen once.
+    pub(crate) fn for_request(&self, id: u128) -> v1::Message {
+        let mut message = self.labelled();
+        message.properties.get_or_insert_default().correlation_id = id.to_string();
+        message
+    }
+
+    /// As the retained message of its topic. An empty one deletes that.
+    pub(crate) fn retained(&self) -> Option<v1::Message> {
+        (!self.payload.is_empty()).then(|| self.labelled())
+    }
+
     /// Reads either form. Without a `key`, it must be [labelled](Self::labelled).
     pub(crate) fn of(message: v1::Message, key: Option<String>) -> Self {
         let header = |name| {
@@ -109,4 +121,9 @@ impl Publication {
             retains: self.retains,
         }
     }
+}
+
+/// The id that [`Publication::for_request`] has stored.
+pub(crate) fn request_of(message: &v1::Message) -> Option<u128> {
+    message.properties.as_ref()?.correlation_id.parse().ok()
 }

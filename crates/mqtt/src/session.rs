@@ -4,19 +4,21 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use ticketrail_broker::Values;
-use ticketrail_core::{Offset, Right};
+use ticketrail_core::{Offset, Right, VALUES_SUFFIX};
 use ticketrail_destinations::{
-    Destination, DestinationKind, Link, Refusal, RefusalKind, TOPICS, patiently, subscription_queue,
+    Destination, DestinationKind, Link, Refusal, RefusalKind, TOPICS, patiently,
+    subscription_queue, with_room,
 };
 use ticketrail_proto::error::Reason;
 
 use crate::limits::{MQTT_FILTERS_MAX, RETAINED_ROUNDS_MAX};
-use crate::publication::Publication;
+use crate::publication::{Publication, request_of};
 use crate::topics::{has_wildcard, matches};
 
 type Result<T = ()> = std::result::Result<T, Refusal>;
 
-const RETAINED: &str = "mqtt/$retained";
+/// Whose values the retained messages are.
+pub(crate) const RETAINED: &str = "mqtt/retained";
 /// The filter of a binding, by the QoS of its subscription. So a session is nothing but its queue, and a change of QoS leaves no gap.
 const FILTERS: [&str; 2] = ["1 = 1", ""];
 /// `SUBACK`'s code for a filter that is refused.
@@ -31,7 +33,6 @@ pub(crate) struct Session {
 
 #[derive(Default)]
 pub(crate) struct Known {
-    pub(crate) link: Option<Arc<Link>>,
     pub(crate) was_present: bool,
     /// The codes for the last `SUBSCRIBE`.
     pub(crate) granted: Vec<u8>,
@@ -67,8 +68,7 @@ impl Session {
     }
 
     /// Learns of the client's stored session, or deletes that if this one is clean.
-    pub(crate) async fn open(&self, link: Arc<Link>, has_id: bool) -> Result {
-        self.known().link = Some(Arc::clone(&link));
+    pub(crate) async fn open(&self, link: &Link, has_id: bool) -> Result {
         let is_present = has_id
             && match link.has_queue(&self.lasting).await {
                 // Such a client cannot have stored one.
@@ -81,7 +81,8 @@ impl Session {
                 found => found?,
             };
         if is_present && self.is_clean() {
-            link.delete_queue(&self.unreleased_queue(), false).await?;
+            let unreleased = format!("{}{VALUES_SUFFIX}", self.lasting);
+            link.delete_queue(&unreleased, false).await?;
             link.delete_queue(&self.lasting, false).await?;
         } else if is_present {
             let all = link.topics_of(&self.lasting).await?.into_iter();
@@ -184,11 +185,8 @@ impl Session {
         let values = retained(link, Right::Consume).await?;
         let (mut from, mut last) = (Offset(0), None);
         for _ in 0..RETAINED_ROUNDS_MAX {
+            let end = patiently(|deadline| values.end(deadline)).await?;
             if has_wildcard(pattern) {
-                let end = patiently(|deadline| values.end(deadline)).await?;
-                if from >= end {
-                    break;
-                }
                 while from < end {
                     let (page, next) = patiently(|deadline| values.some(from, deadline)).await?;
                     let all = page
@@ -204,81 +202,70 @@ impl Session {
                     break;
                 }
                 last.clone_from(&value);
-                self.copy(
-                    link,
-                    Vec::from_iter(value.map(|it| Publication::of(it, None))),
-                )
-                .await?;
+                let copy = value.map(|it| Publication::of(it, None));
+                self.copy(link, Vec::from_iter(copy)).await?;
+            }
+            // This node has applied all that came before the copies. It must not wait for later messages, which need no copy.
+            if !values.has_any(end) {
+                break;
             }
         }
         Ok(())
     }
 
     async fn copy(&self, link: &Arc<Link>, all: Vec<Publication>) -> Result {
-        link.send(
-            &self.queue,
-            all.iter().map(Publication::labelled).collect(),
-            None,
-        )
-        .await
+        let send = |some: &[Publication]| {
+            let messages = some.iter().map(Publication::labelled).collect();
+            link.send(&self.queue, messages, None)
+        };
+        match send(&all).await {
+            // They may never fit together, but the client makes room as it acknowledges them.
+            Err(why) if why.kind != RefusalKind::Node && all.len() > 1 => {
+                for one in all.chunks(1) {
+                    send(one).await?;
+                }
+                Ok(())
+            }
+            sent => sent,
+        }
     }
 
     /// Stores a message of QoS 2 until its `PUBREL`. A repeated `PUBLISH` only replaces it.
     pub(crate) async fn hold(&self, link: &Link, id: u16, publication: &Publication) -> Result {
         retained(link, Right::Publish).await?;
-        let (values, name, mut message) = (
-            self.unreleased(link).await?,
-            id.to_string(),
-            publication.labelled(),
-        );
-        message.properties.get_or_insert_default().correlation_id =
-            rand::random::<u128>().to_string();
-        Ok(patiently(|deadline| values.set(&name, Some(message.clone()), None, deadline)).await?)
+        let (values, name) = (self.unreleased(link).await?, id.to_string());
+        let message = publication.for_request(rand::random());
+        with_room(|deadline| values.set(&name, Some(message.clone()), None, deadline)).await
     }
 
     /// Publishes it, under a request id that it keeps if this is cut off and repeated.
     pub(crate) async fn release(&self, link: &Arc<Link>, id: u16) -> Result {
         let (values, name) = (self.unreleased(link).await?, id.to_string());
         if let Some(message) = patiently(|deadline| values.get(&name, deadline)).await? {
-            let request = message
-                .properties
-                .as_ref()
-                .and_then(|it| it.correlation_id.parse().ok());
-            publish(link, &Publication::of(message, None), request).await?;
-            patiently(|deadline| values.set(&name, None, None, deadline)).await?;
+            let (request, publication) = (request_of(&message), Publication::of(message, None));
+            if publication.retains {
+                retain(link, &publication).await?;
+            }
+            link.send(&publication.topic(), vec![publication.message()], request)
+                .await?;
+            with_room(|deadline| values.set(&name, None, None, deadline)).await?;
         }
         Ok(())
     }
 
-    fn unreleased_queue(&self) -> String {
-        format!("{}/$state", self.lasting)
-    }
-
     async fn unreleased(&self, link: &Link) -> Result<Values> {
-        link.values(&self.lasting, Right::Publish, self.unreleased_queue())
+        link.values(&self.lasting, Right::Publish, &self.lasting)
             .await
     }
 }
 
 async fn retained(link: &Link, right: Right) -> Result<Values> {
-    link.values(TOPICS, right, RETAINED.to_owned()).await
+    link.values(TOPICS, right, RETAINED).await
 }
 
-/// Makes it the retained message of its topic. An empty one deletes that.
+/// Makes it the retained message of its topic.
 pub(crate) async fn retain(link: &Link, publication: &Publication) -> Result {
     let values = retained(link, Right::Publish).await?;
-    let value = (!publication.payload.is_empty()).then(|| publication.labelled());
-    Ok(patiently(|deadline| values.set(&publication.key, value.clone(), None, deadline)).await?)
-}
-
-pub(crate) async fn publish(
-    link: &Arc<Link>,
-    publication: &Publication,
-    request: Option<u128>,
-) -> Result {
-    if publication.retains {
-        retain(link, publication).await?;
-    }
-    link.send(&publication.topic(), vec![publication.message()], request)
-        .await
+    let (name, value) = (&publication.key, publication.retained());
+    with_room(|deadline| values.set(name, value.clone(), None, deadline)).await
 }

@@ -24,6 +24,7 @@ pub const OPENWIRE: Wire = Wire {
     // again at once, however often it is refused.
     connection_time_min: Duration::from_millis(500),
     // A client with `failover:` tries the next node if there is no greeting.
+    upkeep: None,
     turn_away: |_| Vec::new(),
 };
 

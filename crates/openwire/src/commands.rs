@@ -19,7 +19,7 @@ pub(crate) fn connection_info(fields: &mut Fields, program: &str) -> Result<Conn
     fields.skip_brokers()?;
     let [_, _, _, has_failover, is_restored] = fields.array()?.map(|flag| flag != 0);
     Ok(Connect {
-        shares_client_id: false,
+        shares_client_id: Connect::is_made_up(&client_id),
         user,
         password,
         client_id,

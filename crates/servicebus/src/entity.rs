@@ -3,9 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ticketrail_azure::{
-    DEAD_LETTERS, Description, KIND_LABEL, Kind, Labels, SESSION_STATE, SUBSCRIPTIONS, label,
-};
+use ticketrail_azure::{DEAD_LETTERS, Description, KIND_LABEL, Kind, Labels, SUBSCRIPTIONS, label};
 use ticketrail_broker::{AuthorizedBroker, CallKind, Name, Resource};
 use ticketrail_core::Right;
 use ticketrail_core::version::KEY_OWNERS;
@@ -68,7 +66,7 @@ impl Access {
             .caller()
             .require(right, Resource::name(self.namespace(), path))
             .await?;
-        if path.ends_with(SESSION_STATE) {
+        if path.ends_with(ticketrail_core::VALUES_SUFFIX) {
             return Err(NOT_ALLOWED.because(format!(
                 "`{path}` is no entity; ask a session for its state"
             )));

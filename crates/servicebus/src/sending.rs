@@ -121,7 +121,12 @@ fn check(access: &Access, entity: &Entity, message: Message) -> Result<NewMessag
         .get(SCHEDULED_AT)
         .integer()
         .filter(|at| *at > 0);
-    let mut stored = message.store()?;
+    // Its SDKs leave the flag out, and other protocols would then promise less.
+    let mut stored = Message {
+        is_durable: true,
+        ..message
+    }
+    .store()?;
     let properties = stored.properties.get_or_insert_default();
     properties.deliver_at = scheduled_at.map(timestamp);
     if let (true, Some(extra)) = (entity.detects_duplicates, &properties.extra) {

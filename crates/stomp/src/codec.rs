@@ -21,6 +21,7 @@ pub const STOMP: Wire = Wire {
     codec: |_, _| Box::new(Stomp::new()),
     has_jms_messages: true,
     connection_time_min: Duration::ZERO,
+    upkeep: None,
     turn_away: |why| {
         let mut out = BytesMut::new();
         error(why, None, Version::V10, &mut out);

@@ -62,6 +62,7 @@ def test_a_signature_reaches_no_other_entity_by_a_path_or_by_forwarding(bus, adm
     for path, body, status in [
         (f"/{name}.other/subscriptions/all/rules/x://y/{name}", rule, 400),
         (f"/{name}/subscriptions/new", forwarding, 401),
+        ("/$servicebus/websocket/", "", 400),
         (f"/{name}/subscriptions/new", "<SubscriptionDescription/>", 201),
     ]:
         connection = http.client.HTTPSConnection("localhost", bus.node.servicebus_port, context=bus.tls())

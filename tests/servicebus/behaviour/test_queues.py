@@ -160,6 +160,7 @@ def test_messages_pass_to_and_from_other_protocols(bus, admin, client, name):
     send(client, name, "out", application_properties={"colour": "red"})
     taken = json.loads(bus.cli("--output=json", "receive", name, "--ack"))
     assert (taken["body"], taken["headers"]) == ("out", {"colour": "red"})
+    assert "transient" not in json.dumps(taken)
     bus.cli("publish", name, "in", "--header=colour=blue")
     with client.get_queue_receiver(name) as receiver:
         (message,) = receive(receiver)

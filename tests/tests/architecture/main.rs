@@ -35,7 +35,10 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ),
     ("openwire", &["proto", "destinations"]),
     ("stomp", &["proto", "destinations"]),
-    ("mqtt", &["core", "proto", "broker", "destinations"]),
+    (
+        "mqtt",
+        &["core", "proto", "broker", "gateway", "destinations"],
+    ),
     ("amqp1", &["core", "proto", "destinations"]),
     ("azure", &["api"]),
     (

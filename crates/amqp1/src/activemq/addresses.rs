@@ -139,14 +139,19 @@ pub(super) fn content(
         number("x-opt-delivery-delay"),
     );
     let mut stored = message.store().map_err(malformed)?;
-    let mut as_jms = ticketrail_destinations::Message {
-        properties: std::mem::take(&mut stored.headers),
-        ..Default::default()
-    };
-    let delay = as_jms.take_delay()?.or(delay.map(|ms| ms as u64));
-    stored.headers = as_jms.properties;
-    let properties = stored.properties.get_or_insert_default();
-    properties.deliver_at = at.map(timestamp);
-    properties.delay = delay.filter(|_| at.is_none()).map(duration);
+    let mut delay = delay.map(|ms| ms as u64);
+    if !stored.headers.is_empty() {
+        let mut as_jms = ticketrail_destinations::Message {
+            properties: std::mem::take(&mut stored.headers),
+            ..Default::default()
+        };
+        delay = as_jms.take_delay()?.or(delay);
+        stored.headers = as_jms.properties;
+    }
+    if at.is_some() || delay.is_some() {
+        let properties = stored.properties.get_or_insert_default();
+        properties.deliver_at = at.map(timestamp);
+        properties.delay = delay.filter(|_| at.is_none()).map(duration);
+    }
     Ok((to, Content::Stored(stored)))
 }

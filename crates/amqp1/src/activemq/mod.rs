@@ -2,7 +2,7 @@
 
 mod addresses;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use ticketrail_destinations::{
@@ -21,7 +21,7 @@ use crate::wire::{Value, code};
 /// The links of ActiveMQ's dialect, and the answers that all requests of the connection wait for.
 #[derive(Default)]
 pub(crate) struct ActiveMq {
-    links: HashMap<LinkId, Link>,
+    links: BTreeMap<LinkId, Link>,
     /// The deliveries that each open transaction settles.
     transactions: HashMap<Bytes, Vec<(LinkId, Settlement)>>,
     /// How many deliveries those name.
@@ -129,9 +129,9 @@ impl ActiveMq {
         let error = refusal.map(Error::from);
         let rejected = || Outcome::Rejected(error.clone());
         let mut settle = |ticket: Option<Ticket>, state| {
-            ticket
-                .into_iter()
-                .for_each(|it| endpoint.settle(it, Value::clone(&state), out))
+            if let Some(ticket) = ticket {
+                endpoint.settle(ticket, state, out);
+            }
         };
         match (
             self.answers
@@ -168,6 +168,7 @@ impl ActiveMq {
             (Answer::Declared(ticket, _) | Answer::Discharged(ticket, _), Some(_)) => {
                 settle(ticket, rejected().state(None))
             }
+            (Answer::Settled(tickets, _), _) if tickets.is_empty() => {}
             (Answer::Settled(tickets, outcome), error) => {
                 let state = if error.is_none() { outcome } else { rejected() }.state(None);
                 tickets

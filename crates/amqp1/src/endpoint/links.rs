@@ -406,12 +406,12 @@ impl Endpoint {
         } else {
             fields.at(4)
         };
-        let failed = Outcome::Modified {
+        let failed = || Outcome::Modified {
             has_failed: true,
             is_undeliverable: false,
             annotations: Default::default(),
         };
-        let outcome = Outcome::read(state).or(is_settled.then_some(failed));
+        let outcome = Outcome::read(state).or_else(|| is_settled.then(failed));
         let (true, Some(first), Some(outcome)) =
             (fields.at(0).is_true(), fields.at(1).uint(), outcome)
         else {

@@ -6,7 +6,7 @@ mod events;
 mod links;
 mod sessions;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
@@ -34,7 +34,7 @@ pub struct Endpoint {
     frame_bytes: usize,
     message_bytes_max: usize,
     idle_time_max: Duration,
-    sessions: HashMap<u16, Session>,
+    sessions: BTreeMap<u16, Session>,
     links: BTreeMap<LinkId, Link>,
     last_link: LinkId,
     /// Neighbouring deliveries that end alike. They get one disposition.
@@ -84,7 +84,7 @@ impl Endpoint {
             frame_bytes: FRAME_BYTES_MIN,
             message_bytes_max,
             idle_time_max: Duration::ZERO,
-            sessions: HashMap::new(),
+            sessions: BTreeMap::new(),
             links: BTreeMap::new(),
             last_link: 0,
             run: None,

@@ -1,6 +1,6 @@
 //! Sessions. Each answers on the channel of its client, and writes no more transfers than the client's window takes.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 
@@ -15,7 +15,7 @@ const WINDOW: u32 = i32::MAX as u32;
 #[derive(Default)]
 pub(super) struct Session {
     /// The client's handles.
-    pub(super) links: HashMap<u32, LinkId>,
+    pub(super) links: BTreeMap<u32, LinkId>,
     /// The node's handles: how many there were, and those of them that are free again.
     pub(super) handles: (u32, Vec<u32>),
     /// The node's deliveries that the client has not settled, with their tags.

@@ -143,7 +143,7 @@ impl Value {
     }
 
     pub(crate) fn is_true(&self) -> bool {
-        *self == Self::Bool(true)
+        matches!(self, Self::Bool(true))
     }
 
     /// The bytes of a binary.

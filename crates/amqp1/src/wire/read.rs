@@ -28,6 +28,10 @@ impl Reader {
 
     /// Reads the descriptor of the next value, and leaves what it describes.
     pub(crate) fn descriptor(&mut self) -> Result<u64> {
+        if let [0, 0x53, code, ..] = self.bytes[..] {
+            self.bytes.advance(3);
+            return Ok(code.into());
+        }
         let code = match self.fixed()? {
             [0] => self.value()?.as_code(),
             _ => None,

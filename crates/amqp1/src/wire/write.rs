@@ -15,6 +15,7 @@ impl Value {
 
     pub(crate) fn put(&self, out: &mut BytesMut) {
         match self {
+            Self::Null => out.put_u8(0x40),
             Self::Bool(flag) => out.put_u8(0x42 - u8::from(*flag)),
             Self::Uint(small @ ..256) => out.put_slice(&[0x52, *small as u8]),
             // Some clients read a descriptor only in this form.

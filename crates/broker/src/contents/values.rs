@@ -3,14 +3,16 @@
 //! A value is the newest message of its ordering key, in a work queue that nobody consumes. So quotas, backups and the tools for messages
 //! need no code for it. A write appends, and then deletes the older messages of its key.
 
-use ticketrail_core::command::{Command, MessageRef, RemoveMessages};
+use ticketrail_core::command::{Allowance, Command, MessageRef, RemoveMessages, RunOptions};
 use ticketrail_core::limits::{KEY_BYTES_MAX, MOVED_PER_COMMAND_MAX};
-use ticketrail_core::{KeyHash, Offset, Owner, Peeked, QueueId, Right, SessionId, State};
+use ticketrail_core::{
+    KeyHash, MessageId, Offset, Owner, Peeked, QueueId, Right, SessionId, State, VALUES_SUFFIX,
+};
 use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use tokio::time::Instant;
 
-use crate::broker::AuthorizedBroker;
+use crate::broker::{AuthorizedBroker, Broker};
 use crate::consumer::Consumer;
 use crate::input::hashes::key_hash;
 use crate::input::message::NewMessage;
@@ -39,30 +41,62 @@ impl Consumer {
     }
 }
 
+/// A value to store, or its deletion.
+#[derive(Clone)]
+pub struct Write<'a> {
+    values: &'a Values,
+    name: &'a str,
+    is_deletion: bool,
+    message: NewMessage,
+}
+
 impl AuthorizedBroker {
-    /// The values that are kept in `queue` for the users of the queue or exchange `of`. The name of `queue` must not come from the client.
+    /// [The values](Broker::values) of `owner`, for the users of the queue or exchange `of`.
     ///
     /// # Errors
     /// The caller lacks `right` on `of`.
-    pub async fn values(
-        &self,
-        of: Name<'_>,
-        right: Right,
-        queue: String,
-    ) -> Result<Values, Problem> {
+    pub async fn values(&self, of: Name<'_>, right: Right, owner: &str) -> Result<Values, Problem> {
         let (namespace, name) = of.parts();
         self.require(right, namespace, name).await?;
-        let node = self.broker().authorized_for(&self.broker().own_caller());
-        let namespace = namespace.to_owned();
-        Ok(Values {
-            node,
-            namespace,
-            queue,
-        })
+        Ok(self.broker().values(namespace, owner))
+    }
+}
+
+impl Broker {
+    /// The values in the queue whose name is `owner` and [`VALUES_SUFFIX`]. No permission is checked, so a client must not choose `owner`.
+    #[must_use]
+    pub fn values(&self, namespace: &str, owner: &str) -> Values {
+        Values {
+            node: self.authorized_for(&self.own_caller()),
+            namespace: namespace.to_owned(),
+            queue: format!("{owner}{VALUES_SUFFIX}"),
+        }
+    }
+}
+
+impl Write<'_> {
+    /// Lets it exceed the quota.
+    #[must_use]
+    pub fn with_allowance(mut self, allowance: Allowance) -> Self {
+        let options = RunOptions {
+            allowance,
+            ..RunOptions::NONE
+        };
+        self.message = self.message.with_options(options);
+        self
     }
 }
 
 impl Values {
+    /// Whether this node knows of any value from an offset on.
+    #[must_use]
+    pub fn has_any(&self, from: Offset) -> bool {
+        self.node.replica().with_state(|state| {
+            let queue = state.queue(&self.namespace, &self.queue);
+            queue.is_some_and(|it| !state.peek(it.id, None, from, 1).is_empty())
+        })
+    }
+
     /// Reads a value linearizably. Its name must not be empty.
     ///
     /// # Errors
@@ -151,49 +185,99 @@ impl Values {
         writer: Option<Writer>,
         deadline: Instant,
     ) -> Result<(), Problem> {
-        let (node, namespace, is_deleted) = (&self.node, &*self.namespace, value.is_none());
+        self.commit(("", writer), &[self.write(name, value)?], None, deadline)
+            .await
+    }
+
+    /// Prepares a value for [`Self::commit`]. A deletion makes room, so it may exceed the quota.
+    ///
+    /// # Errors
+    /// The value is no valid message.
+    pub fn write<'a>(
+        &'a self,
+        name: &'a str,
+        value: Option<v1::Message>,
+    ) -> Result<Write<'a>, Problem> {
+        let is_deletion = value.is_none();
         let mut message = value.unwrap_or_default();
         let properties = message.properties.get_or_insert_default();
         let extra = properties.extra.get_or_insert_default();
-        extra.tombstone = is_deleted;
+        extra.tombstone = is_deletion;
         match name.len() <= KEY_BYTES_MAX {
             true => name.clone_into(&mut properties.group_key),
             false => extra.key = name.to_owned().into(),
         }
-        let queue = Name::foreign(namespace, &self.queue)?;
-        if !node.knows_queue(queue) {
-            let (settings, labels) = (Valid::queue_settings(None)?, Valid::no_labels());
-            node.declare_queue(queue, settings, labels, deadline)
-                .await?;
-        }
         let (to, trace) = (self.queue.clone(), Trace::default());
-        let message = NewMessage::new(String::new(), to, true, &message, &trace, usize::MAX)?;
-        let session = writer.map(|Writer(session, owner)| (session, owner));
-        let transaction = Transaction::of_session((namespace, ""), session, message);
-        let published = node.transact(transaction, deadline).await?.published;
-        if let Some(refused) = published.refused.first() {
-            return Err(node.refusal_for(namespace, &refused.rejection));
+        let write = Write {
+            values: self,
+            name,
+            is_deletion,
+            message: NewMessage::new(String::new(), to, true, &message, &trace, usize::MAX)?,
+        };
+        Ok(match is_deletion {
+            true => write.with_allowance(Allowance::Half),
+            false => write,
+        })
+    }
+
+    /// Stores values of this namespace together with a `message`, all or nothing, and once for a request id that is not empty.
+    ///
+    /// # Errors
+    /// Those of [`Self::set`]; `RequestIdReused`.
+    pub async fn commit(
+        &self,
+        (request_id, writer): (&str, Option<Writer>),
+        writes: &[Write<'_>],
+        message: Option<NewMessage>,
+        deadline: Instant,
+    ) -> Result<(), Problem> {
+        let (node, namespace) = (&self.node, &*self.namespace);
+        for write in writes {
+            let queue = Name::foreign(namespace, &write.values.queue)?;
+            if !node.knows_queue(queue) {
+                let (settings, labels) = (Valid::queue_settings(None)?, Valid::no_labels());
+                node.declare_queue(queue, settings, labels, deadline)
+                    .await?;
+            }
         }
-        let own = published.accepted.first().map(|it| it.first_message_id);
-        let line = (node.replica()).with_state(|state| self.line(state, key_hash(name)?));
+        let messages = writes.iter().map(|it| it.message.clone()).chain(message);
+        let session = writer.map(|Writer(session, owner)| (session, owner));
+        let transaction =
+            Transaction::of_session((namespace, request_id), session, messages.collect());
+        let transacted = node.transact(transaction, deadline).await?;
+        let mut causes = transacted.published.refused.iter().map(|it| &it.rejection);
+        if let Some(cause) = causes.next() {
+            return Err(node.refusal_for(namespace, cause));
+        }
+        let ids = transacted.published.accepted.iter().flat_map(|it| {
+            (0..it.count.into()).map(|place: u64| MessageId(it.first_message_id.0 + place))
+        });
+        for (write, own) in writes.iter().zip(Vec::from_iter(ids)) {
+            write.values.remove_older(write, own, deadline).await;
+        }
+        Ok(())
+    }
+
+    /// The value is stored even if this fails, and the next write tries again.
+    async fn remove_older(&self, write: &Write<'_>, own: MessageId, deadline: Instant) {
+        let line = |state: &State| self.line(state, key_hash(write.name)?);
+        let line = self.node.replica().with_state(line);
         let messages = line.into_iter().flat_map(|(_, all)| all);
-        let older = messages
-            .filter(|it| Some(it.message_id) < own || is_deleted && Some(it.message_id) == own);
+        let older =
+            messages.filter(|it| it.message_id < own || write.is_deletion && it.message_id == own);
         let messages = Vec::from_iter(older.map(|it| MessageRef {
             offset: it.offset,
             message: it.message_id,
         }));
         if !messages.is_empty() {
             let command = Command::RemoveMessages(RemoveMessages {
-                namespace: namespace.to_owned(),
+                namespace: self.namespace.clone(),
                 queue: self.queue.clone(),
                 messages,
                 to_queue: None,
             });
-            // The value is stored either way, and the next write tries again.
-            drop(node.log().submit(&command, deadline).await);
+            drop(self.node.log().submit(&command, deadline).await);
         }
-        Ok(())
     }
 
     /// The messages of a key, oldest first.

@@ -80,18 +80,18 @@ impl<'a> Transaction<'a> {
         })
     }
 
-    /// A transaction that stores one message, if `session` is still connected.
+    /// A transaction that stores messages, if `session` is still connected.
     pub(crate) fn of_session(
         (namespace, request_id): (&'a str, &'a str),
         session: Option<(SessionId, Owner)>,
-        message: NewMessage,
+        messages: Vec<NewMessage>,
     ) -> Self {
         Self {
             namespace,
             request_id,
             settlements: Vec::new(),
             reasons: FailureReasons::default(),
-            messages: vec![message],
+            messages,
             session,
         }
     }

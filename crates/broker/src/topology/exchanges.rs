@@ -9,7 +9,8 @@ use ticketrail_core::command::{
 use ticketrail_core::row::LabelsOf;
 use ticketrail_core::view::{BindingCursor, BindingFilter};
 use ticketrail_core::{
-    Binding, Command, Destination, ExchangeSettings, Labelled, Labels, Rejection, Right, State,
+    Binding, Command, Destination, ExchangeId, ExchangeSettings, Labelled, Labels, Rejection,
+    Right, State,
 };
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::task::yield_now;
@@ -17,7 +18,7 @@ use tokio::time::Instant;
 
 use crate::broker::authorized::AuthorizedBroker;
 use crate::broker::state::{Committed, done};
-use crate::input::limits::ANSWER_BYTES_MAX;
+use crate::input::limits::{ANSWER_BYTES_MAX, PAGE_MAX};
 use crate::input::names::{Name, Namespace};
 use crate::input::routing;
 use crate::input::valid::{PageSize, Valid};
@@ -183,6 +184,32 @@ impl AuthorizedBroker {
             labels: labels.map(|Valid(labels)| labels).unwrap_or_default(),
         });
         self.perform(namespace, &command, deadline, done).await
+    }
+
+    /// All pages of [`Self::list_bindings`].
+    ///
+    /// # Errors
+    /// The same, or `filter` has an invalid name.
+    pub async fn all_bindings(
+        &self,
+        namespace: Namespace<'_>,
+        filter: BindingFilter<'_>,
+        deadline: Instant,
+    ) -> Result<Vec<(Binding, Labels)>, Problem> {
+        let (mut all, mut from) = (Vec::new(), (ExchangeId(0), 0));
+        loop {
+            let (filter, size) = (
+                Valid::binding_filter(filter)?,
+                PageSize::new(None, PAGE_MAX)?,
+            );
+            let page = self.list_bindings(namespace, filter, from, size, deadline);
+            let page = page.await?;
+            let Some(&((exchange, last), ..)) = page.last() else {
+                return Ok(all);
+            };
+            all.extend(page.into_iter().map(|(_, it, labels)| (it, labels)));
+            from = (exchange, last + 1);
+        }
     }
 
     /// Lists bindings with their labels in creation order. Returns up to one more than the page size, or fewer if the response would be too

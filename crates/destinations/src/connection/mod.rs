@@ -13,10 +13,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, Either, pending, select};
 use futures::{FutureExt, StreamExt};
 use ticketrail_broker::WhenWoken;
 use ticketrail_gateway::listen::{Accepted, Dismissal, Incoming, Opening, SlowReaders};
+use ticketrail_gateway::metrics::KnownMethod;
 use ticketrail_gateway::{Gateway, Protocol};
 use ticketrail_proto::error::{Problem, Reason};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -70,7 +71,13 @@ impl Protocol for ActiveMq {
     fn serve(&self, gateway: Arc<Gateway>, mut incoming: Incoming) -> BoxFuture<'static, ()> {
         let protocol = self.clone();
         Box::pin(async move {
-            while let Some(accepted) = incoming.next().await {
+            let upkeep = protocol
+                .wire
+                .upkeep
+                .map(|it| it(&gateway, &protocol.namespace));
+            let mut upkeep = upkeep.unwrap_or_else(|| pending().boxed());
+            while let Either::Left((Some(accepted), _)) = select(incoming.next(), &mut upkeep).await
+            {
                 let connection = Connection::new(&protocol, &gateway, accepted);
                 gateway.streams.spawn(connection.serve().boxed());
             }
@@ -83,6 +90,8 @@ type Watch<T> = Option<WhenWoken<BoxFuture<'static, T>>>;
 struct Connection {
     port: Port,
     socket: Socket,
+    /// The methods that are called for each message.
+    frequent: [(&'static str, KnownMethod); 2],
     link: Option<Arc<Link>>,
     /// Whether a client with `failover:` may still be repeating what it had on its earlier connection.
     is_restoring: bool,
@@ -108,6 +117,7 @@ impl Connection {
         let stopping = gateway.stopping.clone();
         Self {
             socket: Socket::new(accepted, &port, protocol.wire),
+            frequent: ["send", "ack"].map(|it| (it, gateway.calls.method(&port.method(it)))),
             link: None,
             is_restoring: false,
             subscriptions: Subscriptions::default(),

@@ -75,7 +75,11 @@ impl Connection {
     }
 
     pub(super) fn begin_call(&self, method: &str) -> OpenCall {
-        self.port.gateway.calls.begin(&self.port.method(method))
+        let calls = &self.port.gateway.calls;
+        match self.frequent.iter().find(|(name, _)| *name == method) {
+            Some((_, known)) => calls.begin_known(*known),
+            None => calls.begin(&self.port.method(method)),
+        }
     }
 
     /// Answers the oldest request, unless the connection ends. A client with `failover:` then repeats it at another node.

@@ -145,11 +145,8 @@ impl Subscription {
             };
             match leases.settlements.last_mut() {
                 Some(last)
-                    if (
-                        last.last_delivery_id + 1,
-                        last.kind(),
-                        &*last.failure_reason,
-                    ) == (number, kind, cause) =>
+                    if (last.last_delivery_id + 1, last.kind()) == (number, kind)
+                        && (kind == SettleKind::Ack || last.failure_reason == cause) =>
                 {
                     last.last_delivery_id = number;
                 }

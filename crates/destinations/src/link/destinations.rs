@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ticketrail_broker::limits::PAGE_MAX;
-use ticketrail_broker::{FoundQueue, Name, Namespace, PageSize, Resource, Valid};
-use ticketrail_core::ExchangeId;
+use ticketrail_broker::{FoundQueue, Name, Namespace, Resource, Valid};
 use ticketrail_core::limits::PRIORITY_DEFAULT;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_core::{Binding, Right};
@@ -39,7 +37,10 @@ pub(crate) fn queue_settings(on_reject: v1::RejectPolicy) -> v1::QueueSettings {
 
 impl Link {
     /// Makes sure that a message can be sent there. That writes and waits for nothing if this node knows the destination.
-    pub(crate) async fn prepare(&self, to: &Destination) -> Result<(), Refusal> {
+    ///
+    /// # Errors
+    /// A permission to create it is missing, or it is temporary and gone.
+    pub async fn prepare(&self, to: &Destination) -> Result<(), Refusal> {
         let (exchange, key) = to.route();
         if to.kind != DestinationKind::Topic && !self.broker.knows_queue(self.name(&key)?) {
             self.queue(to, Right::Publish).await?;
@@ -208,35 +209,21 @@ impl Link {
     /// # Errors
     /// A permission is missing.
     pub async fn topics_of(&self, queue: &str) -> Result<Vec<(Destination, String)>, Refusal> {
-        let (namespace, size) = (
+        let (namespace, filter) = (
             Namespace::new(self.namespace())?,
-            PageSize::new(None, PAGE_MAX)?,
+            BindingFilter::ToQueue(queue),
         );
-        let (mut topics, mut from) = (Vec::new(), (ExchangeId(0), 0));
-        loop {
-            let list = async |deadline| {
-                let filter = Valid::binding_filter(BindingFilter::ToQueue(queue))?;
-                self.broker
-                    .list_bindings(namespace, filter, from, size, deadline)
-                    .await
-            };
-            let page = patiently(list).await?;
-            let Some(&((exchange, last), ..)) = page.last() else {
-                return Ok(topics);
-            };
-            for (_, binding, _) in page.into_iter().filter(|(_, it, _)| it.exchange == TOPICS) {
-                let filter = binding
-                    .rule
-                    .filter
-                    .map(|it| it.text().to_owned())
-                    .unwrap_or_default();
-                topics.push((
-                    DestinationKind::Topic.named(binding.rule.key.replace('#', ">")),
-                    filter,
-                ));
-            }
-            from = (exchange, last + 1);
-        }
+        let all = patiently(|deadline| self.broker.all_bindings(namespace, filter, deadline));
+        let all = all
+            .await?
+            .into_iter()
+            .filter(|(it, _)| it.exchange == TOPICS);
+        let topic = |(Binding { rule, .. }, _)| {
+            let filter = rule.filter.map(|it| it.text().to_owned());
+            let topic = DestinationKind::Topic.named(rule.key.replace('#', ">"));
+            (topic, filter.unwrap_or_default())
+        };
+        Ok(all.map(topic).collect())
     }
 
     /// Whether a queue exists, linearizably.

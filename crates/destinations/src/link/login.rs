@@ -24,6 +24,12 @@ pub struct Connect {
 }
 
 impl Connect {
+    /// Whether Java has made up this client id, for a connection that has none. Such an id is unique, and needs no lock.
+    #[must_use]
+    pub fn is_made_up(client_id: &str) -> bool {
+        client_id.starts_with("ID:")
+    }
+
     /// What it presents to the gate.
     #[must_use]
     pub fn credentials(&self) -> Credentials<'_> {

@@ -5,8 +5,6 @@ mod login;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicBool;
-use std::sync::atomic::Ordering::Relaxed;
 
 use ticketrail_broker::limits::PROPERTY_BYTES_MAX;
 use ticketrail_broker::{AuthorizedBroker, CallKind, Name, Namespace, Valid, Values};
@@ -33,23 +31,22 @@ const PURPOSE_LABEL: &str = "tr.jms.for";
 
 /// A client that has logged in.
 pub struct Link {
-    pub(crate) port: Port,
+    /// Where it has arrived.
+    pub port: Port,
     pub(crate) client: Connect,
     pub(crate) broker: AuthorizedBroker,
     /// The queues of its temporary destinations.
     pub(crate) temporary: ExclusiveQueues,
     /// The empty queue that keeps other connections from its client id.
     lock: ExclusiveQueues,
-    has_lost_id: AtomicBool,
 }
 
 impl Link {
     pub(crate) async fn open(port: Port, client: Connect) -> Result<Self, Refusal> {
         if let Some(listed) = &port.connection.client {
-            let name = if has_chosen_id(&client) {
-                &client.client_id
-            } else {
-                ""
+            let name = match Connect::is_made_up(&client.client_id) {
+                true => "",
+                false => &client.client_id,
             };
             listed.rename(format!("{name} {}", client.program).trim());
         }
@@ -69,13 +66,11 @@ impl Link {
             broker,
             temporary,
             lock,
-            has_lost_id: AtomicBool::new(false),
         };
         let id = &link.client.client_id;
-        let purpose = format!("client id {id}");
-        if has_chosen_id(&link.client)
+        if !id.is_empty()
             && !link.client.shares_client_id
-            && !link.own(&link.lock, &purpose).await?
+            && !link.own(&link.lock, &link.lock_purpose()).await?
         {
             let text = format!(
                 "client `{id}` is already connected; give each connection its own client id"
@@ -92,13 +87,13 @@ impl Link {
             .await
     }
 
-    /// The values that a protocol keeps in `queue` for those who have `right` on the queue or exchange `of`.
+    /// The values that a protocol keeps for `owner`, and for those who have `right` on the queue or exchange `of`.
     ///
     /// # Errors
     /// The client lacks that, or its login has ended.
-    pub async fn values(&self, of: &str, right: Right, queue: String) -> Result<Values, Refusal> {
+    pub async fn values(&self, of: &str, right: Right, owner: &str) -> Result<Values, Refusal> {
         let broker = self.admit("other", CallKind::Read).await?.broker;
-        Ok(broker.values(self.name(of)?, right, queue).await?)
+        Ok(broker.values(self.name(of)?, right, owner).await?)
     }
 
     pub(crate) fn namespace(&self) -> &str {
@@ -126,17 +121,18 @@ impl Link {
         };
         tokio::select! {
             problem = self.broker.caller().shut_out() => problem.into(),
-            problem = self.lock.ended() => {
-                self.has_lost_id.store(true, Relaxed);
-                lost("its client id", problem)
-            }
+            problem = self.lock.ended() => lost("its client id", problem),
             problem = self.temporary.lost() => lost("a temporary destination", problem),
         }
     }
 
-    /// Whether another connection may have its client id by now.
-    pub fn has_lost_id(&self) -> bool {
-        self.has_lost_id.load(Relaxed)
+    /// The queue that exists while a connection has this client id.
+    pub fn lock_queue(&self) -> String {
+        hashed_name(&self.lock_purpose())
+    }
+
+    fn lock_purpose(&self) -> String {
+        format!("client id {}", self.client.client_id)
     }
 
     pub(crate) async fn close(&self) {
@@ -191,11 +187,6 @@ pub(crate) async fn authenticate(
     port.gateway.admit_work(Route::Quorum)?;
     let admitting = |_| port.admit(client.credentials(), "connect", CallKind::Read);
     Ok(patiently_for(BUSY_WAIT_MAX, admitting).await?.broker)
-}
-
-/// Java makes up a unique id for a connection that has none. It needs no lock.
-fn has_chosen_id(client: &Connect) -> bool {
-    !client.client_id.is_empty() && !client.client_id.starts_with("ID:")
 }
 
 /// Bounds an id that the connection keeps.

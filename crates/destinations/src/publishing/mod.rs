@@ -17,7 +17,7 @@ use xxhash_rust::xxh3::xxh3_128;
 pub(crate) use self::transaction::{Transactions, lost_delivery, rolled_back};
 use crate::destination::{Destination, DestinationKind};
 use crate::limits::{BUSY_WAIT_MAX, CALL_WAIT_MAX, ROOM_PAUSES};
-use crate::link::Link;
+use crate::link::{Link, patiently};
 use crate::message::Content;
 use crate::refusal::{Refusal, RefusalKind};
 
@@ -90,10 +90,11 @@ impl Checked {
 }
 
 impl Link {
-    /// Stores messages for one destination, all or none. With the same `request`, it stores nothing twice.
+    /// Stores messages for one destination, all or none. With the same `request`, it stores nothing twice. A single message
+    /// waits for room.
     ///
     /// # Errors
-    /// Those of a send that is awaited.
+    /// Those of a send.
     pub async fn send(
         self: &Arc<Self>,
         to: &Destination,
@@ -109,7 +110,7 @@ impl Link {
         };
         first.repeats_as = request.map(|id| (id, 0));
         let manner = Manner {
-            is_awaited: true,
+            is_awaited: checked.len() > 1,
             is_of_worker: false,
         };
         send(Arc::clone(self), &checked, manner).await
@@ -245,5 +246,23 @@ impl Tries {
         sleep(self.pause).await;
         self.pause = ROOM_PAUSES.1.min(2 * self.pause);
         Ok(())
+    }
+}
+
+/// Repeats a write while a queue, the quota or the node is full.
+///
+/// # Errors
+/// Any other of the write.
+pub async fn with_room<F>(mut write: impl FnMut(Instant) -> F) -> Result<(), Refusal>
+where
+    F: Future<Output = Result<(), Problem>>,
+{
+    let mut pause = ROOM_PAUSES.0;
+    loop {
+        match patiently(&mut write).await.map_err(Refusal::from) {
+            Err(refusal) if refusal.kind == RefusalKind::Resources => sleep(pause).await,
+            written => return written,
+        }
+        pause = ROOM_PAUSES.1.min(2 * pause);
     }
 }

@@ -106,6 +106,11 @@ impl Gateway {
         })
     }
 
+    /// The broker without permission checks, for work that outlives the client whose permission was checked. Never serve a call with it.
+    pub fn broker_for_own_work(&self) -> &Broker {
+        &self.broker
+    }
+
     /// The protocol and the address of each port for clients.
     pub fn listeners(&self) -> &[(&'static str, SocketAddr)] {
         &self.listeners

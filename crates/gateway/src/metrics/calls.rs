@@ -22,6 +22,10 @@ pub struct Calls {
     dropped: AtomicU64,
 }
 
+/// The place of a method's counters.
+#[derive(Clone, Copy, Debug)]
+pub struct KnownMethod(usize);
+
 #[derive(Debug, Default)]
 struct Method {
     /// The method's name, such as `PublisherService/Publish`.
@@ -49,9 +53,18 @@ impl Calls {
 
     /// Records the start of a call of the method `name`.
     pub fn begin(self: &Arc<Self>, name: &str) -> OpenCall {
+        self.begin_known(self.method(name))
+    }
+
+    /// Looks a method up, for a protocol that calls it for each message.
+    pub fn method(&self, name: &str) -> KnownMethod {
         let listed = &self.methods[..self.methods.len() - 1];
         let found = listed.binary_search_by(|method| method.name.as_str().cmp(name));
-        let index = found.unwrap_or(listed.len());
+        KnownMethod(found.unwrap_or(listed.len()))
+    }
+
+    /// Records the start of a call of a method that was looked up.
+    pub fn begin_known(self: &Arc<Self>, KnownMethod(index): KnownMethod) -> OpenCall {
         self.methods[index].open.fetch_add(1, Ordering::Relaxed);
         OpenCall {
             calls: Arc::clone(self),

@@ -3,6 +3,6 @@
 mod calls;
 mod connections;
 
-pub use calls::{Calls, OpenCall};
+pub use calls::{Calls, KnownMethod, OpenCall};
 pub use connections::Connections;
 pub(crate) use connections::OpenConnection;

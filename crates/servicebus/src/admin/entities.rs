@@ -2,8 +2,7 @@
 
 use ticketrail_amqp1::milliseconds;
 use ticketrail_azure::{
-    DEAD_LETTERS, Description, KIND_LABEL, Kind, Labels, Rule, SESSION_STATE, SUBSCRIPTIONS,
-    check_name,
+    DEAD_LETTERS, Description, KIND_LABEL, Kind, Labels, Rule, SUBSCRIPTIONS, check_name,
 };
 use ticketrail_broker::limits::PAGE_MAX;
 use ticketrail_broker::{ApplyOptions, Name, PageSize, Valid};
@@ -361,7 +360,7 @@ impl Request<'_> {
             _ => vec![path.clone()],
         };
         for queue in queues {
-            for part in [SESSION_STATE, DEAD_LETTERS, ""] {
+            for part in [ticketrail_core::VALUES_SUFFIX, DEAD_LETTERS, ""] {
                 let name = format!("{queue}{part}");
                 if self.name(&name).is_ok_and(|it| broker.knows_queue(it)) {
                     unless_missing(

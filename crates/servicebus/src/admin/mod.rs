@@ -139,6 +139,12 @@ impl Peer {
             port.gateway.admit_work(Route::Quorum)?;
             return Ok((StatusCode::OK, r#"{"status":"healthy"}"#.to_owned()));
         }
+        if path == "$servicebus/websocket" {
+            return Err(unsupported(
+                "AMQP over WebSockets",
+                "use the transport type `Amqp`",
+            ));
+        }
         if server::is_from_web_page(&head.headers) {
             return Err(UNAUTHORIZED.because("a web page cannot use this API"));
         }

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 
 use ticketrail_azure::{DEFAULT_RULE, Description, Rule, SUBSCRIPTIONS, check_name};
-use ticketrail_broker::limits::PAGE_MAX;
-use ticketrail_broker::{PageSize, Valid};
-use ticketrail_core::ExchangeId;
+use ticketrail_broker::Valid;
 use ticketrail_core::view::BindingFilter;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::binding::Destination;
@@ -21,40 +19,21 @@ fn parts(path: &str) -> (&str, &str) {
 
 impl Request<'_> {
     pub(super) async fn rules(&self, subscription: &Found) -> Result<Vec<Rule>> {
-        let ((topic, name), size) = (parts(&subscription.path), PageSize::new(None, PAGE_MAX)?);
+        let (topic, name) = parts(&subscription.path);
         let filter = match subscription.description.forward_to() {
             Some(_) => BindingFilter::Of(topic),
             None => BindingFilter::ToQueue(&subscription.path),
         };
-        let (mut rules, mut from) = (Vec::new(), (ExchangeId(0), 0));
-        loop {
-            let page = self
-                .broker
-                .list_bindings(
-                    self.namespace,
-                    Valid::binding_filter(filter)?,
-                    from,
-                    size,
-                    self.deadline,
-                )
-                .await?;
-            let Some(&((exchange, last), ..)) = page.last() else {
-                rules.sort_by_key(|it: &Rule| it.name.to_lowercase());
-                return Ok(rules);
-            };
-            for (_, binding, labels) in page {
-                let rule = Rule::of(
-                    &labels
-                        .iter()
-                        .map(|(key, text)| (key.to_owned(), text.to_owned()))
-                        .collect(),
-                );
-                rules.extend(rule.filter(|it| {
-                    binding.exchange == topic && binding.rule.key == Rule::key(name, &it.name)
-                }));
-            }
-            from = (exchange, last + 1);
+        let all = (self.broker).all_bindings(self.namespace, filter, self.deadline);
+        let mut rules = Vec::new();
+        for (binding, labels) in all.await? {
+            let labels = labels.iter().map(|(key, text)| (key.into(), text.into()));
+            rules.extend(Rule::of(&labels.collect()).filter(|it| {
+                binding.exchange == topic && binding.rule.key == Rule::key(name, &it.name)
+            }));
         }
+        rules.sort_by_key(|it| it.name.to_lowercase());
+        Ok(rules)
     }
 
     pub(super) async fn rule(&self, subscription: &Found, name: &str) -> Result<Option<Rule>> {

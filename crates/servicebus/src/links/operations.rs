@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ticketrail_amqp1::{Map, Value};
-use ticketrail_azure::{SESSION_STATE, SUBSCRIPTIONS};
+use ticketrail_azure::SUBSCRIPTIONS;
 use ticketrail_broker::limits::{ANSWER_BYTES_MAX, PAGE_MAX};
 use ticketrail_broker::{
     AuthorizedBroker, CallKind, MessageFilter, Namespace, PageSize, PeekQuery, Valid, Values,
@@ -13,7 +13,7 @@ use ticketrail_broker::{
 };
 use ticketrail_core::limits::CANCELLED_PER_COMMAND_MAX;
 use ticketrail_core::view::BindingFilter;
-use ticketrail_core::{Destination, ExchangeId, MessageId, Offset, Right};
+use ticketrail_core::{Destination, MessageId, Offset, Right};
 use ticketrail_destinations::{now_ms, patiently};
 use ticketrail_proto::receipt::ShortReceipt;
 use ticketrail_proto::v1;
@@ -338,13 +338,10 @@ impl Operation {
             .session()
             .filter(|_| self.holder.is_some())
             .ok_or_else(|| self.session_lost())?;
-        let (broker, queue) = (
-            self.reader(Right::Consume).await?.broker,
-            format!("{}{SESSION_STATE}", self.access.path),
-        );
+        let broker = self.reader(Right::Consume).await?.broker;
         Ok((
             broker
-                .values(self.access.name()?, Right::Consume, queue)
+                .values(self.access.name()?, Right::Consume, &self.access.path)
                 .await?,
             session,
         ))
@@ -375,27 +372,18 @@ async fn queues_behind(
     namespace: Namespace<'_>,
     topic: String,
 ) -> Result<BTreeSet<String>> {
-    let (mut queues, mut topics, size) = (
-        BTreeSet::new(),
-        BTreeSet::from([topic.clone()]),
-        PageSize::new(None, PAGE_MAX)?,
-    );
-    let mut pages = vec![(topic, (ExchangeId(0), 0))];
-    while let Some((topic, from)) = pages.pop() {
-        let filter = Valid::binding_filter(BindingFilter::Of(&topic))?;
-        let page = broker
-            .list_bindings(namespace, filter, from, size, deadline())
-            .await?;
-        pages.extend(
-            page.last()
-                .map(|&((exchange, last), ..)| (topic.clone(), (exchange, last + 1))),
-        );
-        for (_, binding, _) in page.into_iter().filter(|(_, it, _)| it.exchange == topic) {
+    let (mut queues, mut topics) = (BTreeSet::new(), BTreeSet::from([topic.clone()]));
+    let mut unvisited = vec![topic];
+    while let Some(topic) = unvisited.pop() {
+        let all = broker.all_bindings(namespace, BindingFilter::Of(&topic), deadline());
+        for (binding, _) in all
+            .await?
+            .into_iter()
+            .filter(|(it, _)| it.exchange == topic)
+        {
             match binding.to {
                 Destination::Queue(queue) => drop(queues.insert(queue)),
-                Destination::Exchange(next) if topics.insert(next.clone()) => {
-                    pages.push((next, (ExchangeId(0), 0)))
-                }
+                Destination::Exchange(next) if topics.insert(next.clone()) => unvisited.push(next),
                 Destination::Exchange(_) => {}
             }
         }
