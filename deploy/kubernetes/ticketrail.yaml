@@ -38,15 +38,19 @@ spec:
     # For RabbitMQ's clients and tools, uncomment these ports and the TICKETRAIL_AMQP variables below:
     # - {name: amqp, port: 5672}
     # - {name: amqp-management, port: 15672}
+    # Those of Service Bus need the port `amqp`, for TLS also on 5671, and the last one for their administration:
+    # - {name: amqps, port: 5671, targetPort: 5672}
+    # - {name: servicebus, port: 5300}
     # For Redis's clients, uncomment this port and TICKETRAIL_REDIS_LISTEN below:
     # - {name: redis, port: 6379}
     # For the clients of Amazon SQS and SNS, uncomment this port and TICKETRAIL_SQS_LISTEN below:
     # - {name: sqs, port: 9324}
     # For Kafka's clients, uncomment this port and TICKETRAIL_KAFKA_LISTEN below:
     # - {name: kafka, port: 9092}
-    # For JMS and STOMP, uncomment these ports and the TICKETRAIL_ACTIVEMQ variables below:
+    # For JMS, STOMP and MQTT, uncomment these ports and the TICKETRAIL_ACTIVEMQ variables below:
     # - {name: openwire, port: 61616}
     # - {name: stomp, port: 61613}
+    # - {name: mqtt, port: 1883}
 ---
 # A drain of machines takes one node at a time, and none while another is away.
 apiVersion: policy/v1
@@ -120,6 +124,7 @@ spec:
             # For RabbitMQ's clients and tools. With IPv6, write [::] in place of 0.0.0.0:
             # - {name: TICKETRAIL_AMQP_LISTEN, value: "0.0.0.0:5672"}
             # - {name: TICKETRAIL_AMQP_MANAGEMENT_LISTEN, value: "0.0.0.0:15672"}
+            # - {name: TICKETRAIL_AMQP_SERVICEBUS_LISTEN, value: "0.0.0.0:5300"}
             # Likewise for Redis's clients:
             # - {name: TICKETRAIL_REDIS_LISTEN, value: "0.0.0.0:6379"}
             # And for those of SQS and SNS. For access keys, also mount a Secret and name its file in TICKETRAIL_SQS_SIGNING_KEY_FILE:
@@ -130,6 +135,7 @@ spec:
             # And for ActiveMQ's:
             # - {name: TICKETRAIL_ACTIVEMQ_LISTEN, value: "0.0.0.0:61616"}
             # - {name: TICKETRAIL_ACTIVEMQ_STOMP_LISTEN, value: "0.0.0.0:61613"}
+            # - {name: TICKETRAIL_ACTIVEMQ_MQTT_LISTEN, value: "0.0.0.0:1883"}
           ports:
             - {name: clients, containerPort: 7400}
             - {name: peers, containerPort: 7500}
