@@ -3,11 +3,13 @@
 import contextlib
 import functools
 import resource
+import select
 import time
+from unittest import mock
 
 import pytest
 from adapters import PROTOCOLS, Access
-from stalls import BACKLOG, LARGE, Readers, Senders
+from stalls import BACKLOG, LARGE, Readers, Senders, fill
 from steps import round_trip
 from support import Cluster, wait_for
 from support.fixtures import ports
@@ -57,6 +59,21 @@ def node(cluster):
 def many_open_files():
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    with mock.patch("select.select", select_by_poll):
+        yield
+
+
+def select_by_poll(readers, writers, _, timeout_s=None):
+    """paho and Proton use `select`, which takes no descriptor above 1,023."""
+
+    def number(file):
+        return file if isinstance(file, int) else file.fileno()
+
+    poll, wanted = select.poll(), ((readers, select.POLLIN), (writers, select.POLLOUT))
+    for file in *readers, *writers:
+        poll.register(number(file), sum(event for files, event in wanted if file in files))
+    found, broken = dict(poll.poll(timeout_s and timeout_s * 1000)), select.POLLHUP | select.POLLERR | select.POLLNVAL
+    return *([it for it in files if found.get(number(it), 0) & (event | broken)] for files, event in wanted), []
 
 
 def test_each_bound_is_a_part_of_the_limit(new_cluster):
@@ -84,6 +101,7 @@ def test_stalled_clients_are_closed_when_others_wait_for_their_memory(protocol, 
         crowd.wait_until_connected()
         if not protocol.is_multiplexed:
             wait_for(crowd.closed, within=STALL_MAX_S / 3)
+        assert used(node) < FOR_CLIENTS_BYTES * 0.4
         round_trip(protocol, Access(node), LARGE)
     wait_for(lambda: used(node) < len(LARGE) / 2)
 
@@ -131,10 +149,12 @@ def test_otherwise_they_are_closed_after_a_minute(new_cluster):
 @pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_a_small_node_serves_good_clients_beside_stalled_ones_on_all_ports(new_cluster):
-    cap_bytes, each = 512 * MIB, 60
+    cap_bytes, each = 512 * MIB, 300 // len(PROTOCOLS)
     cluster = new_cluster(config=limit(cap_bytes * 60 // 100))
     (node,) = cluster.nodes
-    crowds = [kind(protocol, cluster, each) for protocol in PROTOCOLS for kind in (Senders, Readers)]
+    readers = [Readers(protocol, cluster, each, fills=False) for protocol in PROTOCOLS]
+    fill(cluster, [queue for crowd in readers for queue in crowd.queues])
+    crowds = readers + [Senders(protocol, cluster, each) for protocol in PROTOCOLS]
     served = dict.fromkeys(PROTOCOLS, 0)
 
     def serve(client):

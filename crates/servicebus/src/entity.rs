@@ -40,6 +40,12 @@ pub(crate) fn deadline() -> Instant {
 }
 
 impl Access {
+    /// Waits while the node's output is full. Clients that do not read are closed meanwhile.
+    pub(crate) async fn wait_for_output(&self) {
+        let output = &self.port.gateway.admission().memory.output;
+        Arc::clone(output).has_room().await;
+    }
+
     pub(crate) fn namespace(&self) -> &str {
         &self.port.namespace
     }

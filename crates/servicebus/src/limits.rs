@@ -24,3 +24,5 @@ pub(crate) const ADMIN_BODY_BYTES_MAX: usize = 128 << 10;
 pub(crate) const LISTED_ENTITIES_MAX: usize = 100;
 /// The messages of a batch, as on Service Bus.
 pub(crate) const BATCH_PARTS_MAX: usize = 4_500;
+/// Locked messages of this size are written even if the node's output is full, since their locks run meanwhile.
+pub(crate) const SMALL_BATCH_BYTES_MAX: usize = 64 << 10;

@@ -123,6 +123,7 @@ impl Operation {
     }
 
     async fn peek(&self) -> Result<Option<Map>> {
+        self.access.wait_for_output().await;
         let (reader, end) = (self.reader(Right::Peek).await?, deadline());
         let wanted = self
             .body
@@ -163,6 +164,7 @@ impl Operation {
     /// It gets all of the messages or none.
     async fn receive_deferred(&self) -> Result<Map> {
         self.check_holder()?;
+        self.access.wait_for_output().await;
         let (reader, mut numbers) = (
             self.reader(Right::Consume).await?,
             self.numbers(ASKED_MESSAGES_MAX)?,

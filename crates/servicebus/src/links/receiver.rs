@@ -16,6 +16,7 @@ use super::Call;
 use crate::delivery::{ACTIVE, Reader};
 use crate::entity::Access;
 use crate::error::Result;
+use crate::limits::SMALL_BATCH_BYTES_MAX;
 
 /// Locked messages for a link.
 #[derive(Default)]
@@ -63,8 +64,14 @@ impl Receiver {
             match self.polling.poll(cx)? {
                 Ok(Some((reader, received))) => {
                     self.converting = Call::of(async move {
+                        let messages = reader.locked(received.deliveries, ACTIVE).await;
+                        // Other polls may have filled it since this one began. The share bounds how many wait here.
+                        let bytes = received.share.as_ref().map_or(0, Share::amount);
+                        if bytes > SMALL_BATCH_BYTES_MAX {
+                            reader.access.wait_for_output().await;
+                        }
                         Batch {
-                            messages: reader.locked(received.deliveries, ACTIVE).await,
+                            messages,
                             ends_drain: false,
                             _share: received.share,
                         }
