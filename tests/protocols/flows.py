@@ -10,6 +10,7 @@ from typing import ClassVar, NamedTuple
 import rdkafka
 from adapters import Access, Client
 from adapters.amqp import Amqp
+from adapters.amqp1 import Amqp1
 from adapters.grpc import Grpc
 from adapters.kafka import Kafka
 from adapters.openwire import OpenWire
@@ -92,7 +93,7 @@ class KafkaMember(Kafka):
                 raise KafkaException(partition.error)
 
 
-KINDS: list[type[Client]] = [Grpc, Amqp, RedisGroup, RedisReader, Sqs, KafkaMember, OpenWire, Stomp]
+KINDS: list[type[Client]] = [Grpc, Amqp, RedisGroup, RedisReader, Sqs, KafkaMember, OpenWire, Stomp, Amqp1]
 
 
 class Program:

@@ -18,7 +18,7 @@ DOCS = Path(__file__).parents[2] / "docs"
 # The pages' own timeouts are hours long.
 COMMAND_MAX_S = 120
 USUAL_PORTS = {"amqp": 5672, "redis": 6379, "sqs": 9324, "kafka": 9092, "activemq": 61616, "stomp": 61613}
-USUAL_PORTS["console"] = 7490
+USUAL_PORTS |= {"mqtt": 1883, "servicebus": 5300, "console": 7490}
 # `init` counts up for the nodes of one host. The ports for peers and metrics are 100 and 200 above that for clients.
 NEXT_PORTS = [1, 2]
 CLIENT_PORTS = [*NEXT_PORTS, 100, 101, 102, 200, 201, 202]
@@ -46,6 +46,7 @@ class Machine(Process):
         self.port, self.redis_port, self.sqs_port = ports["amqp"], ports["redis"], ports["sqs"]
         self.kafka_port, self.console_port = ports["kafka"], ports["console"]
         self.openwire_port, self.stomp_port = ports["activemq"], ports["stomp"]
+        self.mqtt_port, self.servicebus_port = ports["mqtt"], ports["servicebus"]
         (folder / "log").touch()
 
     def install(self, file: Path) -> None:

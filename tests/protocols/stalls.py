@@ -73,19 +73,24 @@ class Senders(Stalled):
         client.publish(LARGE)
 
 
+def fill(cluster: Cluster, queues: list[str]) -> None:
+    """Gives each queue the `BACKLOG`. They share its bodies on the disk."""
+    with cluster.client() as operator:
+        operator.create_exchange(exchange := new_name("all"), "fanout")
+        for queue in queues:
+            operator.bind(exchange, queue)
+        for body in BACKLOG:
+            operator.publish_to_exchange(exchange, body.encode())
+
+
 class Readers(Stalled):
     """Each has asked for `BACKLOG`, and has read a little of it. The result of its call is all that it gets."""
 
-    def __init__(self, protocol: type[Client], cluster: Cluster, count: int = 1) -> None:
+    def __init__(self, protocol: type[Client], cluster: Cluster, count: int = 1, fills: bool = True) -> None:
         node = cluster.follower()
         queues = [protocol.create(Access(node)) for _ in range(count)]
-        # The queues share the bodies on the disk.
-        with cluster.client() as operator:
-            operator.create_exchange(exchange := new_name("all"), "fanout")
-            for queue in queues:
-                operator.bind(exchange, queue)
-            for body in BACKLOG:
-                operator.publish_to_exchange(exchange, body.encode())
+        if fills:
+            fill(cluster, queues)
         super().__init__(protocol, node, queues, read_max=len(LARGE) // 20)
 
     def _call(self, client: Client) -> list[str]:

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import pytest
-from adapters import Access, Client
-from support import Node, wait_for
+from adapters import Access, Client, new_name
+from support import Node, Site, wait_for
 
 
 @contextlib.contextmanager
@@ -15,6 +15,15 @@ def refused(protocol: type[Client], pattern: str = "") -> Iterator[None]:
     with pytest.raises(protocol.errors) as caught:
         yield
     assert re.search(pattern, text := f"{caught.value!r} {caught.value}", re.DOTALL), text
+
+
+def new_user(site: Site) -> Access:
+    """It has rights on the queues that `Client.create` makes for it, and on the topics of MQTT."""
+    name, rights = new_name("user"), "configure,publish,consume,peek"
+    token = site.user(name, rights=rights)
+    for pattern in f"subscription:{name}*", "amq.topic":
+        site.cli("user", "allow", name, rights, pattern)
+    return Access(site.node, ca=site.ca, user=name, token=token)
 
 
 def round_trip(protocol: type[Client], access: Access, body: str = "hello") -> None:

@@ -5,15 +5,16 @@ import socket
 
 import pytest
 import ticketrail
-from adapters import PROTOCOLS, Access, new_name
+from adapters import PROTOCOLS, Access
 from adapters.amqp import Amqp
 from adapters.client import WAIT_S
 from adapters.grpc import Grpc
-from steps import refused, round_trip
+from steps import new_user, refused, round_trip
 from support import PATIENCE_S, Site, wait_for
 from support.fixtures import ports
 
-CAP = 16
+# The reserve has room for a 32nd of it for each user, and an MQTT client takes two slots.
+CAP = 64
 
 
 @pytest.fixture(scope="module")
@@ -22,11 +23,6 @@ def site(tmp_path_factory, pytestconfig):
     with Site(tmp_path_factory.mktemp("capped"), config, **ports(pytestconfig)) as site:
         site.require_login()
         yield site
-
-
-def new_user(site):
-    name = new_name("user")
-    return Access(site.node, ca=site.ca, user=name, token=site.user(name, rights="configure,publish,consume,peek"))
 
 
 def slots(node):

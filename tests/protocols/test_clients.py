@@ -13,10 +13,11 @@ def test_it_shows_a_publisher_with_its_destination(protocol, cluster, node, queu
     relayed.publish("a")
     relayed.publish("b")
     (link,) = relay.links
-    (shown,) = [one for one in listed(cluster, "--publishes-to", queue) if one["address"] == link.address]
+    target = protocol.exchange or queue
+    (shown,) = [one for one in listed(cluster, "--publishes-to", target) if one["address"] == link.address]
     assert (shown["protocol"], shown["user"], shown["node_id"]) == (protocol.listed_as, "anonymous", node.id)
     assert protocol.program in shown["program"]
-    assert [(one["queue"], one["messages"]) for one in shown["destinations"]] == [(queue, 2)]
+    assert [(one["exchange"] or one["queue"], one["messages"]) for one in shown["destinations"]] == [(target, 2)]
     assert shown["consumers"] == []
 
 

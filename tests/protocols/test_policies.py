@@ -46,7 +46,7 @@ def test_a_new_queue_gets_the_limit_and_can_be_declared_again(protocol, node, ch
     if protocol.creates_streams:
         policy(pattern="^jobs-", applies_to="POLICY_SCOPE_STREAMS", settings={"max_messages": 2})
     else:
-        policy(pattern="^jobs-", settings={"max_messages": 2, "overflow": "OVERFLOW_POLICY_DROP_HEAD"})
+        policy(pattern="^(subscription:)?jobs-", settings={"max_messages": 2, "overflow": "OVERFLOW_POLICY_DROP_HEAD"})
     queue = protocol.create(Access(node))
     with protocol(Access(node), queue) as client:
         if not protocol.creates_streams:

@@ -9,9 +9,9 @@ import os
 import struct
 
 import pytest
-from adapters import PROTOCOLS, Access, new_name
+from adapters import PROTOCOLS, Access
 from adapters.kafka import Kafka
-from steps import refused, remaining, round_trip
+from steps import new_user, refused, remaining, round_trip
 from support import PATIENCE_S, Cluster, Process, Site, objects, wait_for
 from support.fixtures import ports
 from support.process import HOST
@@ -118,8 +118,7 @@ def test_nobody_else_may_send_one(protocol, node, header):
 
 
 def test_a_proxied_client_is_never_on_loopback_and_its_tls_begins_after_the_header(protocol, site):
-    protocol, name = protocol.on_one_connection(), new_name("user")
-    direct = Access(site.node, user=name, token=site.user(name, rights="configure,publish,consume,peek"))
+    protocol, direct = protocol.on_one_connection(), new_user(site)._replace(ca=None)
     queue = protocol.create(direct)
     with Relay(protocol.port_of(site.node), PROXY, v2(HOST)) as relay:
         with refused(protocol, protocol.without_tls), protocol(direct._replace(port=relay.port), queue) as client:

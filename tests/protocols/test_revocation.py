@@ -3,14 +3,12 @@
 import contextlib
 
 import pytest
-from adapters import Access, new_name
+from adapters import Access
 from adapters.client import WAIT_S
-from steps import refused, remaining, wait_in_receive
+from steps import new_user, refused, remaining, wait_in_receive
 from support import Site, wait_for
 from support.fixtures import ports
 from support.relay import Relay
-
-RIGHTS = "configure,publish,consume,peek"
 
 
 @pytest.fixture(scope="module")
@@ -27,8 +25,7 @@ def admin(site):
 
 @pytest.fixture
 def user(site):
-    name = new_name("user")
-    return Access(site.node, ca=site.ca, user=name, token=site.user(name, rights=RIGHTS))
+    return new_user(site)
 
 
 @pytest.fixture

@@ -50,6 +50,10 @@ class Client(contextlib.AbstractContextManager["Client"]):
     """Patterns for the `repr` of those errors."""
 
     right_to_receive: ClassVar[str] = "consume"
+    exchange: ClassVar[str] = ""
+    """It publishes there, if not to its queue."""
+    may_store_what_it_gave_up: ClassVar[bool] = False
+    """A publish waits for room, and the node tries it again and again."""
     creates_streams: ClassVar[bool] = False
     """Its `declare` creates a stream, and fails if the name is taken."""
     stops_waiting_without_its_right: ClassVar[bool] = True

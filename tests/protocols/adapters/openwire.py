@@ -66,6 +66,8 @@ class OpenWire(Client):
         options = {"userName": access.user, "password": access.token, "sendAcksAsync": False}
         options |= {"connectResponseTimeout": wait_ms, "closeTimeout": wait_ms}
         address = jms.url(self.port, "ssl" if access.ca else "tcp")
+        # By default it gives up after 30 s without a byte.
+        address += f"?wireFormat.maxInactivityDuration={max(wait_ms, 30_000)}"
         self.jms, self.consumers = jms.Program(address, jms.INDIVIDUAL, access.ca, **options), {}
 
     def _consumer(self, prefetch):

@@ -70,7 +70,7 @@ class ServiceBus(Client):
         self.sender.send_messages(ServiceBusMessage(body), timeout=self.access.timeout_s)
 
     def receive(self):
-        return [str(message) for message in self.receiver.receive_messages(BATCH_MAX, WAIT_S)]
+        return [str(message) for message in self.receiver.receive_messages(BATCH_MAX, self.access.timeout_s)]
 
     def take(self):
         (self.message,) = self.receiver.receive_messages(1, WAIT_S)
