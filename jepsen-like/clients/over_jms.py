@@ -3,6 +3,7 @@
 import contextlib
 import functools
 import random
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ from typing import Any
 import history
 import jms
 import tester
-from history import Delivery
+from history import Delivery, Settlement
 from jms import AUTO, CLIENT_ACK, DUPS_OK, INDIVIDUAL, TRANSACTED
 from tester import TIMEOUT_S, Client, Node, now
 
@@ -39,7 +40,9 @@ def connect(mode: int) -> Iterator[Any]:
     # All nodes of its list may have been replaced. Each attempt then waits for each, and must end before the drain.
     attempts = "maxReconnectAttempts=10&useExponentialBackOff=false&initialReconnectDelay=500"
     address = f"failover:({nodes})?{attempts}&timeout={2 * WAIT_MS}"
-    with jms.Program(address, mode, Path(tester.CA), **OPTIONS) as program:
+    # The library rejects a message whose ack was lost, even if another worker had it since. The history cannot show that.
+    # Transactions need the same check to recognise what is delivered again after a failover.
+    with jms.Program(address, mode, Path(tester.CA), checkForDuplicates=mode == TRANSACTED, **OPTIONS) as program:
         yield program
 
 
@@ -77,17 +80,14 @@ def send_to(sent: dict[str, int], mode: int, _: Client, __: Node) -> None:
 def consume(words: list[str], _: Client, __: Node) -> None:
     mode_name, queue, *results = words
     client, mode = Client(), MODES[mode_name]
+    if mode in (AUTO, DUPS_OK):
+        return listen(client, mode, queue)
     with connect(mode) as program:
         subscribed, consumer = now(), program.consumer(jms.to_queue(queue))
         while tester.is_running():
             if (message := consumer.receive(200)) is None:
                 continue
-            delivery: Delivery = {"value": history.value_of(message.getText()), "count": 1, "lease": tester.unique()}
-            client.record(subscribed, history.receive(queue, [delivery]))
-            ack = [history.settlement(queue, delivery)]
-            if mode in (AUTO, DUPS_OK):
-                # The library acknowledges by itself, and does not say whether that has arrived.
-                client.record(subscribed, history.settle(ack), "info", "automatic")
+            ack = record_delivery(client, subscribed, queue, message)
             if tester.gives_up(0.02):
                 return
             if mode == TRANSACTED:
@@ -96,7 +96,31 @@ def consume(words: list[str], _: Client, __: Node) -> None:
                     for item in items:
                         program.send(jms.to_queue(item["queue"]), history.body(item["value"]))
                     program.session.commit()
-            elif mode in (CLIENT_ACK, INDIVIDUAL):
+            else:
                 # After a failover, the library drops the acks of what the earlier connection delivered.
                 client.record(now(), history.settle(ack), "info", "unconfirmed")
                 message.acknowledge()
+
+
+def listen(client: Client, mode: int, queue: str) -> None:
+    """`receive` acknowledges before it returns, and loses its message if it then fails. A listener runs before the ack."""
+    has_given_up, subscribed = threading.Event(), now()
+
+    def on_message(message: Any) -> None:
+        # The library acknowledges by itself, and does not say whether that has arrived.
+        ack = record_delivery(client, subscribed, queue, message)
+        client.record(subscribed, history.settle(ack), "info", "automatic")
+        if tester.gives_up(0.02):
+            has_given_up.set()
+
+    with connect(mode) as program:
+        program.consumer(jms.to_queue(queue)).setMessageListener(on_message)
+        while tester.is_running() and not program.connection.isTransportFailed() and not has_given_up.wait(0.2):
+            pass
+
+
+def record_delivery(client: Client, subscribed: int, queue: str, message: Any) -> list[Settlement]:
+    """Returns its ack."""
+    delivery: Delivery = {"value": history.value_of(message.getText()), "count": 1, "lease": tester.unique()}
+    client.record(subscribed, history.receive(queue, [delivery]))
+    return [history.settlement(queue, delivery)]
