@@ -889,6 +889,28 @@ tests:
                 The nodes' logs name a missing queue that AMQP clients publish to
       - {eval_time: 45m, alertname: TicketrailUnroutable}
 
+  - name: uploads to the archive fail, and its restore point gets old
+    interval: 1m
+    input_series:
+      - {series: 'ticketrail_archive_failing{job="ticketrail",instance="a",work="upload"}', values: "0x4 1x30"}
+      - {series: 'ticketrail_archive_restore_point_timestamp_seconds{job="ticketrail",instance="a"}', values: "0x35"}
+      - {series: 'ticketrail_archive_restore_point_interval_seconds{job="ticketrail",instance="a"}', values: "300x35"}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: TicketrailArchiveFailing}
+      - eval_time: 11m
+        alertname: TicketrailArchiveFailing
+        exp_alerts:
+          - exp_labels: {severity: warning, job: ticketrail, instance: a, work: upload}
+            exp_annotations:
+              summary: "a keeps failing at the archive's upload: see `ticketrail archive status`"
+      - {eval_time: 19m, alertname: TicketrailRestorePointOld}
+      - eval_time: 22m
+        alertname: TicketrailRestorePointOld
+        exp_alerts:
+          - exp_labels: {severity: critical, job: ticketrail}
+            exp_annotations:
+              summary: "The newest restore point is 22m 0s old: see `ticketrail archive status`"
+
   - name: the node that served the last backup is gone
     interval: 1m
     input_series:

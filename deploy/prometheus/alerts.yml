@@ -125,6 +125,20 @@ groups:
         annotations:
           summary: "The last backup was taken {{ $value | humanizeDuration }} ago: is your backup job still running?"
 
+      - alert: TicketrailArchiveFailing
+        expr: ticketrail_archive_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps failing at the archive's {{ $labels.work }}: see `ticketrail archive status`"
+
+      - alert: TicketrailRestorePointOld
+        expr: time() - max by (job) (ticketrail_archive_restore_point_timestamp_seconds) > 3 * max by (job) (ticketrail_archive_restore_point_interval_seconds)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest restore point is {{ $value | humanizeDuration }} old: see `ticketrail archive status`"
+
       - alert: TicketrailClockAlarm
         expr: ticketrail_clock_alarm == 1
         for: 1m

@@ -40,7 +40,7 @@ def connect(mode: int) -> Iterator[Any]:
     # All nodes of its list may have been replaced. Each attempt then waits for each, and must end before the drain.
     attempts = "maxReconnectAttempts=10&useExponentialBackOff=false&initialReconnectDelay=500"
     address = f"failover:({nodes})?{attempts}&timeout={2 * WAIT_MS}"
-    # The library rejects a message whose ack was lost, even if another worker had it since. The history cannot show that.
+    # The library rejects a message whose ack was lost, even if another worker had it since. No history shows that.
     # Transactions need the same check to recognise what is delivered again after a failover.
     with jms.Program(address, mode, Path(tester.CA), checkForDuplicates=mode == TRANSACTED, **OPTIONS) as program:
         yield program
@@ -103,7 +103,7 @@ def consume(words: list[str], _: Client, __: Node) -> None:
 
 
 def listen(client: Client, mode: int, queue: str) -> None:
-    """`receive` acknowledges before it returns, and loses its message if it then fails. A listener runs before the ack."""
+    """`receive` acknowledges first, and loses its message if it then fails. A listener runs before the ack."""
     has_given_up, subscribed = threading.Event(), now()
 
     def on_message(message: Any) -> None:

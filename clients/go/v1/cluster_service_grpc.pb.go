@@ -73,6 +73,18 @@ type ClusterServiceClient interface {
 	// `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
 	// It also ends the stream if the client reads nothing for a minute.
 	Backup(ctx context.Context, in *BackupRequest, opts ...grpc.CallOption) (ClusterService_BackupClient, error)
+	// Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+	// Before an archive begins, every member must read an object that the answering node has written.
+	//
+	// Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+	// archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+	EnableArchive(ctx context.Context, in *EnableArchiveRequest, opts ...grpc.CallOption) (*EnableArchiveResponse, error)
+	// Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted.
+	DisableArchive(ctx context.Context, in *DisableArchiveRequest, opts ...grpc.CallOption) (*DisableArchiveResponse, error)
+	// Reads the next object of the archive, and checks every byte of it.
+	//
+	// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+	VerifyArchive(ctx context.Context, in *VerifyArchiveRequest, opts ...grpc.CallOption) (*VerifyArchiveResponse, error)
 }
 
 type clusterServiceClient struct {
@@ -237,6 +249,33 @@ func (x *clusterServiceBackupClient) Recv() (*BackupResponse, error) {
 	return m, nil
 }
 
+func (c *clusterServiceClient) EnableArchive(ctx context.Context, in *EnableArchiveRequest, opts ...grpc.CallOption) (*EnableArchiveResponse, error) {
+	out := new(EnableArchiveResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/EnableArchive", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) DisableArchive(ctx context.Context, in *DisableArchiveRequest, opts ...grpc.CallOption) (*DisableArchiveResponse, error) {
+	out := new(DisableArchiveResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/DisableArchive", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *clusterServiceClient) VerifyArchive(ctx context.Context, in *VerifyArchiveRequest, opts ...grpc.CallOption) (*VerifyArchiveResponse, error) {
+	out := new(VerifyArchiveResponse)
+	err := c.cc.Invoke(ctx, "/ticketrail.v1.ClusterService/VerifyArchive", in, out, opts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // ClusterServiceServer is the server API for ClusterService service.
 // All implementations must embed UnimplementedClusterServiceServer
 // for forward compatibility
@@ -297,6 +336,18 @@ type ClusterServiceServer interface {
 	// `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
 	// It also ends the stream if the client reads nothing for a minute.
 	Backup(*BackupRequest, ClusterService_BackupServer) error
+	// Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+	// Before an archive begins, every member must read an object that the answering node has written.
+	//
+	// Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+	// archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+	EnableArchive(context.Context, *EnableArchiveRequest) (*EnableArchiveResponse, error)
+	// Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted.
+	DisableArchive(context.Context, *DisableArchiveRequest) (*DisableArchiveResponse, error)
+	// Reads the next object of the archive, and checks every byte of it.
+	//
+	// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+	VerifyArchive(context.Context, *VerifyArchiveRequest) (*VerifyArchiveResponse, error)
 	mustEmbedUnimplementedClusterServiceServer()
 }
 
@@ -339,6 +390,15 @@ func (UnimplementedClusterServiceServer) SetTlsPolicy(context.Context, *SetTlsPo
 }
 func (UnimplementedClusterServiceServer) Backup(*BackupRequest, ClusterService_BackupServer) error {
 	return status.Errorf(codes.Unimplemented, "method Backup not implemented")
+}
+func (UnimplementedClusterServiceServer) EnableArchive(context.Context, *EnableArchiveRequest) (*EnableArchiveResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method EnableArchive not implemented")
+}
+func (UnimplementedClusterServiceServer) DisableArchive(context.Context, *DisableArchiveRequest) (*DisableArchiveResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method DisableArchive not implemented")
+}
+func (UnimplementedClusterServiceServer) VerifyArchive(context.Context, *VerifyArchiveRequest) (*VerifyArchiveResponse, error) {
+	return nil, status.Errorf(codes.Unimplemented, "method VerifyArchive not implemented")
 }
 func (UnimplementedClusterServiceServer) mustEmbedUnimplementedClusterServiceServer() {}
 
@@ -575,6 +635,60 @@ func (x *clusterServiceBackupServer) Send(m *BackupResponse) error {
 	return x.ServerStream.SendMsg(m)
 }
 
+func _ClusterService_EnableArchive_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EnableArchiveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).EnableArchive(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/EnableArchive",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).EnableArchive(ctx, req.(*EnableArchiveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_DisableArchive_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(DisableArchiveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).DisableArchive(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/DisableArchive",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).DisableArchive(ctx, req.(*DisableArchiveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ClusterService_VerifyArchive_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VerifyArchiveRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ClusterServiceServer).VerifyArchive(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: "/ticketrail.v1.ClusterService/VerifyArchive",
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ClusterServiceServer).VerifyArchive(ctx, req.(*VerifyArchiveRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 var _ClusterService_serviceDesc = grpc.ServiceDesc{
 	ServiceName: "ticketrail.v1.ClusterService",
 	HandlerType: (*ClusterServiceServer)(nil),
@@ -618,6 +732,18 @@ var _ClusterService_serviceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SetTlsPolicy",
 			Handler:    _ClusterService_SetTlsPolicy_Handler,
+		},
+		{
+			MethodName: "EnableArchive",
+			Handler:    _ClusterService_EnableArchive_Handler,
+		},
+		{
+			MethodName: "DisableArchive",
+			Handler:    _ClusterService_DisableArchive_Handler,
+		},
+		{
+			MethodName: "VerifyArchive",
+			Handler:    _ClusterService_VerifyArchive_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -200,6 +200,8 @@ reasons! {
     TlsRequired = "TLS_REQUIRED" => FailedPrecondition,
     /// Requiring TLS now would lock out a member, or the caller.
     TlsNotReady = "TLS_NOT_READY" => FailedPrecondition,
+    /// There is no archive, or its bucket cannot be used.
+    ArchiveNotReady = "ARCHIVE_NOT_READY" => FailedPrecondition,
     /// The login is wrong, or there is none and `anonymous` lacks the right; metadata `login`.
     NotLoggedIn = "NOT_LOGGED_IN" => Unauthenticated,
     /// The user lacks a right; metadata `user`, `right`, `namespace`, `name` and `group`.

@@ -13,7 +13,8 @@
 //! | `usage` | what clients publish and get: the counters, the spans, and what the list of clients shows |
 //! | `needed_version` | the version of the state machine that each command needs |
 //! | `overload` | who is let in, and who is refused while a node is short of something ([`Admission`]) |
-//! | `bodies` | the bytes of messages, from memory or from the disk |
+//! | `bucket` | the connection to the archive's bucket, and what has failed on it |
+//! | `bodies` | the bytes of messages, from memory, from the disk or from the archive |
 //! | `hub` | applied entries meet the calls, sessions, long polls and waiting lines that wait for them |
 //! | `log` | the way of a command to the replicated log and back |
 //! | `access` | logins, and the rights of whoever calls ([`Caller`]) |
@@ -32,6 +33,7 @@
 //! | `topology` | namespaces, queues, exchanges, bindings, labels |
 //! | `dead_letters` | calls on dead letters, and the leader's work on them: it sends them on and makes the steps of jobs |
 //! | `users` | calls on users, their secrets and the audit log |
+//! | `archive` | calls on the archive, and the work on it: uploads, restore points, deletions |
 //! | `start` | makes the parts and spawns the tasks |
 //! | `internals` | lower layers of the message path, for the simulator and for tests |
 //!
@@ -52,8 +54,10 @@
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
 mod access;
+mod archive;
 mod bodies;
 mod broker;
+mod bucket;
 mod calendar;
 mod cluster;
 mod consumer;
@@ -89,11 +93,13 @@ pub use access::signing_key::SigningKey;
 pub use access::source::Source;
 pub use access::token::{TokenHash, has_token_prefix, secret_id};
 pub use access::{Caller, Resource, is_same_secret};
+pub use broker::backup::Export;
 pub use broker::consuming::Received;
 pub use broker::figures::BrokerFigures;
 pub use broker::popper::Popper;
 pub use broker::state::Committed;
 pub use broker::{AuthorizedBroker, Broker};
+pub use bucket::ArchiveWork;
 pub use cluster::health::{Health, Unhealthy, has_quorum};
 pub use cluster::members::{LAG_ENTRIES_MAX, MembersAnswer, MembersRequest, NodeIdStatus};
 pub use cluster::view::{ClusterView, NodeView};

@@ -19,9 +19,8 @@ use ticketrail_verbs::{Context, by_role};
 use ticketrail_views::text::units::{count_of, show_about, show_bytes, show_count};
 use tokio::signal::unix::SignalKind;
 
+use crate::restore_point::{self, PROGRESS};
 use crate::{environment, serve};
-
-const PROGRESS: &str = "{spinner} {bar:30} {bytes} of about {total_bytes}   {bytes_per_sec}";
 
 /// The text that explains what a restore does to messages in each state.
 const STATES: &str = "ready, delayed and parked messages are as they were, dead letters with their history; those that were in flight count \
@@ -211,13 +210,38 @@ pub(crate) async fn restore(show: Show, args: Restore) -> Result {
     let has_first_admin = config.users.first_admin.is_some();
     let (from, keep) = (args.from, args.keep_expired);
     let shown = format!("`{}`", from.display());
-    let restore = move || backup::restore(&config, &from, wall_ms(), keep);
-    let done = tokio::task::spawn_blocking(restore).await;
+    let url = from.to_str().filter(|text| backup::is_url(text));
+    let (done, of_archive) = match url {
+        Some(url) => {
+            let point =
+                restore_point::choose(&config, url, args.folder.as_deref(), args.at).await?;
+            let done =
+                restore_point::restore(config, url.to_owned(), point, args.detach, keep).await;
+            (done, Some(restore_point::describe(point, args.detach)))
+        }
+        None if args.at.is_some() || args.folder.is_some() || args.detach => {
+            return Err(Failure::Usage(
+                "--at, --folder and --detach need the URL of an archive in --from".to_owned(),
+            ));
+        }
+        None => (
+            tokio::task::spawn_blocking(move || backup::restore(&config, &from, wall_ms(), keep))
+                .await,
+            None,
+        ),
+    };
     let done = done.map_err(|error| Failure::local("restoring", error))?;
     let restored = done.map_err(|error| match error {
         RestoreError::Failed(error) => Failure::local(shown, error),
         error => Failure::local("the settings", error),
     })?;
+    let has_no_archive = |url| {
+        format!(
+            "the old cluster had an archive at {url}; the new one has all messages on its disk, and no archive"
+        )
+    };
+    let of_archive =
+        of_archive.or_else(|| restored.contents.archive_url.as_ref().map(has_no_archive));
     let data_dir = restored.data_dir.display();
     let users = users(
         restored.contents.users,
@@ -233,7 +257,11 @@ pub(crate) async fn restore(show: Show, args: Restore) -> Result {
             0 => String::new(),
             _ => format!("\n{}", states(restored.overdue, keep)),
         },
-        users.map(|text| format!("\n{text}")).unwrap_or_default(),
+        users
+            .into_iter()
+            .chain(of_archive)
+            .map(|text| format!("\n{text}"))
+            .collect::<String>(),
     );
     let mut object = as_json(&restored.contents);
     // Add unambiguous aliases: `cluster_id` and `node_id` are the backup's ids, but could be mistaken for the new ones.

@@ -10,6 +10,7 @@
 //! | `environment` | the check for misspelt variables |
 //! | `ports` | which protocol a node serves at which address |
 //! | `serve` | `ticketrail serve` |
+//! | `restore_point` | the point of an archive that `ticketrail restore` starts from |
 //! | `backup` | `ticketrail backup` and `ticketrail restore` |
 //!
 //! Start reading at `serve.rs`.
@@ -19,6 +20,7 @@ mod backup;
 mod environment;
 mod logging;
 mod ports;
+mod restore_point;
 mod serve;
 
 use std::process::ExitCode;

@@ -117,10 +117,11 @@ pub use data::view::{
     StreamView,
 };
 pub use data::{
-    digest, event, exchange, failure, filter, group_name, id, job, labels, limits, outcome, row,
-    settings, trace, version, view,
+    archive, digest, event, exchange, failure, filter, group_name, id, job, labels, limits,
+    outcome, row, settings, trace, version, view,
 };
 pub use filters::json_values;
+pub use messages::live_counts::Surveyor;
 pub use queries::caps::{CapHolder, CapView};
 pub use queries::compaction::DueCompaction;
 pub use queries::holders::{HolderCount, HolderView};

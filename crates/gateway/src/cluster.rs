@@ -59,6 +59,9 @@ pub trait ClusterControl: Send + Sync {
         client: Option<ClientKey>,
     ) -> BoxFuture<'_, Option<PortReport>>;
 
+    /// The other members that cannot read the folder `id` of an archive at `url`, each with the reason. The caller limits the wait.
+    fn check_archive(&self, url: String, id: u64) -> BoxFuture<'_, Vec<(NodeId, String)>>;
+
     /// Records that a backup has been sent completely.
     fn backup_sent(&self);
 }

@@ -5,6 +5,7 @@
 //! even after compaction has kept only some of them ([`keep_bodies`]). Checkpoints and snapshot files hold rows
 //! ([`encode_row_key`], [`encode_row`]). Bytes that do not decode cause an error, never a panic: the caller stops and reports it.
 
+mod archive;
 mod bodies;
 mod calls;
 mod command;
@@ -43,7 +44,10 @@ pub use entry::{ENTRY_VERSION, StoredEntry, decode_entry, encode_entry};
 pub use error::DecodeError;
 pub use exchange::{header_value_bytes, header_value_of};
 pub use filter::{field_values, passes_filter};
-pub use kept_bodies::{Items, check_items, decode_bodies, keep_bodies, may_have_batches};
+pub use kept_bodies::{
+    Items, Thinning, check_items, decode_bodies, has_items, keep_bodies, keep_from, keep_present,
+    may_have_batches, merge_bodies,
+};
 pub use message::{
     adopt_message, correction_of, decode_message, encode_corrected, encode_message,
     has_ordering_key, without_correction,

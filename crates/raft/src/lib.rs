@@ -24,8 +24,10 @@
 //! | `compaction` | moving live bodies out of files that are mostly dead |
 //! | `checkpoint` | writing the checkpoint, and restoring the state at a start |
 //! | `folders` | a node's folders on the disk |
-//! | `backup` | checking a backup, and founding a cluster from it |
+//! | `bucket` | the objects of an archive, and the [`Bucket`] that stores them |
+//! | `backup` | checking a backup, and founding a cluster from it or from a restore point |
 //! | `transfer` | snapshots for nodes that lag beyond the log |
+//! | `archive` | making packs and restore points, and fetching bodies back ([`Archiver`]) |
 //! | `rollback` | protection from a disk that was put back to an older state |
 //! | `replication` | votes and appends on their way to peers |
 //! | `node` | the running Raft node: proposals, reads, members, and answers to peers |
@@ -35,7 +37,9 @@
 //! Start reading at [`Replica`], then `state/applied.rs`, then both ends of the wire: `replication/network.rs` and `node/serve.rs`.
 #![cfg_attr(test, allow(clippy::unwrap_used))]
 
+mod archive;
 mod backup;
+mod bucket;
 mod checkpoint;
 mod compaction;
 mod config;
@@ -58,8 +62,14 @@ mod transfer;
 mod types;
 mod wire;
 
+pub use archive::{Archiver, BackupSource, PACK_BYTES, Packed};
 pub use backup::{
-    BackupContents, Expired, FirstMember, RestoreError, check_backup, restore_backup,
+    BackupContents, Download, Expired, FirstMember, Inherited, PointRestore, RestoreError,
+    check_backup, restore_backup, restore_point,
+};
+pub use bucket::pack::NewPack;
+pub use bucket::{
+    ArchiveError, Block, Bucket, BucketCounts, Directory, Objects, OpenBucket, PointName,
 };
 pub use checkpoint::restore::CheckpointOpener;
 pub use compaction::{CompactionCounts, DiskUse};
@@ -82,6 +92,6 @@ pub use state::pins::Pinned;
 pub use status::{Leadership, Member, Status, TransferProgress};
 pub use ticketrail_proto::stored::Origin;
 pub use ticketrail_storage::{Histogram, HistogramCounts, Stretch};
-pub use transfer::{Source, SourceError, TransferCounts};
+pub use transfer::{Bodies, Source, SourceError, TransferCounts};
 pub use types::PeerAddress;
 pub use wire::transport::{PeerRequest, PeerResponse, Transport, TransportError};

@@ -16,6 +16,7 @@ use ticketrail_proto::peer::{Absence, Acknowledged};
 use ticketrail_storage::{Identity, Log, StorageError, Stretch};
 use tokio::sync::{mpsc, watch};
 
+use crate::archive::Archiver;
 use crate::checkpoint::{Checkpointer, LOOK_EVERY, Readers, Stored};
 use crate::compaction::{CompactionCounts, DiskUse};
 use crate::config::ReplicaConfig;
@@ -38,7 +39,7 @@ use crate::state::figures::Figures;
 use crate::state::pins::Pinned;
 use crate::state_machine::Machine;
 use crate::status::{Leadership, Status};
-use crate::transfer::{Fetcher, Offering, Serving, Source, TransferCounts, Transfers};
+use crate::transfer::{Fetcher, Offering, Serving, TransferCounts, Transfers};
 use crate::types::PeerAddress;
 use crate::wire::header::PeerHeader;
 use crate::wire::transport::{PeerRequest, PeerResponse, Transport};
@@ -54,6 +55,7 @@ pub struct Replica {
     compactions: Arc<CompactionCounts>,
     transfers: Arc<Transfers>,
     rollback: Arc<RollbackGuard>,
+    archiver: Archiver,
     dead_bytes_max: u64,
 }
 
@@ -121,6 +123,7 @@ impl Replica {
         let replay_upto = storage.log.state().last.map(|last| last.index);
         let mut shared =
             ReplicaState::new(config.node_id, clock::<R>(), sink, applied, replay_upto);
+        shared.offloaded = snapshot_files.offloaded.clone();
         shared.planted_divergence = config.planted_divergence;
         let shared = Arc::new(shared);
         let mark = snapshot_files.clone();
@@ -235,7 +238,17 @@ impl Replica {
         drop(R::spawn(verify_disk::run(Arc::downgrade(&node))));
         let timeout = node.config.election_timeout;
         drop(R::spawn(check_quorum::run(Arc::downgrade(&node), timeout)));
+        let archiver = Archiver {
+            owner,
+            shared: shared.clone(),
+            log: storage.log.clone(),
+            readers,
+            threads: DiskReads::new::<R>(),
+            surveying: Arc::default(),
+            free_bytes_min: transfers.receiving.fetcher.free_bytes_min.clone(),
+        };
         Ok(Self {
+            archiver,
             shared,
             engine: node,
             rollback,
@@ -412,15 +425,10 @@ impl Replica {
         self.engine.clone().handle(request)
     }
 
-    /// A consistent copy of this node's state and bodies, made now, to be read in pieces.
-    ///
-    /// # Errors
-    /// A message that says why: there is no state yet, there are too many readers, or the replica stopped.
-    pub async fn export(&self) -> Result<Source, String> {
-        let asked = self.transfers.readers.exports.ask();
-        let mut asked = asked.map_err(|error| error.to_string())?;
-        let export = asked.exported().await.map_err(|error| error.to_string())?;
-        Source::open(export, self.log.clone()).map_err(|error| error.to_string())
+    /// Copies of this node's state and bodies, for backups and for the archive.
+    #[must_use]
+    pub fn archiver(&self) -> &Archiver {
+        &self.archiver
     }
 
     /// Counters of the snapshot transfers to and from peers.

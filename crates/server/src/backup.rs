@@ -1,17 +1,20 @@
 //! Local backup files: those that `ticketrail backup` writes and checks, and the data folder that `ticketrail restore` creates from
-//! a backup. This module never contacts a cluster.
+//! a backup or a restore point. This module never contacts a cluster.
 
 use std::os::unix::fs::{MetadataExt, lchown};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::{fs, io};
 
 use thiserror::Error;
+use ticketrail_core::archive::ArchiveId;
 use ticketrail_core::{DiskId, NodeId, WallTime};
-use ticketrail_raft::{Expired, FirstMember, PeerAddress};
+use ticketrail_raft::{Expired, FirstMember, Inherited, Objects, PeerAddress, PointRestore};
 use ticketrail_storage::disk::is_of_the_file_system;
 
+pub use ticketrail_archive::is_url;
 pub use ticketrail_core::Overdue;
-pub use ticketrail_raft::{BackupContents, check_backup};
+pub use ticketrail_raft::{ArchiveError, BackupContents, Download, PointName, check_backup};
 pub use ticketrail_storage::{BackupError, BackupManifest, BackupWriter, Identity, LogPosition};
 
 use crate::config::{Bootstrap, JoinMode, ServerConfig, is_reachable};
@@ -68,6 +71,85 @@ pub fn restore(
     now_ms: u64,
     keep_expired: bool,
 ) -> Result<Restored, RestoreError> {
+    restore_with(config, now_ms, keep_expired, |first_member, expired| {
+        ticketrail_raft::restore_backup(folder, &config.data_dir, first_member, expired)
+    })
+}
+
+/// The restore points of the archives below a URL, oldest first, each with the id of its cluster.
+///
+/// # Errors
+/// The URL is wrong, or the bucket fails.
+pub async fn restore_points(
+    config: &ServerConfig,
+    url: &str,
+) -> Result<Vec<(PointName, u128)>, ArchiveError> {
+    let (objects, mut found) = (objects(config, url)?, Vec::new());
+    for (archive, cluster_id) in objects.archives().await? {
+        found.extend(
+            objects
+                .points(archive)
+                .await?
+                .into_iter()
+                .map(|point| (point, cluster_id)),
+        );
+    }
+    found.sort_unstable();
+    Ok(found)
+}
+
+/// A restore point, and what the new cluster does with its archive.
+pub struct FromArchive<'a> {
+    /// The archive's URL.
+    pub url: &'a str,
+    /// The restore point.
+    pub point: PointName,
+    /// Whether all messages are downloaded, and the new cluster has no archive.
+    pub is_detached: bool,
+    /// Is told how far the download is. The restore ends if it returns false.
+    pub progress: &'a (dyn Fn(Download) -> bool + Sync),
+}
+
+/// Like [`restore`], from a restore point. Call it on a blocking thread of a tokio runtime.
+///
+/// # Errors
+/// [`RestoreError`]
+pub fn restore_from_archive(
+    config: &ServerConfig,
+    from: &FromArchive<'_>,
+    now_ms: u64,
+    keep_expired: bool,
+) -> Result<Restored, RestoreError> {
+    restore_with(config, now_ms, keep_expired, |first_member, expired| {
+        let restore = PointRestore {
+            objects: &objects(config, from.url)?,
+            point: from.point,
+            inherited: (!from.is_detached).then(|| Inherited {
+                id: ArchiveId(rand::random::<u64>().max(1)),
+                url: from.url.trim_end_matches('/').to_owned(),
+            }),
+            progress: from.progress,
+        };
+        ticketrail_raft::restore_point(&restore, &config.data_dir, first_member, expired)
+    })
+}
+
+fn objects(config: &ServerConfig, url: &str) -> Result<Objects, ArchiveError> {
+    Ok(Objects::new(
+        ticketrail_archive::open(url, &config.archive)?,
+        Arc::default(),
+    ))
+}
+
+fn restore_with(
+    config: &ServerConfig,
+    now_ms: u64,
+    keep_expired: bool,
+    restore: impl FnOnce(
+        &FirstMember,
+        Expired,
+    ) -> Result<(BackupContents, Overdue), ticketrail_raft::RestoreError>,
+) -> Result<Restored, RestoreError> {
     let first_member = FirstMember {
         cluster_id: config
             .cluster_id
@@ -80,8 +162,7 @@ pub fn restore(
         now: WallTime(now_ms),
         keep: keep_expired,
     };
-    let (contents, overdue) =
-        ticketrail_raft::restore_backup(folder, &config.data_dir, &first_member, expired)?;
+    let (contents, overdue) = restore(&first_member, expired)?;
     give_to_its_owner(&config.data_dir).map_err(|source| ticketrail_raft::RestoreError::Io {
         doing: "giving the files to the owner of the data directory",
         source,

@@ -32,10 +32,10 @@ mod tls;
 
 pub use config::{
     ActiveMqConfig, AmqpConfig, Bootstrap, ConfigError, Flags, JoinMode, KafkaConfig, LogConfig,
-    LogFormat, MetricsConfig, OverloadLimits, RawActiveMq, RawAmqp, RawConfig, RawConsole,
-    RawKafka, RawLimits, RawLog, RawMetrics, RawRedis, RawSnapshots, RawSqs, RawStop, RawTls,
-    RawTracing, RawUsers, RedisConfig, ServerConfig, Snapshots, SqsConfig, TlsConfig, UsersConfig,
-    new_signing_key, new_token, setting_called, signing_key_fingerprint,
+    LogFormat, MetricsConfig, OverloadLimits, RawActiveMq, RawAmqp, RawArchive, RawConfig,
+    RawConsole, RawKafka, RawLimits, RawLog, RawMetrics, RawRedis, RawSnapshots, RawSqs, RawStop,
+    RawTls, RawTracing, RawUsers, RedisConfig, ServerConfig, Snapshots, SqsConfig, TlsConfig,
+    UsersConfig, new_signing_key, new_token, setting_called, signing_key_fingerprint,
 };
 pub use host::panics::end_at_a_panic;
 pub use host::{runtime, standard_error};

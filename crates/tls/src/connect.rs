@@ -78,6 +78,23 @@ impl Connector {
     /// # Errors
     /// See [`HandshakeFailure`].
     pub async fn connect(&self, address: &str) -> Result<Stream<TcpStream>, HandshakeError> {
+        self.connect_for(ClientProtocol::Grpc.alpn(), address).await
+    }
+
+    /// Like [`Self::connect`], for a server that speaks HTTP/1.1.
+    ///
+    /// # Errors
+    /// See [`HandshakeFailure`].
+    #[doc(hidden)]
+    pub async fn connect_http1(&self, address: &str) -> Result<Stream<TcpStream>, HandshakeError> {
+        self.connect_for(None, address).await
+    }
+
+    async fn connect_for(
+        &self,
+        alpn: Option<&[u8]>,
+        address: &str,
+    ) -> Result<Stream<TcpStream>, HandshakeError> {
         let late = |what| HandshakeError::new(HandshakeFailure::Connection, what);
         let stream = connect_tcp(address, limits::CONNECT_WAIT_MAX).await?;
         let verifier = self.verifier();
@@ -95,7 +112,7 @@ impl Connector {
             }
             None => builder(verifier).with_no_client_auth(),
         });
-        config.alpn_protocols = Vec::from_iter(ClientProtocol::Grpc.alpn().map(Vec::from));
+        config.alpn_protocols = Vec::from_iter(alpn.map(Vec::from));
         let handshake = TlsConnector::from(Arc::new(config)).connect(name, ReadAhead::new(stream));
         let shaken = timeout(limits::HANDSHAKE_WAIT_MAX, handshake).await;
         let shaken = shaken.map_err(|_| late("it did not answer the TLS handshake in time"))?;

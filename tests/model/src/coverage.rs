@@ -79,7 +79,7 @@ names! {
     UpdateSchedule, PauseSchedule, DeleteSchedule, AdvanceSchedule, RunSchedule, Produce, TrimPartitions, LoadKeys,
     UnloadKeys, JoinGroup, SyncGroup, RenewMember, LeaveGroup, DeleteMembership, CommitPositions, DeletePositions, ChangePolicies,
     RemoveRecords, NoteCompaction, InitTransactional, AddToTransaction, AddPositions, EndTransaction, AbortTransaction,
-    ReplaceBindings
+    ReplaceBindings, ChangeArchive
 }
 
 names! {
@@ -154,7 +154,7 @@ names! {
 }
 
 /// Rare ways through the model.
-const PLACES: [&str; 85] = [
+const PLACES: [&str; 87] = [
     "labels gone with what had them",
     "a delivery that its rate allows again",
     "a job that waits for a full queue",
@@ -235,6 +235,8 @@ const PLACES: [&str; 85] = [
     "session came back within its grace",
     "taken back",
     "the TLS policy that it had",
+    "a pack that was replaced",
+    "an archive that is off again",
     "time has come",
     "unused queue deleted",
     "unused queue in which something is still to come",

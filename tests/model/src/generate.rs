@@ -3,6 +3,7 @@
 //! Each episode draws its own habits (which commands, how often, how much is wrong), since what
 //! is drawn evenly never goes far in any direction.
 
+mod archive;
 mod claims;
 mod exchanges;
 mod filters;
@@ -185,6 +186,8 @@ pub struct Generator {
     message_dice: Dice,
     /// So has the TLS policy.
     tls_dice: Dice,
+    /// And the archive.
+    archive_dice: Dice,
     /// So have users, in the episodes that have any.
     user_dice: Option<Dice>,
 }
@@ -253,6 +256,7 @@ impl Generator {
             bootstrapped: false,
             label_dice: Dice::new(!seed),
             message_dice: Dice::new(seed.rotate_left(32) ^ 1 << 63),
+            archive_dice: Dice::new(seed.rotate_left(21) ^ 1 << 57),
             tls_dice: Dice::new(seed.rotate_left(16) ^ 1 << 62),
             user_dice: (seed % USERS_EVERY == 1).then(|| Dice::new(seed.rotate_left(8) ^ 1 << 61)),
         }
@@ -334,6 +338,7 @@ impl Generator {
         }
         self.add_statuses(model, &mut commands);
         commands.extend(self.tls_policy(model));
+        commands.extend(self.archive(model));
         commands.extend(self.policies(model));
         self.add_kafka(model, &mut commands);
         let acts = Vec::new();

@@ -16,6 +16,7 @@
 //!
 //! [`key_order`] is no part of the model. It checks what keys promise, whatever the exact rules are.
 
+mod archive;
 pub mod compare;
 pub mod coverage;
 pub mod dice;
@@ -261,6 +262,7 @@ impl Model {
             Command::AdmitNode(c) => self.admit_node(c),
             Command::RetireNode(c) => self.retire_node(c),
             Command::SetTlsPolicy(c) => Ok(self.set_tls_policy(c)),
+            Command::ChangeArchive(c) => self.change_archive(position.index, c),
             Command::CreateUser(c) => self.create_user(c),
             Command::UpdateUser(c) => self.update_user(c),
             Command::AddSecret(c) => self.add_secret(c),

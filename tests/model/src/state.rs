@@ -87,6 +87,7 @@ pub struct Model {
     pub(super) cut_meanwhile: Option<Vec<(QueueId, Offset)>>,
     /// The commands that changed the TLS policy, oldest first.
     pub(super) tls_changes: Vec<SetTlsPolicy>,
+    pub(super) archive: super::archive::Archive,
     pub(super) users: Users,
     /// The audit log, oldest first.
     pub(super) audit: Vec<AuditRow>,

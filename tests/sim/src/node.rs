@@ -336,6 +336,11 @@ impl SimNode {
     fn broker_config(&self, boot: BootId, life: &Arc<Life>, options: &Options) -> BrokerConfig {
         let (wall, of_entropy, of_tasks) = (self.wall.clone(), life.clone(), life.clone());
         BrokerConfig {
+            open_bucket: Arc::new(|_| {
+                Err(ticketrail_raft::ArchiveError::Local(
+                    "there is no bucket".to_owned(),
+                ))
+            }),
             node: NodeId(self.id),
             boot,
             disk: DiskId(self.disk_id),

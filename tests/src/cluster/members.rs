@@ -99,6 +99,15 @@ impl Cluster {
     /// # Panics
     /// When a node runs, or it fails.
     pub async fn restore(&mut self, backup: &Path) -> String {
+        self.restore_with(&["--from", &backup.display().to_string()])
+            .await
+    }
+
+    /// As [`Cluster::restore`], with these flags.
+    ///
+    /// # Panics
+    /// When a node runs, or it fails.
+    pub async fn restore_with(&mut self, flags: &[&str]) -> String {
         assert!(self.running().is_empty(), "nodes that run");
         for id in self.ids() {
             self.wipe(id);
@@ -106,9 +115,9 @@ impl Cluster {
             start::write_config(&node.folder, &start::own(id, node));
         }
         let config = self.node(1).folder.join("node.toml");
-        let paths = [backup, &config].map(|path| path.display().to_string());
-        let restore = ["restore", "--from", &paths[0], "--config", &paths[1]];
-        let output = run(restore.map(str::to_owned).into()).await;
+        let config = config.display().to_string();
+        let restore = [&["restore", "--config", &config], flags].concat();
+        let output = run(restore.into_iter().map(str::to_owned).collect()).await;
         let error = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "restore: {error}");
         let said = String::from_utf8_lossy(&output.stdout);

@@ -21,6 +21,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     ("generate", &[]),
     ("proto", &["api", "core"]),
     ("raft", &["core", "proto", "storage"]),
+    ("archive", &["raft", "tls"]),
     ("broker", &["core", "proto", "raft", "hints", "filters"]),
     ("gateway", &["core", "proto", "raft", "broker", "tls"]),
     ("grpc", &["core", "proto", "broker", "gateway"]),
@@ -57,7 +58,7 @@ const MAY_DEPEND_ON: &[(&str, &[&str])] = &[
     (
         "server",
         &[
-            "core", "proto", "storage", "raft", "broker", "gateway", "tls", "hints",
+            "core", "proto", "storage", "raft", "broker", "gateway", "tls", "hints", "archive",
         ],
     ),
     ("client", &["api", "tls"]),
@@ -128,6 +129,7 @@ const LIVES_ONLY_IN: &[(&str, &[&str])] = &[
     ("clap", &["views", "verbs", "cli"]),
     ("axum", &["console"]),
     ("roxmltree", &["servicebus"]),
+    ("object_store", &["archive"]),
     ("rustls", &["tls"]),
     ("tokio-rustls", &["tls"]),
     ("rcgen", &["tls"]),

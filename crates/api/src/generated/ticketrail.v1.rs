@@ -84,6 +84,9 @@ pub struct GetClusterResponse {
     /// Since release 0.5.0.
     #[prost(message, repeated, tag = "23")]
     pub shared_settings: ::prost::alloc::vec::Vec<SharedSetting>,
+    /// The archive; unset if there is none.
+    #[prost(message, optional, tag = "24")]
+    pub archive: ::core::option::Option<ArchiveStatus>,
 }
 /// A setting that should be the same on all nodes, since a client may use any of them.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -710,6 +713,180 @@ pub struct SnapshotProgress {
     #[prost(uint64, tag = "2")]
     pub bytes_total: u64,
 }
+/// The settings of an archive.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ArchiveSettings {
+    /// How much of each node's disk is used before the oldest messages of streams leave it. Unset means half of the disk.
+    #[prost(uint64, optional, tag = "1")]
+    pub keep_local_bytes: ::core::option::Option<u64>,
+    /// The time between two restore points: 1 s to 7 days, by default 5 minutes.
+    #[prost(message, optional, tag = "2")]
+    pub restore_point_every: ::core::option::Option<::prost_types::Duration>,
+    /// How long a restore point is kept: 1 s to 10 years and at most 20,000 intervals, by default a day. The newest one is always kept.
+    #[prost(message, optional, tag = "3")]
+    pub keep_restore_points: ::core::option::Option<::prost_types::Duration>,
+    /// How long an object stays after the cluster has stopped using it: 1 s to a year, by default an hour.
+    #[prost(message, optional, tag = "4")]
+    pub delete_after: ::core::option::Option<::prost_types::Duration>,
+}
+/// The archive as the answering node sees it.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ArchiveStatus {
+    /// The bucket and the prefix. Only an administrator sees it.
+    #[prost(string, tag = "1")]
+    pub url: ::prost::alloc::string::String,
+    /// The folder of this cluster below the URL.
+    #[prost(string, tag = "2")]
+    pub folder: ::prost::alloc::string::String,
+    /// Its settings.
+    #[prost(message, optional, tag = "3")]
+    pub settings: ::core::option::Option<ArchiveSettings>,
+    /// Whether it is being turned off.
+    #[prost(bool, tag = "4")]
+    pub is_disabling: bool,
+    /// When it was enabled, or began to be turned off.
+    #[prost(message, optional, tag = "5")]
+    pub since: ::core::option::Option<::prost_types::Timestamp>,
+    /// While it is being turned off: the members that have all messages again.
+    #[prost(uint64, repeated, tag = "6")]
+    pub complete_node_ids: ::prost::alloc::vec::Vec<u64>,
+    /// The objects with messages that are in use.
+    #[prost(uint64, tag = "7")]
+    pub packs: u64,
+    /// Their size.
+    #[prost(uint64, tag = "8")]
+    pub pack_bytes: u64,
+    /// About how many bytes of messages are in no pack yet.
+    #[prost(uint64, tag = "9")]
+    pub waiting_bytes: u64,
+    /// How many restore points there are.
+    #[prost(uint64, tag = "10")]
+    pub restore_points: u64,
+    /// Their size, without packs.
+    #[prost(uint64, tag = "11")]
+    pub restore_point_bytes: u64,
+    /// The time of the oldest one.
+    #[prost(message, optional, tag = "12")]
+    pub oldest_restore_point: ::core::option::Option<::prost_types::Timestamp>,
+    /// The time of the newest one. It has all that was confirmed before.
+    #[prost(message, optional, tag = "13")]
+    pub newest_restore_point: ::core::option::Option<::prost_types::Timestamp>,
+    /// The time from that to the next one. It exceeds the setting if the state is large.
+    #[prost(message, optional, tag = "14")]
+    pub restore_point_interval: ::core::option::Option<::prost_types::Duration>,
+    /// The size of the packs that are no longer in use, and not deleted yet.
+    #[prost(uint64, tag = "15")]
+    pub retired_bytes: u64,
+    /// After a restore: the folders of other clusters that this one, or its restore points, still need.
+    #[prost(string, repeated, tag = "16")]
+    pub needed_folders: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The size of the packs that are still to be copied from there.
+    #[prost(uint64, tag = "17")]
+    pub bytes_to_copy: u64,
+    /// The answering node's work whose last attempt has failed. All further fields are about that node, too.
+    #[prost(message, repeated, tag = "18")]
+    pub failures: ::prost::alloc::vec::Vec<ArchiveFailure>,
+    /// Whether it may lack messages that the archive has.
+    #[prost(bool, tag = "19")]
+    pub is_offloaded: bool,
+    /// While the archive is being turned off: the size of the packs that it has still to go through.
+    #[prost(uint64, tag = "20")]
+    pub bytes_to_fetch: u64,
+    /// Its requests to the bucket since its start.
+    #[prost(uint64, tag = "21")]
+    pub requests: u64,
+    /// Those that have failed.
+    #[prost(uint64, tag = "22")]
+    pub failed_requests: u64,
+    /// The bytes that it has uploaded.
+    #[prost(uint64, tag = "23")]
+    pub bytes_written: u64,
+    /// The bytes that it has downloaded, also to check its uploads.
+    #[prost(uint64, tag = "24")]
+    pub bytes_read: u64,
+}
+/// Work on the archive that keeps failing.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ArchiveFailure {
+    /// `check`, `read`, `upload`, `rewrite`, `delete` or `fetch_back`.
+    #[prost(string, tag = "1")]
+    pub work: ::prost::alloc::string::String,
+    /// When it began to fail.
+    #[prost(message, optional, tag = "2")]
+    pub since: ::core::option::Option<::prost_types::Timestamp>,
+    /// The last cause. Only an administrator sees it.
+    #[prost(string, tag = "3")]
+    pub message: ::prost::alloc::string::String,
+}
+/// Begins an archive, or changes its settings.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct EnableArchiveRequest {
+    /// `s3://BUCKET/PREFIX` or `file:///PATH`. It may be empty if there is an archive.
+    #[prost(string, tag = "1")]
+    pub url: ::prost::alloc::string::String,
+    /// What is unset stays as it is, or gets its default.
+    #[prost(message, optional, tag = "2")]
+    pub settings: ::core::option::Option<ArchiveSettings>,
+    /// Resets `keep_local_bytes` to its default, unless that is given.
+    #[prost(bool, tag = "3")]
+    pub keep_half_of_disk: bool,
+}
+/// The archive is enabled.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct EnableArchiveResponse {
+    /// Its status.
+    #[prost(message, optional, tag = "1")]
+    pub archive: ::core::option::Option<ArchiveStatus>,
+}
+/// Begins to turn the archive off.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DisableArchiveRequest {}
+/// The archive is being turned off, or is off.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DisableArchiveResponse {
+    /// Whether that was so before.
+    #[prost(bool, tag = "1")]
+    pub unchanged: bool,
+}
+/// Checks the next object of the archive.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VerifyArchiveRequest {
+    /// Empty at first, then the last answer's `next_page_token`.
+    #[prost(string, tag = "1")]
+    pub page_token: ::prost::alloc::string::String,
+    /// Replaces a missing or damaged pack, if the answering node has its messages on its disk.
+    #[prost(bool, tag = "2")]
+    pub repair: bool,
+}
+/// What was checked.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VerifyArchiveResponse {
+    /// Empty after the last object.
+    #[prost(string, tag = "1")]
+    pub next_page_token: ::prost::alloc::string::String,
+    /// The size of the object; 0 if there was none in this step.
+    #[prost(uint64, tag = "2")]
+    pub bytes: u64,
+    /// Unset if it is intact.
+    #[prost(message, optional, tag = "3")]
+    pub fault: ::core::option::Option<ArchiveFault>,
+}
+/// An object that is missing or damaged.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ArchiveFault {
+    /// Its name below the archive's URL.
+    #[prost(string, tag = "1")]
+    pub object: ::prost::alloc::string::String,
+    /// Whether it is missing rather than damaged.
+    #[prost(bool, tag = "2")]
+    pub is_missing: bool,
+    /// What that means, in words.
+    #[prost(string, tag = "3")]
+    pub effect: ::prost::alloc::string::String,
+    /// Whether it has been replaced.
+    #[prost(bool, tag = "4")]
+    pub is_repaired: bool,
+}
 /// Which connections a node accepts without TLS. Where TLS is required, every other call is refused with TLS_REQUIRED. Health checks
 /// are always accepted. So are clients on loopback, unless the setting `tls.plain_loopback` is false.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
@@ -1254,6 +1431,93 @@ pub mod cluster_service_client {
                 .insert(GrpcMethod::new("ticketrail.v1.ClusterService", "Backup"));
             self.inner.server_streaming(req, path, codec).await
         }
+        /// Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+        /// Before an archive begins, every member must read an object that the answering node has written.
+        ///
+        /// Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+        /// archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+        pub async fn enable_archive(
+            &mut self,
+            request: impl tonic::IntoRequest<super::EnableArchiveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EnableArchiveResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/EnableArchive",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ClusterService", "EnableArchive"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted.
+        pub async fn disable_archive(
+            &mut self,
+            request: impl tonic::IntoRequest<super::DisableArchiveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DisableArchiveResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/DisableArchive",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ClusterService", "DisableArchive"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
+        /// Reads the next object of the archive, and checks every byte of it.
+        ///
+        /// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+        pub async fn verify_archive(
+            &mut self,
+            request: impl tonic::IntoRequest<super::VerifyArchiveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::VerifyArchiveResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/ticketrail.v1.ClusterService/VerifyArchive",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("ticketrail.v1.ClusterService", "VerifyArchive"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1403,6 +1667,36 @@ pub mod cluster_service_server {
             &self,
             request: tonic::Request<super::BackupRequest>,
         ) -> std::result::Result<tonic::Response<Self::BackupStream>, tonic::Status>;
+        /// Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+        /// Before an archive begins, every member must read an object that the answering node has written.
+        ///
+        /// Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+        /// archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+        async fn enable_archive(
+            &self,
+            request: tonic::Request<super::EnableArchiveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::EnableArchiveResponse>,
+            tonic::Status,
+        >;
+        /// Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted.
+        async fn disable_archive(
+            &self,
+            request: tonic::Request<super::DisableArchiveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::DisableArchiveResponse>,
+            tonic::Status,
+        >;
+        /// Reads the next object of the archive, and checks every byte of it.
+        ///
+        /// Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+        async fn verify_archive(
+            &self,
+            request: tonic::Request<super::VerifyArchiveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::VerifyArchiveResponse>,
+            tonic::Status,
+        >;
     }
     /// Reports the cluster's state, changes its membership, and creates backups.
     #[derive(Debug)]
@@ -2021,6 +2315,142 @@ pub mod cluster_service_server {
                                 max_encoding_message_size,
                             );
                         let res = grpc.server_streaming(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/EnableArchive" => {
+                    #[allow(non_camel_case_types)]
+                    struct EnableArchiveSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::EnableArchiveRequest>
+                    for EnableArchiveSvc<T> {
+                        type Response = super::EnableArchiveResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::EnableArchiveRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::enable_archive(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EnableArchiveSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/DisableArchive" => {
+                    #[allow(non_camel_case_types)]
+                    struct DisableArchiveSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::DisableArchiveRequest>
+                    for DisableArchiveSvc<T> {
+                        type Response = super::DisableArchiveResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DisableArchiveRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::disable_archive(&inner, request)
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = DisableArchiveSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/ticketrail.v1.ClusterService/VerifyArchive" => {
+                    #[allow(non_camel_case_types)]
+                    struct VerifyArchiveSvc<T: ClusterService>(pub Arc<T>);
+                    impl<
+                        T: ClusterService,
+                    > tonic::server::UnaryService<super::VerifyArchiveRequest>
+                    for VerifyArchiveSvc<T> {
+                        type Response = super::VerifyArchiveResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::VerifyArchiveRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as ClusterService>::verify_archive(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VerifyArchiveSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
                         Ok(res)
                     };
                     Box::pin(fut)
@@ -19494,6 +19924,9 @@ crate::unary::call!("/ticketrail.v1.ClusterService/DemoteNode", DemoteNodeReques
 crate::unary::call!("/ticketrail.v1.ClusterService/RemoveNode", RemoveNodeRequest, RemoveNodeResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/TransferLeadership", TransferLeadershipRequest, TransferLeadershipResponse);
 crate::unary::call!("/ticketrail.v1.ClusterService/SetTlsPolicy", SetTlsPolicyRequest, SetTlsPolicyResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/EnableArchive", EnableArchiveRequest, EnableArchiveResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/DisableArchive", DisableArchiveRequest, DisableArchiveResponse);
+crate::unary::call!("/ticketrail.v1.ClusterService/VerifyArchive", VerifyArchiveRequest, VerifyArchiveResponse);
 crate::unary::call!("/ticketrail.v1.ConsumerService/Receive", ReceiveRequest, ReceiveResponse);
 crate::unary::call!("/ticketrail.v1.ConsumerService/Settle", SettleRequest, SettleResponse);
 crate::unary::call!("/ticketrail.v1.ConsumerService/Peek", PeekRequest, PeekResponse);

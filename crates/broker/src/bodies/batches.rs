@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ticketrail_core::Position;
+use ticketrail_core::{BodyRef, Position};
 use ticketrail_proto::batch::{Batch, BatchError, Records};
 use ticketrail_proto::stored::Bodies as EntryBodies;
 use ticketrail_raft::Replica;
@@ -64,6 +64,7 @@ impl RecentEntries<Position> {
             messages: Arc::new(messages),
             is_cold,
             batch_place: Some(at.place),
+            is_partial: false,
         };
         self.keep(at, entry.clone());
         Ok(entry)
@@ -76,9 +77,12 @@ impl Entry {
         self.batch_place.is_some()
     }
 
-    /// Whether this has the messages of the command at `place`, given that it is of the right entry.
-    pub(crate) fn covers(&self, place: u32) -> bool {
-        self.batch_place
-            .map_or_else(|| self.messages.batch(place).is_none(), |own| own == place)
+    /// Whether this has `count` messages from `body` on as messages, given that it is of the right entry.
+    pub(crate) fn covers(&self, body: BodyRef, count: u32) -> bool {
+        let place = body.position.place;
+        match self.batch_place {
+            Some(own) => own == place,
+            None => self.messages.batch(place).is_none() && self.has(body, count),
+        }
     }
 }

@@ -78,6 +78,14 @@ impl Cold {
         self.take(&piece, &entries, index)
     }
 
+    /// Drops an entry from the cache.
+    pub(super) fn forget(&self, index: u64) {
+        let mut pieces = lock(&self.pieces);
+        if let Some(piece) = pieces.by_entry.get(&index).cloned() {
+            pieces.forget(&piece);
+        }
+    }
+
     /// Reads an entry, however long the disk takes. The read continues if the caller gives up, so a retry can use it.
     pub(super) async fn read(&self, index: u64) -> Result<Entry, String> {
         loop {

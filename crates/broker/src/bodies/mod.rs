@@ -1,9 +1,10 @@
 //! Fetches a message's bytes from the log entry that published it. For normal traffic that entry is still in memory (`recent`);
-//! for a backlog it is read back from the disk (`cold`). Nothing here blocks a runtime thread on the disk.
+//! for a backlog it is read back from the disk (`cold`), or else from the archive (`archived`). Nothing here blocks a runtime thread on the disk.
 //!
 //! Start at [`Bodies`]. `throttle` limits how fast a backlog is read while `contention` finds that it delays publishes.
 //! `text_search` finds the messages that contain a text. `batches` turns Kafka's record batches into messages.
 
+mod archived;
 mod batches;
 mod cold;
 mod contention;
@@ -19,10 +20,11 @@ use ticketrail_core::exchange::Headers;
 use ticketrail_core::{BodyRef, Grant, MessageHeaders, Offset, PartitionRun, Position, QueueId};
 use ticketrail_proto::batch::UNPACKED_BYTES_MAX;
 use ticketrail_proto::error::{Problem, Reason};
-use ticketrail_proto::stored::{self, Bodies as EntryBodies, StoredBody};
+use ticketrail_proto::stored::{self, Bodies as EntryBodies, Items, StoredBody};
 use ticketrail_raft::Replica;
 use tokio::time::{Instant, timeout_at};
 
+pub(crate) use self::archived::Archived;
 pub(crate) use self::batches::with_records;
 use self::cold::Cold;
 pub(crate) use self::recent::RecentEntries;
@@ -42,6 +44,7 @@ pub(crate) struct Bodies {
     pub(crate) replica: Replica,
     recent: Arc<RecentEntries>,
     cold: Cold,
+    archived: Arc<Archived>,
     /// The record batches that were last turned into messages.
     unpacked: Arc<RecentEntries<Position>>,
     pub(crate) scanners: Scanners,
@@ -56,6 +59,8 @@ pub(crate) struct Entry {
     pub(crate) bytes: usize,
     /// Set if `messages` are only the records of the batch at this place in the entry.
     batch_place: Option<u32>,
+    /// Whether the entry may have live messages that are not here, but in the archive.
+    is_partial: bool,
 }
 
 /// Why a message was not read.
@@ -63,6 +68,8 @@ pub(crate) struct Entry {
 pub(crate) enum NotRead {
     /// The disk has not answered yet.
     Late,
+    /// The archive has failed, as the text says. Even a missing object may come back, so no message is given up for this.
+    Unavailable(String),
     /// The message will never be readable.
     Unreadable(Unreadable),
 }
@@ -96,8 +103,14 @@ pub(crate) struct Browser<'a> {
 
 impl Bodies {
     /// Creates the reader. Its cache of entries read from the disk gets the same size limit as `recent`.
-    pub(crate) fn new(replica: Replica, enclose: &Enclose, recent: Arc<RecentEntries>) -> Self {
+    pub(crate) fn new(
+        replica: Replica,
+        enclose: &Enclose,
+        recent: Arc<RecentEntries>,
+        archived: Arc<Archived>,
+    ) -> Self {
         Self {
+            archived,
             cold: Cold::new(replica.clone(), Arc::clone(enclose), recent.bytes_max()),
             unpacked: Arc::new(RecentEntries::new(recent.bytes_max() / 2)),
             scanners: Scanners::default(),
@@ -117,9 +130,9 @@ impl Bodies {
         }
     }
 
-    /// Returns the messages of the command at `at`, if they are available without waiting.
-    pub(crate) fn at_hand(&self, at: Position) -> Option<Entry> {
-        let entry = self.stored_at_hand(at.index)?;
+    /// Returns an entry with `count` messages from `body` on, if they are available without waiting.
+    pub(crate) fn at_hand(&self, body: BodyRef, count: u32) -> Option<Entry> {
+        let (at, entry) = (body.position, self.stored_at_hand(body, count)?);
         let Some((stream, batch)) = entry.messages.batch(at.place) else {
             return Some(entry);
         };
@@ -131,12 +144,23 @@ impl Bodies {
         })
     }
 
-    fn stored_at_hand(&self, index: u64) -> Option<Entry> {
+    fn stored_at_hand(&self, body: BodyRef, count: u32) -> Option<Entry> {
+        let index = body.position.index;
         if let Some(entry) = self.recent.get(index) {
             return Some(entry);
         }
         let Some(payload) = self.replica.cached_body(index) else {
-            return self.cold.at_hand(index);
+            let local = self.cold.at_hand(index);
+            if !self.replica.archiver().was_offloaded() {
+                return local;
+            }
+            let local = local
+                .map(Entry::of_archive)
+                .filter(|it| it.has(body, count));
+            return local.or_else(|| {
+                self.archived
+                    .at_hand(&self.archived.pack_of(index)?, body, count)
+            });
         };
         // Decoding cannot fail, since it succeeded when the entry was applied.
         let entry = Entry::decode(payload, false).ok()?;
@@ -151,7 +175,7 @@ impl Bodies {
         grant: &Grant,
         until: Instant,
     ) -> Result<Option<Entry>, NotRead> {
-        match self.read(grant.body.position, until).await {
+        match self.read(grant.body, grant.count, until).await {
             Err(_) if !self.any_is_live(grant) => Ok(None),
             read => read.map(Some),
         }
@@ -201,13 +225,18 @@ impl Bodies {
         }
     }
 
-    /// Reads the messages of the command at `at`, from the disk if need be.
-    pub(crate) async fn read(&self, at: Position, until: Instant) -> Result<Entry, NotRead> {
-        let entry = self.read_stored(at.index, until).await?;
+    /// Reads an entry with `count` messages from `body` on, from the disk or the archive if need be.
+    pub(crate) async fn read(
+        &self,
+        body: BodyRef,
+        count: u32,
+        until: Instant,
+    ) -> Result<Entry, NotRead> {
+        let (at, entry) = (body.position, self.read_stored(body, count, until).await?);
         let Some((stream, batch)) = entry.messages.batch(at.place) else {
             return Ok(entry);
         };
-        if let Some(unpacked) = self.at_hand(at) {
+        if let Some(unpacked) = self.at_hand(body, count) {
             return Ok(unpacked);
         }
         let (stream, is_cold, cache) =
@@ -228,14 +257,46 @@ impl Bodies {
             .map_err(|error| NotRead::unreadable(at.index, error))
     }
 
-    /// Reads an entry as it is stored, without unpacking its record batches.
-    pub(crate) async fn read_stored(&self, index: u64, until: Instant) -> Result<Entry, NotRead> {
-        if let Some(entry) = self.stored_at_hand(index) {
+    /// Like [`Self::read`], without unpacking record batches.
+    pub(crate) async fn read_stored(
+        &self,
+        body: BodyRef,
+        count: u32,
+        until: Instant,
+    ) -> Result<Entry, NotRead> {
+        if let Some(entry) = self.stored_at_hand(body, count) {
             return Ok(entry);
         }
-        let read = timeout_at(until, self.cold.read(index)).await;
-        let read = read.map_err(|_| NotRead::Late)?;
-        read.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))
+        let index = body.position.index;
+        let from_disk = async || {
+            let read = timeout_at(until, self.cold.read(index)).await;
+            let read = read.map_err(|_| NotRead::Late)?;
+            read.map_err(|why| NotRead::Unreadable(Unreadable { index, why }))
+        };
+        let read = from_disk().await;
+        // Asked only now, since the bodies may have left the disk during the read.
+        if matches!(read, Err(NotRead::Late)) || !self.replica.archiver().was_offloaded() {
+            return read;
+        }
+        let read = read.map(Entry::of_archive);
+        if read.as_ref().is_ok_and(|entry| entry.has(body, count)) {
+            return read;
+        }
+        let Some(pack) = self.archived.pack_of(index) else {
+            // They may have come back since the entry was cached.
+            self.cold.forget(index);
+            return from_disk().await;
+        };
+        let archived = Box::pin(timeout_at(until, self.archived.read(&pack, body, count))).await;
+        let archived = archived
+            .map_err(|_| NotRead::Unavailable("the bucket did not answer in time".to_owned()))?;
+        let archived = archived.map_err(|error| NotRead::Unavailable(error.to_string()))?;
+        archived.map_or(read, Ok)
+    }
+
+    /// Whether this node may have to ask the archive for the bodies of this entry.
+    pub(crate) fn may_be_archived(&self, index: u64) -> bool {
+        self.archived.pack_of(index).is_some()
     }
 
     pub(crate) fn is_live(&self, queue: QueueId, offset: Offset) -> bool {
@@ -280,7 +341,30 @@ impl Entry {
             is_cold,
             bytes,
             batch_place: None,
+            is_partial: false,
         })
+    }
+
+    /// Marks an entry that is in a pack.
+    fn of_archive(self) -> Self {
+        Self {
+            is_partial: true,
+            ..self
+        }
+    }
+
+    /// Whether no other source has more of `count` messages from `body` on, given that this is of the right entry.
+    pub(crate) fn has(&self, body: BodyRef, count: u32) -> bool {
+        let (place, first_item) = (body.position.place, body.item);
+        !self.is_partial
+            || stored::has_items(
+                &self.messages,
+                Items {
+                    place,
+                    first_item,
+                    count,
+                },
+            )
     }
 }
 
@@ -292,13 +376,13 @@ impl Browser<'_> {
         offset: Offset,
         body: BodyRef,
     ) -> Result<Option<StoredBody<'_>>, NotRead> {
-        let Position { index, place } = body.position;
+        let index = body.position.index;
         if self
             .last
             .as_ref()
-            .is_none_or(|(last, entry)| *last != index || !entry.covers(place))
+            .is_none_or(|(last, entry)| *last != index || !entry.covers(body, 1))
         {
-            let entry = match self.bodies.read(body.position, self.until).await {
+            let entry = match self.bodies.read(body, 1, self.until).await {
                 Err(_) if !self.bodies.is_live(queue, offset) => return Ok(None),
                 read => read?,
             };
@@ -346,6 +430,12 @@ impl NotRead {
                 "the disk of this node did not read the messages in time; try again, or use another node",
             )
             .retry_after(LATE_RETRY_AFTER),
+            Self::Unavailable(why) => {
+                // The cause may name the bucket, which only administrators see.
+                tracing::debug!(error = why, "archived messages cannot be read");
+                let message = "these messages are in the archive, which this node cannot read now; try again, and see `ticketrail archive status`";
+                Problem::new(Reason::Overloaded, message).retry_after(LATE_RETRY_AFTER)
+            }
         }
     }
 }

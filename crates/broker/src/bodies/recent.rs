@@ -31,6 +31,7 @@ impl RecentEntries {
             messages: Arc::new(std::mem::take(&mut applied.bodies)),
             is_cold: false,
             batch_place: None,
+            is_partial: false,
             bytes: applied.payload.len(),
         };
         self.keep(applied.index, entry);

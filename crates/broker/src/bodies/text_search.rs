@@ -20,7 +20,7 @@ use ticketrail_raft::{Replica, Stretch};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::{Instant, timeout_at};
 
-use super::{NotRead, Unreadable};
+use super::{Entry, NotRead, Unreadable};
 use crate::input::limits::SEARCHES_MAX;
 use crate::input::search_text::SearchText;
 use crate::runtime::lock;
@@ -111,8 +111,20 @@ impl Scanner<'_> {
         word.is_some_and(|word| (word >> (index % 64)) & 1 == 1)
     }
 
-    /// Finds the first match among `count` consecutive messages of a scanned entry. Returns its position relative to `first`.
-    pub(crate) fn first_match(&self, first: BodyRef, count: u32) -> Option<u32> {
+    /// Finds the first match among `count` consecutive messages of `part`, or else of a scanned entry. Returns its position relative to `first`.
+    pub(crate) fn first_match(
+        &self,
+        part: Option<&Entry>,
+        first: BodyRef,
+        count: u32,
+    ) -> Option<u32> {
+        if let Some(entry) = part {
+            let mut window = Vec::new();
+            return (0..count).find(|nth| {
+                let stored = entry.messages.get(first.position.place, first.item + nth);
+                stored.is_some_and(|stored| is_match(&self.text, stored, &mut window))
+            });
+        }
         let next = self.notes.matches.range(first..).next()?;
         let is_neighbour = next.position == first.position && next.item - first.item < count;
         is_neighbour.then(|| next.item - first.item)

@@ -6,7 +6,7 @@
 
 mod audit_entries;
 pub(crate) mod authorized;
-mod backup;
+pub(crate) mod backup;
 mod cluster;
 pub(crate) mod consuming;
 pub(crate) mod figures;
@@ -31,6 +31,7 @@ use tokio::task::JoinSet;
 pub use self::authorized::AuthorizedBroker;
 use crate::access::Access;
 use crate::bodies::Bodies;
+use crate::bucket::BucketAccess;
 use crate::cluster::Cluster;
 use crate::consuming::Deliverer;
 use crate::consuming::drain::Drain;
@@ -55,6 +56,7 @@ pub(crate) struct Parts {
     pub(crate) deliverer: Arc<Deliverer>,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) browsed: Arc<Bodies>,
+    pub(crate) bucket: Arc<BucketAccess>,
     pub(crate) entropy: Entropy,
     pub(crate) totals: Totals,
     pub(crate) producer_ids: AtomicU64,
@@ -84,6 +86,14 @@ impl Broker {
     /// The source of bodies for messages that consumers get.
     pub(crate) fn delivered(&self) -> &Arc<Bodies> {
         &self.parts.deliverer.bodies
+    }
+
+    pub(crate) fn bucket(&self) -> &Arc<BucketAccess> {
+        &self.parts.bucket
+    }
+
+    pub(crate) fn entropy(&self) -> &Entropy {
+        &self.parts.entropy
     }
 
     /// Tells whether this node is stopping.

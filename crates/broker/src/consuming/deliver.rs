@@ -369,7 +369,7 @@ impl Answer {
             match entry {
                 Ok(Some(entry)) => answer.add(bodies, &entry, &mut grant, seen, &mut bytes_left)?,
                 Ok(None) => continue,
-                Err(NotRead::Late) if !answer.deliveries.is_empty() => {}
+                Err(NotRead::Late | NotRead::Unavailable(_)) if !answer.deliveries.is_empty() => {}
                 Err(not_read) => return Err(not_read.into_problem()),
             }
             if grant.count > 0 {

@@ -29,7 +29,7 @@ use ticketrail_core::{Owner, SessionId};
 
 use self::drain::Drain;
 use self::workers::roster::Roster;
-use crate::bodies::Bodies;
+use crate::bodies::{Archived, Bodies};
 use crate::log::Log;
 use crate::overload::Admission;
 use crate::runtime::{Enclose, Entropy, lock};
@@ -53,12 +53,14 @@ impl Deliverer {
         admission: Arc<Admission>,
         entropy: Entropy,
         enclose: Enclose,
+        archived: Arc<Archived>,
     ) -> Self {
         Self {
             bodies: Arc::new(Bodies::new(
                 log.replica.clone(),
                 &enclose,
                 Arc::clone(&log.hub.recent),
+                archived,
             )),
             roster: Mutex::new(Roster::new(log.wall_now())),
             log,

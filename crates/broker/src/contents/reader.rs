@@ -150,7 +150,7 @@ impl<'a> Reader<'a> {
             match self.fits_content(&message).await {
                 Ok(true) => return Some(Found::Fits(message)),
                 Ok(false) => {}
-                Err(NotRead::Late) => self.end_before(message),
+                Err(NotRead::Late | NotRead::Unavailable(_)) => self.end_before(message),
                 Err(NotRead::Unreadable(unreadable)) => {
                     return Some(Found::Unreadable(message, unreadable));
                 }
@@ -206,7 +206,7 @@ impl<'a> Reader<'a> {
             Ok(Some(stored)) => stored,
             Ok(None) => return Ok(None),
             Err(NotRead::Unreadable(unreadable)) => return Err(unreadable),
-            Err(NotRead::Late) => {
+            Err(NotRead::Late | NotRead::Unavailable(_)) => {
                 self.end_before(found.clone());
                 return Ok(None);
             }

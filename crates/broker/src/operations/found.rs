@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ticketrail_core::{Located, Position, State};
+use ticketrail_core::{BodyRef, Located, State};
 use ticketrail_proto::error::{Problem, Reason};
 use ticketrail_proto::v1;
 use ticketrail_raft::Pinned;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
 use crate::bodies::{Bodies, Entry, NotRead, Unreadable};
 use crate::input::message::read_message;
@@ -17,6 +17,8 @@ use crate::usage::spans::{Span, Tracer, sampled_parent};
 
 /// How long the disk may take for one entry. A message that was popped cannot be asked for again, so this is generous.
 const DISK_WAIT_MAX: Duration = Duration::from_secs(30);
+/// The pause before the archive is asked again.
+const AGAIN_AFTER: Duration = Duration::from_millis(500);
 
 /// The messages of an answer. Their bytes are read on demand, and stay readable while this value exists, even if they have left their queue.
 pub struct FoundMessages {
@@ -60,8 +62,8 @@ impl FoundMessages {
             body.ok_or_else(|| Problem::new(Reason::MessageNotFound, "the message is deleted"))?;
         let index = body.position.index;
         let entry = match self.last.take() {
-            Some((last, entry)) if last == index && entry.covers(body.position.place) => entry,
-            _ => self.entry(body.position).await?,
+            Some((last, entry)) if last == index && entry.covers(body, 1) => entry,
+            _ => self.entry(body).await?,
         };
         let stored = entry.messages.get(body.position.place, body.item);
         let stored = stored.map(|stored| stored.message.clone());
@@ -79,10 +81,17 @@ impl FoundMessages {
     }
 
     #[inline(never)]
-    fn entry(&self, at: Position) -> BoxFuture<'_, Result<Entry, Problem>> {
+    fn entry(&self, body: BodyRef) -> BoxFuture<'_, Result<Entry, Problem>> {
         Box::pin(async move {
-            let entry = self.bodies.read(at, Instant::now() + DISK_WAIT_MAX).await;
-            entry.map_err(|why| self.problem(why))
+            let until = Instant::now() + DISK_WAIT_MAX;
+            loop {
+                match self.bodies.read(body, 1, until).await {
+                    Err(NotRead::Unavailable(_)) if Instant::now() < until => {
+                        sleep(AGAIN_AFTER).await
+                    }
+                    read => return read.map_err(|why| self.problem(why)),
+                }
+            }
         })
     }
 

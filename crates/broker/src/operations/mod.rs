@@ -12,6 +12,7 @@ mod commands;
 mod found;
 mod load;
 mod perform;
+mod prefetch;
 mod reads;
 mod remainder;
 mod reports;

@@ -281,6 +281,9 @@ impl AuthorizedBroker {
         if Lane::of_all(&plan.commands) == Lane::Publish {
             self.admission().check_publish()?;
         }
+        if self.replica().archiver().is_offloaded() {
+            Box::pin(self.prefetch(&plan, deadline)).await?;
+        }
         let whole = self
             .replica()
             .with_state(|state| self.adapt(&mut plan, terms, state));

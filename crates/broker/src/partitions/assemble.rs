@@ -198,7 +198,7 @@ impl<'a> Assembly<'a> {
         if run.bytes as usize > room {
             return Ok(false);
         }
-        let entry = self.entry(body, true).await?;
+        let entry = self.entry(body, run.count, true).await?;
         let batch = entry.messages.batch(body.position.place);
         let (_, mut batch) = batch.ok_or_else(|| missing(index))?;
         let count = parts.iter().map(|it| it.run.count).sum();
@@ -261,7 +261,7 @@ impl<'a> Assembly<'a> {
         if to.writer.as_mut().is_some_and(|it| !it.skip_to(run.offset)) {
             to.end_batch();
         }
-        let entry = self.entry(body, false).await?;
+        let entry = self.entry(body, run.count, false).await?;
         for item in body.item..body.item + run.count {
             let stored = entry.messages.get(place, item);
             let stored = stored.ok_or_else(|| missing(index))?.message;
@@ -315,7 +315,8 @@ impl<'a> Assembly<'a> {
     /// The entry that has the batch at `body`, or else the message.
     async fn entry(
         &mut self,
-        BodyRef { position, .. }: BodyRef,
+        body @ BodyRef { position, .. }: BodyRef,
+        count: u32,
         for_batch: bool,
     ) -> Result<Entry, NotRead> {
         if let Some((index, entry)) = &self.last
@@ -323,14 +324,14 @@ impl<'a> Assembly<'a> {
             && if for_batch {
                 entry.messages.batch(position.place).is_some()
             } else {
-                entry.covers(position.place)
+                entry.covers(body, count)
             }
         {
             return Ok(entry.clone());
         }
         let entry = match for_batch {
-            true => self.bodies.read_stored(position.index, self.until).await?,
-            false => self.bodies.read(position, self.until).await?,
+            true => self.bodies.read_stored(body, count, self.until).await?,
+            false => self.bodies.read(body, count, self.until).await?,
         };
         self.read_bytes += entry.bytes;
         Ok(self.last.insert((position.index, entry)).1.clone())

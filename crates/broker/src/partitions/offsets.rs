@@ -299,7 +299,7 @@ impl Offsets<'_> {
             .broker
             .broker()
             .browsed()
-            .read_stored(index, self.deadline)
+            .read_stored(body, 1, self.deadline)
             .await?;
         let batch = entry.messages.batch(body.position.place);
         let (_, batch) =

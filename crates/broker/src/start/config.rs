@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use ticketrail_core::{BootId, DiskId, NodeId};
+use ticketrail_raft::OpenBucket;
 
 use crate::access::signing_key::SigningKey;
 use crate::access::token::TokenHash;
@@ -29,6 +30,8 @@ pub struct BrokerConfig {
     pub first_admin: Option<TokenHash>,
     /// The key from which the secrets of access keys are derived. Without it, this node neither creates nor accepts access keys.
     pub signing_key: Option<SigningKey>,
+    /// Opens the bucket of an archive.
+    pub open_bucket: OpenBucket,
     /// The limits of admission control.
     pub admission: AdmissionConfig,
     /// This node's wall clock.

@@ -18,8 +18,10 @@ pub use self::config::BrokerConfig;
 use self::sinks::Sinks;
 use crate::access::directory::Directory;
 use crate::access::{Access, end_secrets, keep_fresh, watch_signing_key};
-use crate::bodies::{BROWSED_BYTES_MAX, Bodies, RecentEntries};
+use crate::archive::{self, Archive};
+use crate::bodies::{Archived, BROWSED_BYTES_MAX, Bodies, RecentEntries};
 use crate::broker::{Broker, Parts};
+use crate::bucket::BucketAccess;
 use crate::cluster::announce::announce;
 use crate::cluster::health;
 use crate::cluster::lost_nodes::watch_for_lost_nodes;
@@ -79,7 +81,17 @@ impl Broker {
         };
 
         let admission = Arc::new(Admission::new(config.admission.clone()).of_node(config.node));
-        let peers = Arc::new(Peers::new(config.node, config.voters, config.wall_clock));
+        let peers = Arc::new(Peers::new(
+            config.node,
+            config.voters,
+            Arc::clone(&config.wall_clock),
+        ));
+        let bucket = Arc::new(BucketAccess::new(config.open_bucket, config.wall_clock));
+        let archived = Arc::new(Archived::new(
+            replica.clone(),
+            Arc::clone(&bucket),
+            Arc::clone(&config.enclose),
+        ));
         let log = Arc::new(Log::start(
             Arc::clone(&hub),
             replica.clone(),
@@ -99,11 +111,13 @@ impl Broker {
             Arc::clone(&admission),
             Arc::clone(&config.entropy),
             Arc::clone(&config.enclose),
+            Arc::clone(&archived),
         ));
         let browsed = Arc::new(Bodies::new(
             replica.clone(),
             &config.enclose,
             Arc::new(RecentEntries::new(BROWSED_BYTES_MAX)),
+            archived,
         ));
         let cluster = Arc::new(Cluster::new(
             Arc::clone(&log),
@@ -143,6 +157,17 @@ impl Broker {
         spawn("cleaning of partitions", cleaning.boxed());
         let schedules = schedules::work(Arc::clone(&log), Arc::clone(&admission));
         spawn("work on schedules", schedules.boxed());
+        let archive = Archive {
+            log: Arc::clone(&log),
+            access: Arc::clone(&bucket),
+            entropy: Arc::clone(&config.entropy),
+            cluster_id: config.cluster_id,
+        };
+        spawn(
+            "watch over the archive",
+            archive::follow(archive.clone()).boxed(),
+        );
+        spawn("work on the archive", archive::work(archive).boxed());
         let looks = health::watch(Arc::clone(&cluster));
         spawn("watch over health", looks.boxed());
         let tries = health::probe_leader(Arc::clone(&cluster), link);
@@ -159,6 +184,7 @@ impl Broker {
             deliverer,
             cluster,
             browsed,
+            bucket,
             entropy: config.entropy,
             totals: Default::default(),
             producer_ids: Default::default(),

@@ -122,7 +122,11 @@ impl AuthorizedBroker {
     /// Reads an output from the log. The bytes are copied, since a slice would keep the whole entry in memory.
     async fn read_output(&self, output: Output, deadline: Instant) -> Result<Bytes, NotRead> {
         let Output { index, place, .. } = output;
-        let entry = self.broker().browsed().read_stored(index, deadline).await?;
+        let entry = self
+            .broker()
+            .browsed()
+            .read_stored(output.body(), 1, deadline)
+            .await?;
         let stored = entry.messages.get(place, 0).ok_or_else(|| {
             let why = "no such output in the entry".to_owned();
             NotRead::Unreadable(Unreadable { index, why })

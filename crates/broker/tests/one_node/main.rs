@@ -152,6 +152,11 @@ impl Node {
         let (folders, storage, _) = Folders::open_with(folder.path(), log).unwrap();
         let random = AtomicU64::new(1);
         let config = BrokerConfig {
+            open_bucket: Arc::new(|_| {
+                Err(ticketrail_raft::ArchiveError::Local(
+                    "there is no bucket".to_owned(),
+                ))
+            }),
             node: NODE,
             boot: BOOT,
             disk: DiskId(1),

@@ -1,5 +1,6 @@
 //! An operator's calls: on queues, their messages and dead letters, and on the cluster.
 
+mod archive;
 pub(crate) mod backup;
 mod dead_letter_filter;
 pub(crate) mod dead_letter_summary;

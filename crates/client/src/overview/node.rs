@@ -1,6 +1,8 @@
 //! What is known of a node.
 
-use ticketrail_api::v1::{DiskUse, GetClusterResponse, Node, NodeRole, NodeTls, SnapshotProgress};
+use ticketrail_api::v1::{
+    ArchiveStatus, DiskUse, GetClusterResponse, Node, NodeRole, NodeTls, SnapshotProgress,
+};
 
 use crate::error::Error;
 
@@ -30,6 +32,8 @@ pub struct NodeRow {
     pub why_not_well: Option<String>,
     /// See [`KnownNode::tls`].
     pub tls: Option<NodeTls>,
+    /// The archive as it sees it; `None` if there is none, or it did not answer.
+    pub archive: Option<ArchiveStatus>,
 }
 
 impl NodeRow {
@@ -53,6 +57,7 @@ impl NodeRow {
             state: node.state(),
             why_not_well: node.why_not_well.map(str::to_owned),
             tls: node.tls().cloned(),
+            archive: node.own.and_then(|own| own.archive.clone()),
         }
     }
 }

@@ -9,7 +9,7 @@ use ticketrail_views::json::hex;
 use ticketrail_views::json::node::role;
 use ticketrail_views::overview::{NodeRow, NodeState, Overview};
 
-use super::needs::{Losses, Need, Needs, of_nodes, of_quotas, of_tls};
+use super::needs::{Losses, Need, Needs, of_archive, of_nodes, of_quotas, of_tls};
 use super::row::{Queue, millis};
 use super::rows::Rows;
 use super::tls::Tls;
@@ -144,6 +144,7 @@ impl Tracker {
         let of_others = [
             of_nodes(&seen),
             of_tls(&seen, at),
+            of_archive(&seen, at),
             of_quotas(&self.with_quota, &seen.queues),
             self.of_exchanges(&seen, at),
         ];

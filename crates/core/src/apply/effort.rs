@@ -4,9 +4,9 @@
 use alloc::collections::BTreeSet;
 
 use crate::command::{
-    AbortTransaction, AcknowledgePending, Among, Command, ConsumerAction, CreateLabelled, Declare,
-    DeleteFromStream, EndTransaction, InitTransactional, JoinGroup, LeaveGroup, Publish, Settle,
-    SettleKind,
+    AbortTransaction, AcknowledgePending, Among, ArchiveStep, Command, ConsumerAction,
+    CreateLabelled, Declare, DeleteFromStream, EndTransaction, InitTransactional, JoinGroup,
+    LeaveGroup, Publish, Settle, SettleKind,
 };
 use crate::data::exchange::{Destination, MessageHeaders};
 use crate::data::group_name::join_group;
@@ -176,6 +176,11 @@ impl State {
             Command::NodeBooted(_) | Command::SessionsLost(_) | Command::RetireNode(_) => {
                 self.context.sessions.len() as u64
             }
+            Command::ChangeArchive(change) => match &change.step {
+                ArchiveStep::Forget(forget) => forget.keys.len() as u64,
+                ArchiveStep::End(_) => ENTRY_EFFORT_MAX,
+                _ => 0,
+            },
             Command::Fetch(fetch) => fetch.offsets.len() as u64,
             Command::Bootstrap(_)
             | Command::SetVersion(_)

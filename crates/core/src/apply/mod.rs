@@ -4,6 +4,7 @@
 
 mod admit_node;
 mod advance_job;
+mod archive;
 mod attach_consumer;
 mod audit_entries;
 mod bootstrap;
@@ -178,6 +179,7 @@ impl State {
             Command::AdmitNode(command) => self.admit_node(command),
             Command::RetireNode(command) => self.retire_node(command),
             Command::SetTlsPolicy(command) => Ok(self.set_tls_policy(command)),
+            Command::ChangeArchive(command) => self.change_archive(at.index, command),
             Command::CreateUser(command) => self.create_user(command),
             Command::UpdateUser(command) => self.update_user(command),
             Command::AddSecret(command) => self.add_secret(command),

@@ -177,6 +177,12 @@ impl Restoring {
             }
             (RowKey::Node(id), Row::Node(row)) => return self.state.nodes.load(id, row),
             (RowKey::TlsRule, Row::TlsRule(rule)) => return self.state.tls_rule.load((), rule),
+            (RowKey::Archive, Row::Archive(row)) => return self.state.archive.row.load((), *row),
+            (RowKey::Pack(at), Row::Pack(row)) => return self.state.archive.load_pack(at, row),
+            (RowKey::Point(at), Row::Point(row)) => return self.state.archive.points.load(at, row),
+            (RowKey::Retired(key), Row::Retired(row)) => {
+                return self.state.archive.retired.load(key, row);
+            }
             (RowKey::User(id), Row::User(user)) => return self.state.users.load(id, user),
             (RowKey::Audit(number), Row::Audit(row)) => {
                 return row.number == number && self.state.audit.load(number, row);

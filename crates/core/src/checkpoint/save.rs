@@ -78,6 +78,7 @@ impl State {
             let row = Row::Transactional(row.clone().into());
             rows.push((RowKey::Transactional(id.clone()), row));
         }
+        self.archive.rows(&mut rows);
         rows.extend(self.labels.rows());
         rows.extend(self.policies.rows());
         rows.extend(self.context.reasons.rows());
@@ -126,6 +127,7 @@ impl State {
         self.drain_exchanges(rows_left, &mut tell_new);
         self.labels.drain_changes(rows_left, &mut tell_new);
         self.policies.drain_changes(rows_left, &mut tell_new);
+        self.archive.drain_changes(rows_left, &mut tell_new);
         self.context.reasons.drain_changes(rows_left, &mut tell_new);
         self.context.sessions.drain_dirty(rows_left, |id, session| {
             let row = session.map(|session| Row::Session(session.row.clone()));

@@ -1,11 +1,13 @@
 //! Turns the state from another cluster's backup into the initial state of a new cluster.
 
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 use crate::apply::entry::Halt;
 use crate::context::timer::Timer;
 use crate::data::ancestor::Ancestor;
+use crate::data::archive::{ArchiveId, ArchiveMode};
 use crate::data::event::SessionEnd;
 use crate::data::id::{JobId, NodeId, Offset, QueueId, SessionId, WallTime};
 use crate::data::job::JobState;
@@ -74,6 +76,30 @@ impl State {
         self.context.events.clear();
         self.context.trace.clear();
         ended
+    }
+
+    /// After [`Self::take_over`]: goes on with the packs of the other cluster, in a new folder `id` below `url`. Its restore points and
+    /// retired objects stay its own. Returns the archives in which this cluster needs a claim.
+    pub fn inherit_archive(&mut self, id: ArchiveId, url: &str) -> Vec<ArchiveId> {
+        let Some(mut row) = self.archive().cloned() else {
+            return Vec::new();
+        };
+        let owners = self.archive.packs.values().map(|pack| pack.archive);
+        let claims = Vec::from_iter(BTreeSet::from_iter(owners));
+        (row.id, row.settings.url) = (id, url.into());
+        (row.mode, row.upload, row.claims) = (ArchiveMode::Off, None, claims.clone());
+        self.set_mode(&mut row, ArchiveMode::On, self.applied_index);
+        self.archive.forget_history();
+        self.archive.row.insert((), row);
+        claims
+    }
+
+    /// After [`Self::take_over`]: turns the archive off, for a cluster that gets all bodies on its disks.
+    pub fn drop_archive(&mut self) {
+        if let Some(mut row) = self.archive().cloned() {
+            self.end_archive(&mut row, self.applied_index);
+            self.archive.row.insert((), row);
+        }
     }
 
     /// Raises the epoch that [`Self::take_over`] has begun to the seconds since 2025. So it also exceeds the epochs of earlier restores

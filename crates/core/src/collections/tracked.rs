@@ -135,6 +135,12 @@ impl<K: Ord + Clone, V> Tracked<K, V> {
         Some(old)
     }
 
+    pub(crate) fn clear(&mut self) {
+        while let Some(key) = self.first().map(|(key, _)| key.clone()) {
+            self.remove(&key);
+        }
+    }
+
     /// Makes the caller responsible for reporting a key that was just removed. Returns whether it must be reported.
     pub(crate) fn hand_over_removal(&mut self, key: &K) -> bool {
         self.0

@@ -125,6 +125,7 @@
 //!   [`crate::data::limits::FREED_RUNS_MAX`] runs. While more are left, the next entry is due at once. A body that a group has leased is freed
 //!   when that lease ends.
 
+mod archive;
 mod cluster;
 mod compaction;
 mod consuming;
@@ -145,12 +146,16 @@ mod transactional;
 mod transactions;
 mod users;
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use crate::data::audit::Act;
 use crate::data::id::{LeaseTime, WallTime};
 use crate::data::trace::ReasonAt;
 
+pub use self::archive::{
+    AddPoint, ArchiveStep, BeginUpload, ChangeArchive, ForgetObjects, NoteComplete, SetPack,
+};
 pub use self::cluster::*;
 pub use self::compaction::*;
 pub use self::consuming::*;
@@ -395,6 +400,8 @@ pub enum Command {
     RetireNode(RetireNode),
     /// Says whether the nodes accept connections without TLS.
     SetTlsPolicy(SetTlsPolicy),
+    /// Enables or disables the archive, or records what its bucket has.
+    ChangeArchive(Box<ChangeArchive>),
     /// Makes a user.
     CreateUser(CreateUser),
     /// Changes a user and its permissions.

@@ -485,3 +485,7 @@ pub const EXTRA_ROUTES_MAX: usize = 1_000;
 pub const QUOTA_ALLOWANCE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// How many expendable dead letters without a route a queue keeps; lower in this crate's tests.
 pub const UNROUTED_LETTERS_MAX: usize = if cfg!(test) { 5 } else { 1_000 };
+/// How many objects of an archive one command retires or forgets.
+pub const ARCHIVE_OBJECTS_PER_COMMAND_MAX: usize = 1_000;
+/// The longest URL of an archive.
+pub const ARCHIVE_URL_BYTES_MAX: usize = 512;

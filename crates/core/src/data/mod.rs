@@ -3,6 +3,7 @@
 //! Nothing here depends on the [`State`](crate::State). Start with `id`, then `outcome` and `event`.
 
 pub(crate) mod ancestor;
+pub mod archive;
 pub(crate) mod audit;
 pub(crate) mod cap;
 pub mod digest;

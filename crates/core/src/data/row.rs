@@ -26,6 +26,7 @@ pub use self::publishers::{
 };
 pub use self::queues::{Allowance, AppliedPolicy, Counters, CursorRow, QueueRow, StreamRow};
 use crate::data::ancestor::Ancestor;
+use crate::data::archive::{ArchiveRow, ObjectKey, PackRow, PointRow, RetiredRow};
 use crate::data::audit::AuditRow;
 use crate::data::exchange::{BindingRule, ExchangeType};
 use crate::data::history::History;
@@ -172,6 +173,14 @@ pub enum RowKey {
     GapSpans(QueueId, Offset),
     /// A transactional id: [`Row::Transactional`].
     Transactional(alloc::sync::Arc<TransactionalId>),
+    /// The archive, once one was enabled: [`Row::Archive`].
+    Archive,
+    /// A pack, by its first index: [`Row::Pack`].
+    Pack(u64),
+    /// A restore point, by its last index: [`Row::Point`].
+    Point(u64),
+    /// An object that waits for its deletion: [`Row::Retired`].
+    Retired(ObjectKey),
 }
 
 /// An object that has labels, named as in the key of its own row.
@@ -260,6 +269,14 @@ pub enum Row {
     Policies(PoliciesRow),
     /// A transactional id.
     Transactional(alloc::boxed::Box<TransactionalRow>),
+    /// The archive.
+    Archive(alloc::boxed::Box<ArchiveRow>),
+    /// A pack.
+    Pack(PackRow),
+    /// A restore point.
+    Point(PointRow),
+    /// A retired object.
+    Retired(RetiredRow),
 }
 
 /// The policies of a namespace. The row exists while there are any, or while queues still have to learn that the last one is gone.

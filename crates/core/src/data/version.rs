@@ -287,3 +287,6 @@ pub const KEY_OWNERS: u32 = RELEASE_0_5_0;
 
 /// A message can be deferred, and a `Receive` can name offsets.
 pub const DEFERRAL: u32 = RELEASE_0_5_0;
+
+/// A cluster can have an archive.
+pub const ARCHIVE: u32 = RELEASE_0_5_0;

@@ -2,6 +2,7 @@
 //! survey (a scan for live bodies). A message that is in several queues counts once, until it has left all of them.
 
 use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
 use alloc::vec::Vec;
 
 use crate::collections::spans::Spans;
@@ -14,27 +15,63 @@ use crate::messages::runs::EntryPart;
 /// The number and bytes of live messages for each bucket of log indexes.
 #[derive(Default)]
 pub(crate) struct LiveCounts {
-    buckets: BTreeMap<u64, LiveBodies>,
+    buckets: BTreeMap<u64, Bucket>,
     /// The number of queues that contain each shared message, by message id.
     copies: Spans<u32>,
-    /// The bodies of the messages that moved between queues since the survey began; `None` if no survey is running, or too many moved.
-    moved: Option<Vec<BodyRef>>,
+    /// For each [`Surveyor`], the bodies that moved between queues since its survey began; `None` if none is running, or too many moved.
+    moved: [Option<Vec<BodyRef>>; 2],
+}
+
+#[derive(Default)]
+struct Bucket {
+    all: LiveBodies,
+    /// Those that are kept by anything but a stream, once for each queue.
+    queued: LiveBodies,
+}
+
+/// What refers to a body.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum KeptBy {
+    Stream,
+    /// Also a stream's delayed messages, corrections and results.
+    Queue,
+}
+
+/// Who makes a survey. Each may have one under way.
+#[derive(Clone, Copy, Debug)]
+pub enum Surveyor {
+    /// The compaction of a node's files.
+    Compaction,
+    /// The archive.
+    Archive,
 }
 
 impl LiveCounts {
     /// Counts messages that were added to a queue.
-    pub(crate) fn add(&mut self, part: &EntryPart) {
-        match part.shared {
-            None => self.count(part.index, part.messages, part.bytes),
-            Some(first) => self.change_copies(part, first, |copies| copies.saturating_add(1)),
-        }
+    pub(crate) fn add(&mut self, part: &EntryPart, by: KeptBy) {
+        let Some(first) = part.shared else {
+            let bucket = self.bucket(part.index);
+            bucket.all.add(part.messages, part.bytes);
+            return bucket.queue(part, by, LiveBodies::add);
+        };
+        self.change_copies(part, first, |copies| copies.saturating_add(1));
+        self.bucket(part.index).queue(part, by, LiveBodies::add);
     }
 
     /// Stops counting messages that a queue has removed.
-    pub(crate) fn sub(&mut self, part: &EntryPart) {
-        match part.shared {
-            None => self.uncount(part.index, part.messages, part.bytes),
-            Some(first) => self.change_copies(part, first, |copies| copies.saturating_sub(1)),
+    pub(crate) fn sub(&mut self, part: &EntryPart, by: KeptBy) {
+        if let Some(first) = part.shared {
+            self.change_copies(part, first, |copies| copies.saturating_sub(1));
+        }
+        let Entry::Occupied(mut bucket) = self.buckets.entry(bucket_of(part.index)) else {
+            return;
+        };
+        if part.shared.is_none() {
+            bucket.get_mut().all.sub(part.messages, part.bytes);
+        }
+        bucket.get_mut().queue(part, by, LiveBodies::sub);
+        if bucket.get().all.messages == 0 {
+            bucket.remove();
         }
     }
 
@@ -56,8 +93,8 @@ impl LiveCounts {
             }
             let bytes = bytes_before(stop).saturating_sub(bytes_before(at));
             match (copies, changed) {
-                (0, 1..) => self.count(part.index, stop - at, bytes),
-                (1.., 0) => self.uncount(part.index, stop - at, bytes),
+                (0, 1..) => self.bucket(part.index).all.add(stop - at, bytes),
+                (1.., 0) => self.bucket(part.index).all.sub(stop - at, bytes),
                 _ => {}
             }
             at = stop;
@@ -74,22 +111,8 @@ impl LiveCounts {
         }
     }
 
-    fn count(&mut self, index: u64, messages: u64, bytes: u64) {
-        let bucket = index / limits::BODY_BUCKET_INDEXES;
-        let live = self.buckets.entry(bucket).or_default();
-        live.messages = live.messages.saturating_add(messages);
-        live.bytes = live.bytes.saturating_add(bytes);
-    }
-
-    fn uncount(&mut self, index: u64, messages: u64, bytes: u64) {
-        let bucket = index / limits::BODY_BUCKET_INDEXES;
-        if let Some(live) = self.buckets.get_mut(&bucket) {
-            live.messages = live.messages.saturating_sub(messages);
-            live.bytes = live.bytes.saturating_sub(bytes);
-            if live.messages == 0 {
-                self.buckets.remove(&bucket);
-            }
-        }
+    fn bucket(&mut self, index: u64) -> &mut Bucket {
+        self.buckets.entry(bucket_of(index)).or_default()
     }
 
     /// Counts the live messages in a limited number of buckets of an index range. Also returns where to continue.
@@ -98,6 +121,7 @@ impl LiveCounts {
         first_index: u64,
         last_index: u64,
         buckets_max: usize,
+        streams_from: u64,
     ) -> (LiveBodies, Option<u64>) {
         let mut sum = LiveBodies::default();
         if first_index > last_index {
@@ -106,9 +130,9 @@ impl LiveCounts {
         let first = first_index / limits::BODY_BUCKET_INDEXES;
         let last = last_index / limits::BODY_BUCKET_INDEXES;
         let mut buckets = self.buckets.range(first..=last);
-        for (_, live) in buckets.by_ref().take(buckets_max) {
-            sum.messages = sum.messages.saturating_add(live.messages);
-            sum.bytes = sum.bytes.saturating_add(live.bytes);
+        for (number, bucket) in buckets.by_ref().take(buckets_max) {
+            let live = bucket.counted(*number, streams_from);
+            sum.add(live.messages, live.bytes);
         }
         let next = buckets.next();
         let next = next.map(|(bucket, _)| bucket.saturating_mul(limits::BODY_BUCKET_INDEXES));
@@ -116,35 +140,39 @@ impl LiveCounts {
     }
 
     /// Starts recording the messages that move between queues.
-    pub(crate) fn watch_moves(&mut self) {
-        self.moved = Some(Vec::new());
+    pub(crate) fn watch_moves(&mut self, surveyor: Surveyor) {
+        self.moved[surveyor as usize] = Some(Vec::new());
     }
 
     /// Records that a message moved between queues, if moves are being watched.
     pub(crate) fn note_move(&mut self, body: BodyRef) {
-        if let Some(moved) = &mut self.moved {
-            moved.push(body);
-            if moved.len() > limits::SURVEY_MOVES_MAX {
-                self.moved = None;
-            }
+        for watched in &mut self.moved {
+            watched.take_if(|moved| {
+                moved.push(body);
+                moved.len() > limits::SURVEY_MOVES_MAX
+            });
         }
     }
 
     /// Takes the bodies of the messages that moved; `None` if moves were not watched the whole time.
-    pub(crate) fn take_moves(&mut self) -> Option<Vec<BodyRef>> {
-        self.moved.take()
+    pub(crate) fn take_moves(&mut self, surveyor: Surveyor) -> Option<Vec<BodyRef>> {
+        self.moved[surveyor as usize].take()
     }
 
-    pub(crate) fn any_live(&self, first_index: u64, last_index: u64) -> bool {
-        let first = first_index / limits::BODY_BUCKET_INDEXES;
-        let last = last_index / limits::BODY_BUCKET_INDEXES;
-        first_index <= last_index && self.buckets.range(first..=last).next().is_some()
+    pub(crate) fn any_live(&self, first_index: u64, last_index: u64, streams_from: u64) -> bool {
+        let is_live =
+            |(number, it): (&u64, &Bucket)| it.counted(*number, streams_from).messages > 0;
+        let numbers = bucket_of(first_index)..=bucket_of(last_index);
+        first_index <= last_index && self.buckets.range(numbers).any(is_live)
     }
 
     /// The first and last index of each run of buckets with live messages, ascending.
-    pub(crate) fn live_runs(&self) -> Vec<(u64, u64)> {
+    pub(crate) fn live_runs(&self, streams_from: u64) -> Vec<(u64, u64)> {
         let mut runs: Vec<(u64, u64)> = Vec::new();
-        for bucket in self.buckets.keys() {
+        let live = self.buckets.iter();
+        for (bucket, _) in
+            live.filter(|(number, it)| it.counted(**number, streams_from).messages > 0)
+        {
             let first = bucket.saturating_mul(limits::BODY_BUCKET_INDEXES);
             let last = first.saturating_add(limits::BODY_BUCKET_INDEXES - 1);
             match runs.last_mut() {
@@ -154,6 +182,41 @@ impl LiveCounts {
         }
         runs
     }
+}
+
+impl Bucket {
+    fn queue(&mut self, part: &EntryPart, by: KeptBy, change: fn(&mut LiveBodies, u64, u64)) {
+        if by == KeptBy::Queue {
+            change(&mut self.queued, part.messages, part.bytes);
+        }
+    }
+
+    /// What counts of the bucket with this number, if the messages of streams count only from the entry `streams_from` on.
+    fn counted(&self, number: u64, streams_from: u64) -> LiveBodies {
+        match number < bucket_of(streams_from) {
+            true => LiveBodies {
+                messages: self.queued.messages.min(self.all.messages),
+                bytes: self.queued.bytes.min(self.all.bytes),
+            },
+            false => self.all,
+        }
+    }
+}
+
+impl LiveBodies {
+    fn add(&mut self, messages: u64, bytes: u64) {
+        self.messages = self.messages.saturating_add(messages);
+        self.bytes = self.bytes.saturating_add(bytes);
+    }
+
+    fn sub(&mut self, messages: u64, bytes: u64) {
+        self.messages = self.messages.saturating_sub(messages);
+        self.bytes = self.bytes.saturating_sub(bytes);
+    }
+}
+
+fn bucket_of(index: u64) -> u64 {
+    index / limits::BODY_BUCKET_INDEXES
 }
 
 #[cfg(test)]
@@ -178,67 +241,84 @@ mod tests {
         };
         let mut bodies = LiveCounts::default();
         let live = |bodies: &LiveCounts| {
-            let (live, _) = bodies.live_in(0, 100, usize::MAX);
+            let (live, _) = bodies.live_in(0, 100, usize::MAX, 0);
             (live.messages, live.bytes)
         };
         for _ in 0..3 {
-            bodies.add(&shared(100, 10));
+            bodies.add(&shared(100, 10), KeptBy::Queue);
         }
         assert_eq!(live(&bodies), (10, 100));
         assert_eq!(bodies.copies(MessageId(105), 9), (3, 5));
-        bodies.sub(&shared(100, 10));
-        bodies.sub(&shared(100, 4));
-        bodies.sub(&shared(102, 8));
+        bodies.sub(&shared(100, 10), KeptBy::Queue);
+        bodies.sub(&shared(100, 4), KeptBy::Queue);
+        bodies.sub(&shared(102, 8), KeptBy::Queue);
         assert_eq!(live(&bodies), (8, 80));
-        bodies.sub(&shared(100, 2));
-        bodies.sub(&shared(104, 6));
-        assert!(!bodies.any_live(0, 100));
+        bodies.sub(&shared(100, 2), KeptBy::Queue);
+        bodies.sub(&shared(104, 6), KeptBy::Queue);
+        assert!(!bodies.any_live(0, 100, 0));
         assert_eq!(bodies.copies.len(), 0);
     }
 
     #[test]
     fn bodies_live_as_long_as_a_message_refers_to_them() {
         let mut bodies = LiveCounts::default();
-        bodies.add(&part(100, 3, 30));
-        bodies.add(&part(101, 1, 5));
-        assert!(bodies.any_live(90, 110));
-        assert!(!bodies.any_live(0, 63));
-        assert!(!bodies.any_live(110, 90));
+        bodies.add(&part(100, 3, 30), KeptBy::Queue);
+        bodies.add(&part(101, 1, 5), KeptBy::Queue);
+        assert!(bodies.any_live(90, 110, 0));
+        assert!(!bodies.any_live(0, 63, 0));
+        assert!(!bodies.any_live(110, 90, 0));
         let live = LiveBodies {
             messages: 4,
             bytes: 35,
         };
-        assert_eq!(bodies.live_in(0, u64::MAX, usize::MAX), (live, None));
-        bodies.sub(&part(100, 3, 30));
-        assert!(bodies.any_live(64, 127));
-        bodies.sub(&part(101, 1, 5));
-        assert!(!bodies.any_live(0, u64::MAX));
-        assert!(bodies.live_runs().is_empty());
+        assert_eq!(bodies.live_in(0, u64::MAX, usize::MAX, 0), (live, None));
+        bodies.sub(&part(100, 3, 30), KeptBy::Queue);
+        assert!(bodies.any_live(64, 127, 0));
+        bodies.sub(&part(101, 1, 5), KeptBy::Queue);
+        assert!(!bodies.any_live(0, u64::MAX, 0));
+        assert!(bodies.live_runs(0).is_empty());
     }
 
     #[test]
     fn live_bodies_are_counted_a_few_buckets_at_a_time() {
         let mut bodies = LiveCounts::default();
         for index in [5, 64, 700] {
-            bodies.add(&part(index, 1, 10));
+            bodies.add(&part(index, 1, 10), KeptBy::Queue);
         }
         let of = |messages| LiveBodies {
             messages,
             bytes: 10 * messages,
         };
-        assert_eq!(bodies.live_in(0, 1_000, 2), (of(2), Some(640)));
-        assert_eq!(bodies.live_in(640, 1_000, 2), (of(1), None));
-        assert_eq!(bodies.live_in(0, 100, 2), (of(2), None));
+        assert_eq!(bodies.live_in(0, 1_000, 2, 0), (of(2), Some(640)));
+        assert_eq!(bodies.live_in(640, 1_000, 2, 0), (of(1), None));
+        assert_eq!(bodies.live_in(0, 100, 2, 0), (of(2), None));
+    }
+
+    #[test]
+    fn a_body_that_a_stream_shares_with_a_queue_counts_as_queued_until_that_is_done() {
+        let shared = EntryPart {
+            shared: Some(MessageId(1)),
+            ..part(7, 2, 20)
+        };
+        let mut bodies = LiveCounts::default();
+        bodies.add(&shared, KeptBy::Stream);
+        bodies.add(&shared, KeptBy::Queue);
+        bodies.add(&part(70, 1, 5), KeptBy::Stream);
+        assert_eq!(bodies.live_runs(128), [(0, 63)]);
+        bodies.sub(&shared, KeptBy::Queue);
+        assert_eq!(bodies.live_runs(128), []);
+        assert_eq!(bodies.live_runs(127), [(64, 127)]);
+        assert_eq!(bodies.live_runs(0), [(0, 127)]);
     }
 
     #[test]
     fn neighbouring_buckets_are_one_run() {
         let mut bodies = LiveCounts::default();
         for index in [5, 64, 100, 700, u64::MAX] {
-            bodies.add(&part(index, 1, 1));
+            bodies.add(&part(index, 1, 1), KeptBy::Queue);
         }
         let last = (u64::MAX - 63, u64::MAX);
-        assert_eq!(bodies.live_runs(), [(0, 127), (640, 703), last]);
+        assert_eq!(bodies.live_runs(0), [(0, 127), (640, 703), last]);
     }
 
     #[test]
@@ -249,19 +329,21 @@ mod tests {
         };
         let mut bodies = LiveCounts::default();
         bodies.note_move(body);
-        assert_eq!(bodies.take_moves(), None);
-        bodies.watch_moves();
+        assert_eq!(bodies.take_moves(Surveyor::Compaction), None);
+        bodies.watch_moves(Surveyor::Compaction);
         for _ in 0..limits::SURVEY_MOVES_MAX {
             bodies.note_move(body);
         }
         assert_eq!(
-            bodies.take_moves().map(|moved| moved.len()),
+            bodies
+                .take_moves(Surveyor::Compaction)
+                .map(|moved| moved.len()),
             Some(limits::SURVEY_MOVES_MAX)
         );
-        bodies.watch_moves();
+        bodies.watch_moves(Surveyor::Compaction);
         for _ in 0..=limits::SURVEY_MOVES_MAX {
             bodies.note_move(body);
         }
-        assert_eq!(bodies.take_moves(), None);
+        assert_eq!(bodies.take_moves(Surveyor::Compaction), None);
     }
 }

@@ -11,7 +11,7 @@ mod body_sizes;
 pub(crate) mod freeing;
 pub(crate) mod gaps;
 pub(crate) mod keys;
-mod live_counts;
+pub(crate) mod live_counts;
 pub(crate) mod meters;
 mod partitions;
 mod places;
@@ -33,7 +33,7 @@ use crate::data::history::History;
 use crate::data::id::{BodyRef, KeyHash, MessageId, Offset, QueueId, WallTime, saturating_u32};
 use crate::data::row::{Run, RunSeries};
 use crate::messages::body_sizes::BodySizes;
-use crate::messages::live_counts::LiveCounts;
+use crate::messages::live_counts::{KeptBy, LiveCounts};
 use crate::messages::meters::Meter;
 use crate::messages::priority::Priority;
 use crate::messages::runs::Runs;
@@ -186,6 +186,13 @@ impl Messages {
         (count > 0).then_some(RunPart { start, run, count })
     }
 
+    fn kept_by(&self) -> KeptBy {
+        match self.stream {
+            Some(_) => KeptBy::Stream,
+            None => KeptBy::Queue,
+        }
+    }
+
     fn append(&mut self, run: Run, priority: Priority, keeps_sizes: bool) -> Offset {
         let first = self.next_offset;
         let count = u64::from(run.count);
@@ -206,10 +213,10 @@ impl Messages {
         times: &mut QueueTimes,
     ) -> Result<(), &'static str> {
         self.forget_body_sizes(first, end);
-        let mut bytes: u128 = 0;
+        let (mut bytes, by) = (0_u128, self.kept_by());
         self.runs.forget(first, end, |part| {
             bytes = bytes.saturating_add(u128::from(part.bytes));
-            live.sub(&part);
+            live.sub(&part, by);
         })?;
         self.bytes = self.bytes.saturating_sub(bytes);
         while let Some(dead) = self.deaths.first_in(first..end).map(|(dead, _)| *dead) {
@@ -235,10 +242,10 @@ impl Messages {
     }
 
     fn revive(&mut self, first: Offset, end: Offset, live: &mut LiveCounts) -> bool {
-        let bytes = &mut self.bytes;
+        let (by, bytes) = (self.kept_by(), &mut self.bytes);
         self.runs.revive(first, end, |part| {
             *bytes = bytes.saturating_add(u128::from(part.bytes));
-            live.add(&part);
+            live.add(&part, by);
         })
     }
 }

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use core::ops::{Index, IndexMut};
 
 use super::Messages;
-use super::live_counts::LiveCounts;
+use super::live_counts::{KeptBy, LiveCounts};
 use super::meters::Meters;
 use super::runs::EntryPart;
 use crate::collections::deadlines::QueueTimes;
@@ -87,8 +87,8 @@ impl MessageStore {
         priority: Priority,
         keeps_sizes: bool,
     ) -> Offset {
-        self.live.add(&EntryPart::of(&run));
         let messages = &mut self.slots[source.slot()];
+        self.live.add(&EntryPart::of(&run), messages.kept_by());
         self.meters.change(messages.meter, 0, run.bytes.into());
         messages.append(run, priority, keeps_sizes)
     }
@@ -113,14 +113,15 @@ impl MessageStore {
 
     /// Releases the source's references to the bodies of `first..end`, before the source is closed.
     pub(crate) fn release_bodies(&mut self, source: Source, first: Offset, end: Offset) {
-        let runs = &self.slots[source.slot()].runs;
-        runs.each_in(first, end, |part| self.live.sub(&part));
+        let messages = &self.slots[source.slot()];
+        let by = messages.kept_by();
+        (messages.runs).each_in(first, end, |part| self.live.sub(&part, by));
     }
 
     /// Keeps the bytes of a result or traceback in the log, and counts them for the source's namespace.
     pub(crate) fn hold_output(&mut self, source: Source, output: Output) {
         let (messages, part) = (&mut self.slots[source.slot()], EntryPart::of_output(output));
-        self.live.add(&part);
+        self.live.add(&part, KeptBy::Queue);
         messages.output_bytes += part.bytes;
         self.meters.change(messages.meter, 0, part.bytes.into());
     }
@@ -128,7 +129,7 @@ impl MessageStore {
     /// Undoes `hold_output`.
     pub(crate) fn release_output(&mut self, source: Source, output: Output) {
         let (messages, part) = (&mut self.slots[source.slot()], EntryPart::of_output(output));
-        self.live.sub(&part);
+        self.live.sub(&part, KeptBy::Queue);
         messages.output_bytes -= part.bytes;
         self.meters.change(messages.meter, part.bytes.into(), 0);
     }

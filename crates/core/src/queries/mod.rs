@@ -369,14 +369,14 @@ impl State {
     /// same bucket of [`crate::data::limits::BODY_BUCKET_INDEXES`] entries can cause a false positive.
     #[must_use]
     pub fn body_is_live(&self, first_index: u64, last_index: u64) -> bool {
-        self.context.messages.live.any_live(first_index, last_index)
+        self.body_is_local(first_index, last_index, 0)
     }
 
     /// The ranges of log entries that contain all live bodies, as ascending (first index, last index) pairs. The ranges are rounded out to
     /// whole buckets of [`crate::data::limits::BODY_BUCKET_INDEXES`].
     #[must_use]
     pub fn live_bodies(&self) -> Vec<(u64, u64)> {
-        self.context.messages.live.live_runs()
+        self.local_bodies(0)
     }
 
     /// The named producers of a namespace with a name prefix, in name order, those after `after` if given.

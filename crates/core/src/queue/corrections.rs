@@ -7,6 +7,7 @@ use crate::context::ApplyContext;
 use crate::data::id::Offset;
 use crate::data::row::Run;
 use crate::messages::Message;
+use crate::messages::live_counts::KeptBy;
 use crate::messages::runs::EntryPart;
 use crate::messages::store::MessageStore;
 use crate::queue::Queue;
@@ -54,7 +55,10 @@ impl Queue {
         if let Some(cursor) = &mut self.group.cursor
             && kept.is_some_and(|kept| kept.id != run.first_message_id)
         {
-            context.messages.live.add(&EntryPart::of(&run));
+            context
+                .messages
+                .live
+                .add(&EntryPart::of(&run), KeptBy::Queue);
             cursor.corrections.insert(at, run);
         }
         self.make_ready(at, 1, 0, context);
@@ -72,21 +76,24 @@ impl Queue {
             && let Some(at) = cursor.corrections.first_in(first..end).map(|(at, _)| *at)
             && let Some(run) = cursor.corrections.remove(&at)
         {
-            context.messages.live.sub(&EntryPart::of(&run));
+            context
+                .messages
+                .live
+                .sub(&EntryPart::of(&run), KeptBy::Queue);
         }
     }
 
     /// Releases the bodies of a deleted group's corrections.
     pub(super) fn release_corrections(&self, store: &mut MessageStore) {
         for (_, run) in self.group.corrections() {
-            store.live.sub(&EntryPart::of(run));
+            store.live.sub(&EntryPart::of(run), KeptBy::Queue);
         }
     }
 
     /// Marks the bodies of the group's corrections as live after a restore. Returns false if the group has no message at a correction's offset.
     pub(super) fn revive_corrections(&self, store: &mut MessageStore) -> bool {
         self.group.corrections().all(|(at, run)| {
-            store.live.add(&EntryPart::of(run));
+            store.live.add(&EntryPart::of(run), KeptBy::Queue);
             self.group.contains(*at)
         })
     }

@@ -2,6 +2,7 @@
 //!
 //! The methods that change the state are in other folders. `apply/entry.rs` has [`State::apply`].
 
+mod archive;
 mod audit;
 mod batch_keys;
 pub(crate) mod caps;
@@ -82,6 +83,7 @@ pub struct State {
     pub(crate) nodes: Tracked<NodeId, NodeRow>,
     /// Empty until a policy is set.
     pub(crate) tls_rule: Tracked<(), TlsRule>,
+    pub(crate) archive: archive::Archive,
     pub(crate) users: Users,
     /// The audit log, by number.
     pub(crate) audit: Tracked<u64, Box<AuditRow>>,

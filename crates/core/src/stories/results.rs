@@ -138,9 +138,12 @@ fn a_survey_learns_of_a_traceback_that_moves_behind_its_back() {
     script.run(publish("q", 1));
     script.finish("q", REJECT, 30);
     let traceback = script.status_view("dead", 1).traceback.unwrap();
-    script.state.begin_survey();
+    script.state.begin_survey(crate::Surveyor::Compaction);
     script.job("dead", redrive(None), 10);
-    let moved = script.state.end_survey().unwrap();
+    let moved = script
+        .state
+        .end_survey(crate::Surveyor::Compaction)
+        .unwrap();
     assert!(moved.contains(&traceback.body()), "{moved:?}");
 }
 

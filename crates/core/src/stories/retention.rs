@@ -23,7 +23,7 @@ fn at_most(count: u64) -> Command {
 
 /// Scans the live message bodies with `State::survey`, in the smallest steps, and returns their item numbers.
 fn surveyed(state: &mut State) -> Vec<u32> {
-    let (mut from, mut items) = (Some(state.begin_survey()), Vec::new());
+    let (mut from, mut items) = (Some(crate::SurveyCursor::default()), Vec::new());
     while let Some(cursor) = from {
         let mut tell = |run: LiveRun| items.extend(run.body.item..run.body.item + run.count);
         from = state.survey(cursor, 1, &mut tell);

@@ -281,6 +281,18 @@ impl Generator {
     }
 
     fn rare(&mut self) -> Command {
+        if self.random.one_in(5) {
+            let url = "file:///a".into();
+            let step = match self.random.one_in(2) {
+                true => ArchiveStep::Enable(archive::ArchiveSettings {
+                    url,
+                    ..Default::default()
+                }),
+                false => ArchiveStep::Disable(()),
+            };
+            let id = archive::ArchiveId(1);
+            return Command::ChangeArchive(ChangeArchive { id, step }.into());
+        }
         if self.random.one_in(3) {
             use TlsPolicy::{AllowPlain, Require, RequireForClients};
             return Command::SetTlsPolicy(SetTlsPolicy {

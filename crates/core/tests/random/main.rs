@@ -230,12 +230,49 @@ fn bodies_of(run: LiveRun) -> impl Iterator<Item = BodyRef> {
     })
 }
 
+fn begin_survey(state: &mut State) -> SurveyCursor {
+    state.begin_survey(Surveyor::Compaction);
+    SurveyCursor::default()
+}
+
+/// A survey of some entries reports what a survey of all has there.
+fn check_survey_within(state: &State, seed: u64) {
+    let runs = |mut at: Option<SurveyCursor>| {
+        let mut told = Vec::new();
+        while let Some(from) = at {
+            at = state.survey(from, 1 + (seed % 3) as usize, &mut |run| told.push(run));
+        }
+        told
+    };
+    let third = state.applied_index() / 3;
+    let (indexes, streams_from) = (third..2 * third + 1, third + seed % (third + 1));
+    let mut expected = runs(Some(SurveyCursor::default()));
+    expected.retain(|run| {
+        let index = run.body.position.index;
+        indexes.contains(&index) && (!run.is_in_stream || index >= streams_from)
+    });
+    let within = SurveyCursor::within(indexes).with_streams_from(streams_from);
+    assert_eq!(runs(Some(within)), expected, "seed {seed}");
+    // Only what streams keep may leave the disk.
+    for run in runs(Some(SurveyCursor::default()))
+        .iter()
+        .filter(|run| !run.is_in_stream)
+    {
+        let index = run.body.position.index;
+        assert!(
+            state.body_is_local(index, index, u64::MAX),
+            "seed {seed}: {run:?}"
+        );
+    }
+}
+
 /// A survey of an unchanging state reports exactly what is live.
 fn check_survey(state: &mut State, seed: u64, has_streams: bool) {
+    check_survey_within(state, seed);
     let mut told = Vec::new();
     let mut messages = 0;
     let mut by_copies: BTreeMap<u32, u64> = BTreeMap::new();
-    let mut at = Some(state.begin_survey());
+    let mut at = Some(begin_survey(state));
     while let Some(from) = at {
         at = state.survey(from, 1 + (seed % 5) as usize, &mut |run| {
             messages += u64::from(run.count);
@@ -245,7 +282,11 @@ fn check_survey(state: &mut State, seed: u64, has_streams: bool) {
     }
     told.sort_unstable();
     assert_eq!(told, live_bodies(state), "seed {seed}");
-    assert_eq!(state.end_survey(), Some(Vec::new()), "seed {seed}");
+    assert_eq!(
+        state.end_survey(Surveyor::Compaction),
+        Some(Vec::new()),
+        "seed {seed}"
+    );
     assert_eq!(messages, told.len() as u64, "seed {seed}");
     // A message in several queues has one body.
     told.dedup();
@@ -283,7 +324,7 @@ fn a_survey_misses_nothing_while_messages_come_move_and_go() {
         let mut state = bootstrapped(seed);
         let mut told = BTreeSet::new();
         let mut began = 1;
-        let mut at = state.begin_survey();
+        let mut at = begin_survey(&mut state);
         for index in 2..400 {
             let entry = generator.entry(&state);
             let applied = state.apply(index, &entry, &DrawnHeaders).expect("goes on");
@@ -293,8 +334,11 @@ fn a_survey_misses_nothing_while_messages_come_move_and_go() {
                 at = next;
                 continue;
             }
-            let moved: BTreeSet<BodyRef> =
-                state.end_survey().expect("few move").into_iter().collect();
+            let moved: BTreeSet<BodyRef> = state
+                .end_survey(Surveyor::Compaction)
+                .expect("few move")
+                .into_iter()
+                .collect();
             for body in live_bodies(&state) {
                 let is_told = told.contains(&body);
                 assert!(
@@ -306,7 +350,7 @@ fn a_survey_misses_nothing_while_messages_come_move_and_go() {
             surveys += 1;
             told.clear();
             began = index;
-            at = state.begin_survey();
+            at = begin_survey(&mut state);
         }
     }
     assert!(surveys > 100, "only {surveys} surveys");

@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
-use ticketrail_broker::{AuthorizedBroker, Resource};
+use ticketrail_broker::{AuthorizedBroker, Export, Resource};
 use ticketrail_core::Right;
-use ticketrail_proto::error::{Problem, Reason};
+use ticketrail_proto::error::Problem;
 use ticketrail_proto::v1;
 use ticketrail_proto::v1::backup_response::Frame;
-use ticketrail_raft::{Source, SourceError};
 use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::{Instant, timeout};
 
@@ -76,8 +75,8 @@ impl Sending {
     }
 
     async fn send_all(&self, deadline: Instant) -> Result<(), End> {
-        let source = Arc::new(self.broker.export(deadline).await?);
-        let begun = begun(&self.gateway, &source);
+        let export = self.broker.export(deadline).await?;
+        let begun = begun(&self.gateway, &export);
         tracing::info!(
             index = begun.last_index,
             state_bytes = begun.state_bytes,
@@ -85,8 +84,8 @@ impl Sending {
             "a backup begins"
         );
         self.send(Frame::Begun(begun)).await?;
-        let state_bytes = self.send_state(&source).await?;
-        let (body_count, body_bytes) = self.send_bodies(&source).await?;
+        let state_bytes = self.send_state(&export).await?;
+        let (body_count, body_bytes) = self.send_bodies(&export).await?;
         let ended = v1::BackupEnded {
             state_bytes,
             body_count,
@@ -97,41 +96,40 @@ impl Sending {
         Ok(())
     }
 
-    async fn send_state(&self, source: &Arc<Source>) -> Result<u64, End> {
+    async fn send_state(&self, export: &Export) -> Result<u64, End> {
         let mut offset = 0;
-        while offset < source.file_bytes() {
-            let read = move |source: &Source| {
-                let data = source.read_file(offset, limits::BACKUP_PIECE_BYTES)?;
-                Ok(v1::BackupState::of(data))
-            };
-            let piece = blocking(source, read).await?;
-            offset += piece.data.len() as u64;
-            self.send(Frame::State(piece)).await?;
+        while offset < export.source().file_bytes() {
+            let data = export
+                .read_state(offset, limits::BACKUP_PIECE_BYTES)
+                .await?;
+            offset += data.len() as u64;
+            self.send(Frame::State(v1::BackupState::of(data))).await?;
         }
         Ok(offset)
     }
 
-    async fn send_bodies(&self, source: &Arc<Source>) -> Result<(u64, u64), End> {
+    async fn send_bodies(&self, export: &Export) -> Result<(u64, u64), End> {
         let (mut next, mut count, mut bytes) = (Some(0), 0, 0);
         while let Some(from) = next {
-            let read = move |source: &Source| {
-                let found = source.read_bodies(from, limits::BACKUP_PIECE_BYTES)?;
-                let body = |(index, payload)| v1::BackupBody { index, payload };
-                let bodies: Vec<_> = found.bodies.into_iter().map(body).collect();
-                Ok((found.next_index, bodies))
-            };
-            let (after, bodies) = blocking(source, read).await?;
-            next = after;
-            if bodies.is_empty() {
-                continue;
+            let found = export.read_bodies(from, limits::BACKUP_PIECE_BYTES).await?;
+            next = found.next_index;
+            let (mut bodies, mut piece, mut piece_bytes) =
+                (found.bodies.into_iter().peekable(), Vec::new(), 0);
+            while let Some((index, payload)) = bodies.next() {
+                (count, bytes) = (count + 1, bytes + payload.len() as u64);
+                piece_bytes += payload.len();
+                piece.push(v1::BackupBody { index, payload });
+                if bodies
+                    .peek()
+                    .is_none_or(|(_, it)| piece_bytes + it.len() > limits::BACKUP_PIECE_BYTES)
+                {
+                    piece_bytes = 0;
+                    self.send(Frame::Bodies(v1::BackupBodies::of(std::mem::take(
+                        &mut piece,
+                    ))))
+                    .await?;
+                }
             }
-            count += bodies.len() as u64;
-            bytes += bodies
-                .iter()
-                .map(|body| body.payload.len() as u64)
-                .sum::<u64>();
-            let bodies = v1::BackupBodies::of(bodies);
-            self.send(Frame::Bodies(bodies)).await?;
         }
         Ok((count, bytes))
     }
@@ -145,39 +143,14 @@ impl Sending {
     }
 }
 
-fn begun(gateway: &Gateway, source: &Source) -> v1::BackupBegun {
+fn begun(gateway: &Gateway, export: &Export) -> v1::BackupBegun {
+    let source = export.source();
     v1::BackupBegun {
         cluster_id: gateway.cluster_id.to_be_bytes().to_vec().into(),
         node_id: gateway.node_id.0,
         last_index: source.last_index(),
         last_term: source.last_term(),
         state_bytes: source.file_bytes(),
-        body_bytes_about: source.body_bytes(),
+        body_bytes_about: export.body_bytes(),
     }
-}
-
-async fn blocking<T: Send + 'static>(
-    source: &Arc<Source>,
-    read: impl FnOnce(&Source) -> Result<T, SourceError> + Send + 'static,
-) -> Result<T, Problem> {
-    let source = Arc::clone(source);
-    let done = tokio::task::spawn_blocking(move || read(&source)).await;
-    match done {
-        Ok(Ok(read)) => Ok(read),
-        Ok(Err(SourceError::Gone)) => Err(too_slow()),
-        Ok(Err(error)) => Err(unreadable(&error)),
-        Err(error) => Err(unreadable(&error)),
-    }
-}
-
-fn too_slow() -> Problem {
-    let message = "the backup was read so slowly that the node no longer keeps its data; take it again over a faster \
-         connection, while less is written, or with a larger `snapshots.hold_bytes_max`";
-    Problem::new(Reason::BackupTooSlow, message)
-}
-
-fn unreadable(error: &dyn std::fmt::Display) -> Problem {
-    let message =
-        format!("this node cannot read its own copy ({error}); take the backup from another node");
-    Problem::new(Reason::Corrupt, message)
 }

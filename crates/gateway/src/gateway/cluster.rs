@@ -45,6 +45,13 @@ impl Gateway {
         // The settings name namespaces, users and load balancers.
         if !caller.is_admin() {
             status.shared_settings.clear();
+            if let Some(archive) = &mut status.archive {
+                archive.url.clear();
+                archive
+                    .failures
+                    .iter_mut()
+                    .for_each(|it| it.message.clear());
+            }
         }
         Ok(status)
     }
@@ -90,6 +97,21 @@ impl Gateway {
         self.broker
             .set_tls_policy(broker.caller(), policy, deadline)
             .await
+    }
+
+    /// Enables the archive on behalf of an administrator, once all members can read it.
+    pub async fn enable_archive(
+        &self,
+        broker: &AuthorizedBroker,
+        request: &v1::EnableArchiveRequest,
+        deadline: Instant,
+    ) -> Result<v1::EnableArchiveResponse, Problem> {
+        let ask_members = |url, id| self.control.check_archive(url, id);
+        broker
+            .enable_archive(request, &ask_members, deadline)
+            .await?;
+        let archive = self.broker.archive_status();
+        Ok(v1::EnableArchiveResponse { archive })
     }
 
     /// Asks every node for its workers.

@@ -139,6 +139,11 @@ impl Gateway {
             .with_state(|state| state.applied_index())
     }
 
+    /// Whether this node may have to read messages from the archive.
+    pub fn is_offloaded(&self) -> bool {
+        self.broker.replica().archiver().is_offloaded()
+    }
+
     /// This node's admission control, which has the budgets of calls.
     pub fn admission(&self) -> &Arc<Admission> {
         self.broker.admission()

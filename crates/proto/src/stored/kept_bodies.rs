@@ -1,5 +1,6 @@
 //! The compacted form of an entry, which holds only the messages that are still needed.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 use bytes::{BufMut, Bytes, BytesMut};
@@ -76,24 +77,99 @@ pub fn may_have_batches(payload: &[u8]) -> bool {
 /// When `payload` is not an entry of a known version, or lacks one of the wanted messages. The caller
 /// must then keep the old bytes.
 pub fn keep_bodies(payload: Bytes, wanted: &[Items], version: u32) -> Result<Bytes, DecodeError> {
-    let bodies = decode_bodies(payload)?;
-    let mut kept = KeptBodies {
-        version: KEPT_VERSION,
-        ..KeptBodies::default()
-    };
+    keep_from(&decode_bodies(payload)?, wanted, version)
+}
+
+/// Like [`keep_bodies`], for a decoded payload.
+///
+/// # Errors
+/// When one of the wanted messages is missing.
+pub fn keep_from(bodies: &Bodies, wanted: &[Items], version: u32) -> Result<Bytes, DecodeError> {
+    let mut kept = KeptBodies::default();
     for wanted in wanted.chunk_by(|one, next| one.place == next.place) {
         match bodies.batch(wanted[0].place) {
             Some((stream, batch)) if version >= COMPACTION => {
                 keep_batch(stream, &thin(&batch, wanted)?, wanted[0].place, &mut kept);
             }
             Some((stream, batch)) => keep_records(stream, &batch, wanted, &mut kept)?,
-            None => keep_all(&bodies, wanted, &mut kept)?,
+            None => keep_all(bodies, wanted, &mut kept)?,
         }
     }
+    Ok(encode_kept(kept))
+}
+
+/// Whether a record batch loses the records that are not wanted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Thinning {
+    /// It does.
+    Allowed,
+    /// Its stream may still have them. Readers take a batch that a node has for complete, and do not ask the archive.
+    Forbidden,
+}
+
+/// Like [`keep_bodies`], for an entry that is in a pack, and may therefore lack wanted messages. `None` if it has none of them.
+///
+/// # Errors
+/// When `payload` is not an entry of a known version, or one of its batches is damaged.
+pub fn keep_present(
+    payload: Bytes,
+    wanted: &[Items],
+    thinning: Thinning,
+) -> Result<Option<Bytes>, DecodeError> {
+    let (bodies, mut kept) = (decode_bodies(payload)?, KeptBodies::default());
+    for wanted in wanted.chunk_by(|one, next| one.place == next.place) {
+        let place = wanted[0].place;
+        match (bodies.batch(place), thinning) {
+            (Some((stream, batch)), Thinning::Allowed) => {
+                keep_batch(stream, &thin(&batch, wanted)?, place, &mut kept);
+            }
+            (Some((stream, batch)), Thinning::Forbidden) => {
+                keep_batch(stream, &batch, place, &mut kept)
+            }
+            (None, _) => each_item(wanted)
+                .filter(|item| bodies.get(place, *item).is_some())
+                .try_for_each(|item| keep_one(&bodies, place, item, &mut kept))?,
+        }
+    }
+    let is_empty = kept.runs.is_empty() && kept.batches.is_empty();
+    Ok((!is_empty).then(|| encode_kept(kept)))
+}
+
+/// Whether an entry has these messages, or their record batch.
+#[must_use]
+pub fn has_items(bodies: &Bodies, items: Items) -> bool {
+    bodies.batch(items.place).is_some()
+        || each_item(&[items]).all(|item| bodies.get(items.place, item).is_some())
+}
+
+/// Joins parts of one entry into a payload. Where several have a message or a batch, the first one counts.
+#[must_use]
+pub fn merge_bodies(parts: &[&Bodies]) -> Bytes {
+    let (mut messages, mut batches) = (BTreeMap::new(), BTreeMap::new());
+    for part in parts.iter().rev() {
+        messages.extend(part.iter().map(|(place, item, _)| ((place, item), *part)));
+        batches.extend(
+            part.batches()
+                .map(|(place, stream, batch)| (place, (stream, batch))),
+        );
+    }
+    let mut kept = KeptBodies::default();
+    messages.retain(|(place, _), _| !batches.contains_key(place));
+    for ((place, item), part) in messages {
+        keep_one(part, place, item, &mut kept).expect("the part has listed it");
+    }
+    for (place, (stream, batch)) in batches {
+        keep_batch(stream, &batch, place, &mut kept);
+    }
+    encode_kept(kept)
+}
+
+fn encode_kept(mut kept: KeptBodies) -> Bytes {
+    kept.version = KEPT_VERSION;
     let mut bytes = BytesMut::with_capacity(1 + kept.encoded_len());
     bytes.put_u8(KEPT);
     kept.encode(&mut bytes).expect("a BytesMut grows");
-    Ok(bytes.freeze())
+    bytes.freeze()
 }
 
 fn thin(batch: &Batch, wanted: &[Items]) -> Result<Batch, DecodeError> {

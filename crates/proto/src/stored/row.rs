@@ -83,6 +83,10 @@ pub fn encode_row(row: &Row) -> Vec<u8> {
         Row::Member(row) => Kind::Member(row.to_stored()),
         Row::Policies(row) => Kind::Policies(row.to_stored()),
         Row::Transactional(row) => Kind::Transactional(row.to_stored()),
+        Row::Archive(row) => Kind::Archive(row.to_stored()),
+        Row::Pack(row) => Kind::Pack(row.to_stored()),
+        Row::Point(row) => Kind::Point(row.to_stored()),
+        Row::Retired(row) => Kind::Retired(row.to_stored()),
         Row::Node(row) => Kind::Node(row.to_stored()),
     };
     store::Row { kind: Some(kind) }.encode_to_vec()
@@ -182,6 +186,10 @@ pub fn decode_row(bytes: &[u8]) -> Result<Row, DecodeError> {
         Kind::Member(row) => Row::Member(from_message(row)?),
         Kind::Policies(row) => Row::Policies(from_message(row)?),
         Kind::Transactional(row) => Row::Transactional(from_message(row)?),
+        Kind::Archive(row) => Row::Archive(from_message(row)?),
+        Kind::Pack(row) => Row::Pack(from_message(row)?),
+        Kind::Point(row) => Row::Point(from_message(row)?),
+        Kind::Retired(row) => Row::Retired(from_message(row)?),
         Kind::Node(row) => Row::Node(from_message(row)?),
     })
 }

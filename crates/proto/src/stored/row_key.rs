@@ -1,6 +1,7 @@
 //! Encodes row keys as bytes that sort as [`RowKey`] does. A key's first byte is the field number of its kind in
 //! `store.v1.Row`; that proto also says what the unused numbers are reserved for.
 
+use ticketrail_core::archive::ObjectKey;
 use ticketrail_core::row::{LabelsOf, RowKey};
 use ticketrail_core::{
     ExchangeId, GroupName, JobId, NodeId, Offset, ProducerId, QueueId, ReasonId, ScheduleName,
@@ -66,6 +67,10 @@ const BODY_SIZE_SPANS: u8 = 59;
 const POLICIES: u8 = 60;
 const GAP_SPANS: u8 = 61;
 const TRANSACTIONAL: u8 = 62;
+const ARCHIVE: u8 = 63;
+const PACK: u8 = 64;
+const POINT: u8 = 65;
+const RETIRED: u8 = 66;
 
 /// The key's bytes. They sort as the keys do.
 #[must_use]
@@ -151,6 +156,10 @@ pub fn encode_row_key(key: &RowKey) -> Vec<u8> {
         RowKey::Member(it) => named(MEMBER, &[&it.0.namespace, &it.0.name, &it.1]),
         RowKey::Policies(namespace) => named(POLICIES, &[namespace]),
         RowKey::GapSpans(stream, offset) => numbers(GAP_SPANS, &[stream.0, offset.0]),
+        RowKey::Archive => vec![ARCHIVE],
+        RowKey::Pack(index) => numbers(PACK, &[*index]),
+        RowKey::Point(index) => numbers(POINT, &[*index]),
+        RowKey::Retired(key) => numbers(RETIRED, &[key.0]),
         RowKey::Transactional(id) => {
             let (namespace, user) = (id.namespace.as_bytes(), id.user.0.to_be_bytes());
             joined(TRANSACTIONAL, &[namespace, &[0], &user, id.name.as_bytes()])
@@ -169,6 +178,10 @@ pub fn decode_row_key(bytes: &[u8]) -> Result<RowKey, DecodeError> {
     let key = match *kind {
         META => RowKey::Meta,
         TLS_RULE => RowKey::TlsRule,
+        ARCHIVE => RowKey::Archive,
+        PACK => RowKey::Pack(number(rest)?),
+        POINT => RowKey::Point(number(rest)?),
+        RETIRED => RowKey::Retired(ObjectKey(number(rest)?)),
         NAMESPACE => {
             let name = std::str::from_utf8(std::mem::take(rest)).map_err(|_| BAD)?;
             RowKey::Namespace(name.to_owned())

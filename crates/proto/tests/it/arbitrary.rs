@@ -1,5 +1,6 @@
 //! Any value that the core's types can hold, sensible or not: conversions must not care.
 
+mod archive;
 mod compaction;
 mod kafka;
 mod labels;
@@ -517,6 +518,6 @@ fn cluster() -> impl Strategy<Value = Command> {
             })
         }),
         any::<u64>().prop_map(|node| Command::RetireNode(RetireNode { node: NodeId(node) })),
-        tls::command(),
+        prop_oneof![tls::command(), archive::command()],
     ]
 }

@@ -1,5 +1,6 @@
 //! One example of each thing that is stored or sent, every field set.
 
+mod archive;
 mod compaction;
 pub(crate) mod filters;
 mod holders;
@@ -175,6 +176,7 @@ pub(crate) fn newer_commands() -> Vec<(&'static str, Command, Vec<Bytes>)> {
     all.extend(keys::commands());
     all.extend(transactions::commands());
     all.extend(tls::commands());
+    all.extend(archive::commands());
     all.extend(users::commands());
     all.extend(rabbitmq::commands());
     all.extend(redis::commands());

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use bytes::Bytes;
-use ticketrail_core::{LiveRun, STATE_VERSION, State, UserId};
+use ticketrail_core::{LiveRun, STATE_VERSION, State, SurveyCursor, UserId};
 use ticketrail_proto::stored::{DecodeError, Items, check_items};
+use ticketrail_storage::snapshot::Snapshot;
 use ticketrail_storage::{Backup, BackupManifest};
 
 use super::RestoreError;
@@ -30,6 +31,8 @@ pub struct BackupContents {
     pub users: u64,
     /// Whether the user `anonymous` has any permission.
     pub is_open: bool,
+    /// The URL of the archive that its cluster had.
+    pub archive_url: Option<String>,
     /// The offset that the next message of each stream gets, by namespace and name.
     pub stream_ends: BTreeMap<(String, String), u64>,
 }
@@ -39,7 +42,7 @@ pub struct BackupContents {
 /// # Errors
 /// [`RestoreError`].
 pub fn check_backup(folder: &Path) -> Result<BackupContents, RestoreError> {
-    let opened = Opened::read(folder)?;
+    let opened = Opened::read(folder, false)?;
     opened.check_bodies()?;
     Ok(opened.contents)
 }
@@ -51,6 +54,8 @@ pub(super) struct Opened {
     pub(super) contents: BackupContents,
     /// The state's live messages, as (log index, messages in that entry), sorted.
     wanted: Vec<(u64, Items)>,
+    /// The entries before this one may be missing, or lack messages.
+    pub(super) packed_end: u64,
 }
 
 /// A callback that gets an entry's index, its payload, and the live messages in that payload.
@@ -66,20 +71,10 @@ pub(super) enum BodyError {
 }
 
 impl Opened {
-    /// Reads the state and checks it.
-    pub(super) fn read(folder: &Path) -> Result<Self, RestoreError> {
+    /// Reads the state and checks it. If the backup `relies_on_packs`, it may lack the bodies that they have.
+    pub(super) fn read(folder: &Path, relies_on_packs: bool) -> Result<Self, RestoreError> {
         let backup = Backup::open_in(folder)?;
-        let rows = backup.state()?;
-        let found = rows.manifest().machine_version;
-        if found > STATE_VERSION {
-            let known = STATE_VERSION;
-            return Err(RestoreError::NewerState { found, known });
-        }
-        let broken = |error: &dyn std::fmt::Display| RestoreError::Broken(error.to_string());
-        let mut reading = Reading::default();
-        let read = rows.for_each_row(&mut |key, value| reading.row(key, value));
-        read.map_err(|error| broken(&error))?;
-        let mut state = reading.state().map_err(|error| broken(&error))?;
+        let state = read_state(&backup.state()?)?;
         let manifest = *backup.manifest();
         if state.cluster_id() != Some(manifest.owner.cluster_id) {
             return Err(broken(&"its state is of another cluster, or of none yet"));
@@ -100,10 +95,17 @@ impl Opened {
             message_bytes: 0,
             users: named.count() as u64,
             is_open: anonymous.is_some_and(|user| !user.permissions.is_empty()),
+            archive_url: state.archive().map(|it| it.settings.url.clone()),
             stream_ends: stream_ends.collect(),
         };
-        let wanted = survey(&mut state, &mut contents);
+        let packed_end = if relies_on_packs {
+            state.packed_end()
+        } else {
+            0
+        };
+        let wanted = survey(&state, packed_end, &mut contents);
         Ok(Self {
+            packed_end,
             backup,
             state,
             contents,
@@ -113,7 +115,10 @@ impl Opened {
 
     /// Checks that each message has its bytes.
     pub(super) fn check_bodies(&self) -> Result<(), RestoreError> {
-        self.each_body(&mut |_, payload, items| Ok(check_items(payload, items)?))
+        self.each_body(&mut |index, payload, items| match index < self.packed_end {
+            true => Ok(()),
+            false => Ok(check_items(payload, items)?),
+        })
     }
 
     /// Calls `each` for every entry that holds wanted messages, in the order of entries.
@@ -126,6 +131,7 @@ impl Opened {
         };
         let mut items = Vec::new();
         while let Some((index, payload)) = bodies.next()? {
+            wanted = &wanted[wanted.partition_point(|(of, _)| *of < index.min(self.packed_end))..];
             match wanted.first() {
                 Some((first, _)) if *first < index => return missing(*first),
                 _ => {}
@@ -145,18 +151,39 @@ impl Opened {
                 BodyError::Other(error) => error,
             })?;
         }
-        wanted.first().map_or(Ok(()), |(index, _)| missing(*index))
+        let mut unread = wanted.iter().filter(|(index, _)| *index >= self.packed_end);
+        unread.next().map_or(Ok(()), |(index, _)| missing(*index))
     }
 }
 
-/// Lists the state's live bodies as (log index, messages in that entry), sorted, and adds the count and size of its messages to `contents`.
-fn survey(state: &mut State, contents: &mut BackupContents) -> Vec<(u64, Items)> {
+pub(super) fn read_state(rows: &Snapshot) -> Result<State, RestoreError> {
+    let found = rows.manifest().machine_version;
+    if found > STATE_VERSION {
+        let known = STATE_VERSION;
+        return Err(RestoreError::NewerState { found, known });
+    }
+    let mut reading = Reading::default();
+    let read = rows.for_each_row(&mut |key, value| reading.row(key, value));
+    read.map_err(|error| broken(&error))?;
+    reading.state().map_err(|error| broken(&error))
+}
+
+fn broken(error: &dyn std::fmt::Display) -> RestoreError {
+    RestoreError::Broken(error.to_string())
+}
+
+/// Lists the state's live bodies as (log index, messages in that entry), sorted, without those that streams have before `packed_end`. Adds
+/// the count and size of all its messages to `contents`.
+fn survey(state: &State, packed_end: u64, contents: &mut BackupContents) -> Vec<(u64, Items)> {
     let mut wanted = Vec::new();
     let mut tell = |run: LiveRun| {
         if !run.is_output {
             contents.messages += u64::from(run.count);
             let share = run.bytes / u64::from(run.copies.max(1));
             contents.message_bytes = contents.message_bytes.saturating_add(share);
+        }
+        if run.is_in_stream && run.body.position.index < packed_end {
+            return;
         }
         let items = Items {
             place: run.body.position.place,
@@ -165,7 +192,7 @@ fn survey(state: &mut State, contents: &mut BackupContents) -> Vec<(u64, Items)>
         };
         wanted.push((run.body.position.index, items));
     };
-    let mut at = Some(state.begin_survey());
+    let mut at = Some(SurveyCursor::default());
     while let Some(from) = at {
         at = state.survey(from, SURVEY_RUNS, &mut tell);
     }

@@ -1,10 +1,11 @@
 //! Backups: validating one, and creating a new cluster from it.
 //!
-//! A backup is a replica's export ([`crate::Replica::export`]): a snapshot file and its live bodies. `contents` reads and
+//! A backup is a replica's export ([`crate::Archiver::export`]): a snapshot file and its live bodies. `contents` reads and
 //! verifies it. `restore` turns it into the data folder of a new cluster's only member. Other nodes then join as usual, so the
 //! cluster has a single origin even if a restore is interrupted or repeated.
 
 mod contents;
+mod from_archive;
 mod restore;
 
 use std::io;
@@ -12,8 +13,10 @@ use std::io;
 use ticketrail_storage::{BackupError, StorageError};
 
 pub use contents::{BackupContents, check_backup};
-pub use restore::{Expired, FirstMember, restore_backup};
+pub use from_archive::{Download, PointRestore, restore_point};
+pub use restore::{Expired, FirstMember, Inherited, restore_backup};
 
+use crate::bucket::ArchiveError;
 use crate::error::StartError;
 
 /// Why a backup failed verification, or could not be restored.
@@ -22,6 +25,17 @@ pub enum RestoreError {
     /// The backup's files cannot be used.
     #[error(transparent)]
     Backup(#[from] BackupError),
+    /// The bucket failed, or lacks a part of the restore point.
+    #[error(transparent)]
+    Archive(#[from] ArchiveError),
+    /// The claim could not be written.
+    #[error(
+        "{0}; a restore writes a claim to the bucket, which keeps the old cluster from deleting what the new one needs. With --detach it only reads"
+    )]
+    Claim(ArchiveError),
+    /// The operator has stopped it.
+    #[error("stopped: nothing was restored")]
+    Stopped,
     /// The files are intact, but do not contain a valid copy of a cluster.
     #[error("the backup is not a copy of a cluster: {0}; use another one")]
     Broken(String),

@@ -9,9 +9,10 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, mpsc};
 
+use ticketrail_core::archive::ArchiveId;
 use ticketrail_core::{Act, DiskId, NodeId, Overdue, State, WallTime};
 use ticketrail_proto::public::timestamp;
-use ticketrail_proto::stored::keep_bodies;
+use ticketrail_proto::stored::{Thinning, keep_bodies, keep_present};
 use ticketrail_storage::disk::{create_private_folder, something_in};
 use ticketrail_storage::{BackupManifest, Identity, Log, LogConfig, OsDisk};
 
@@ -24,6 +25,18 @@ use crate::types::{
     LogId, Membership, PeerAddress, SnapshotMeta, StoredMembership, Vote, log_id, term_of,
 };
 use crate::wire::codec;
+
+/// The folder in the data directory to which a restore point is downloaded.
+pub(super) const DOWNLOAD: &str = "download";
+
+/// The archive of a restored cluster that goes on with the packs of the old one.
+#[derive(Clone, Debug)]
+pub struct Inherited {
+    /// Its own folder.
+    pub id: ArchiveId,
+    /// The URL below which both folders are.
+    pub url: String,
+}
 
 /// The first member of the new cluster that is created from a backup.
 #[derive(Clone, Debug)]
@@ -58,7 +71,20 @@ pub fn restore_backup(
     first_member: &FirstMember,
     expired: Expired,
 ) -> Result<(BackupContents, Overdue), RestoreError> {
-    let mut opened = Opened::read(folder)?;
+    let (opened, overdue) = take_over(folder, first_member, expired, None)?;
+    begin(root)?;
+    finish(root, write(root, &opened, first_member))?;
+    Ok((opened.contents, overdue))
+}
+
+/// Reads and checks a backup, and turns its state into the new cluster's. That has no archive, unless it is `inherited`.
+pub(super) fn take_over(
+    folder: &Path,
+    first_member: &FirstMember,
+    expired: Expired,
+    inherited: Option<&Inherited>,
+) -> Result<(Opened, Overdue), RestoreError> {
+    let mut opened = Opened::read(folder, inherited.is_some())?;
     let contents = opened.contents.clone();
     if contents.manifest.owner.cluster_id == first_member.cluster_id {
         return Err(RestoreError::SameCluster(first_member.cluster_id));
@@ -76,14 +102,22 @@ pub fn restore_backup(
     opened.state.date_epoch(expired.now);
     let act = act_of(&contents.manifest, first_member.node);
     opened.state.audit_restore(&act, expired.now);
-    begin(root)?;
-    if let Err(error) = write(root, &opened, first_member) {
+    match inherited {
+        Some(Inherited { id, url }) => drop(opened.state.inherit_archive(*id, url)),
+        None => opened.state.drop_archive(),
+    }
+    Ok((opened, overdue))
+}
+
+/// Ends what [`begin`] has begun, or takes it back if the work between them has failed.
+pub(super) fn finish<T>(root: &Path, written: Result<T, RestoreError>) -> Result<T, RestoreError> {
+    if written.is_err() {
         // Clean up, since the restore may have filled the disk. If that fails, the folder stays marked unfinished; report the first error.
         let _ = take_back(root);
-        return Err(error);
+        return written;
     }
     end(root).map_err(while_doing("finishing the data directory"))?;
-    Ok((contents, overdue))
+    written
 }
 
 /// The audit entry of a restore. It has no user, since nobody logs in for it.
@@ -99,7 +133,11 @@ fn act_of(backup: &BackupManifest, node: NodeId) -> Act {
     }
 }
 
-fn write(root: &Path, opened: &Opened, first_member: &FirstMember) -> Result<(), RestoreError> {
+pub(super) fn write(
+    root: &Path,
+    opened: &Opened,
+    first_member: &FirstMember,
+) -> Result<(), RestoreError> {
     let config = LogConfig::new(first_member.cluster_id, first_member.node.0);
     let real = |folder: &Path| Ok(Arc::new(OsDisk::new(folder)?) as _);
     let (folders, storage, _) = Folders::open_unfinished(root, config, first_member.disk, &real)?;
@@ -125,13 +163,17 @@ fn fill(
     storage.log.raise_format(opened.state.version())?;
     let snapshot_files = SnapshotFiles::open(storage.snapshots.clone(), owner);
     let snapshot_files = snapshot_files.map_err(while_doing("opening the snapshots"))?;
+    if let Some(archive) = opened.state.archive().filter(|it| it.packed_end > 0) {
+        let marked = snapshot_files.offloaded.mark(archive.id);
+        marked.map_err(while_doing("writing the state"))?;
+    }
     keep(&snapshot_files, &opened.state, first_member, last)
         .map_err(while_doing("writing the state"))
 }
 
 /// Undoes a failed restore: removes the folders that it created, and then the `UNFINISHED` marker file.
 fn take_back(root: &Path) -> io::Result<()> {
-    for folder in ["log", "snapshots", "checkpoint"].map(|name| root.join(name)) {
+    for folder in ["log", "snapshots", "checkpoint", DOWNLOAD].map(|name| root.join(name)) {
         if folder.exists() {
             fs::remove_dir_all(folder)?;
         }
@@ -141,7 +183,7 @@ fn take_back(root: &Path) -> io::Result<()> {
 }
 
 /// Creates an empty folder that is marked as unfinished.
-fn begin(root: &Path) -> Result<(), RestoreError> {
+pub(super) fn begin(root: &Path) -> Result<(), RestoreError> {
     create_private_folder(root).map_err(while_doing("creating the data directory"))?;
     if let Some(found) = something_in(root).map_err(while_doing("reading the data directory"))? {
         let folder = root.display().to_string();
@@ -170,8 +212,11 @@ fn end(root: &Path) -> io::Result<()> {
 fn fill_log(log: &Log, opened: &Opened, node: NodeId, last: LogId) -> Result<(), RestoreError> {
     let mut writer = log.body_writer()?;
     opened.each_body(&mut |index, payload, items| {
-        let kept = keep_bodies(payload, items, opened.state.version())?;
-        let pushed = writer.push(index, &kept);
+        let kept = match index < opened.packed_end {
+            true => keep_present(payload, items, Thinning::Forbidden)?,
+            false => Some(keep_bodies(payload, items, opened.state.version())?),
+        };
+        let pushed = kept.map_or(Ok(()), |kept| writer.push(index, &kept));
         pushed.map_err(|error| BodyError::Other(error.into()))
     })?;
     writer.finish()?;

@@ -8,6 +8,7 @@
 //! * Raft's log is purged up to the *older* of the two snapshot files, except for the entries kept for lagging peers.
 //! * A segment is recycled only when the state of a *durable* checkpoint refers to nothing in it: the state
 //!   recovered after a crash must find its message bodies.
+//! * Bodies of streams count as dead if that checkpoint has them in a pack, and the disk is to keep no more (see `offloaded`).
 //! * If a segment still has a few live bodies, they are moved first (see `compaction`).
 //! * A full disk is not fatal here: the log is the durable state, and the failed write is retried
 //!   (see `disk_space`). Nothing is recycled meanwhile.
@@ -17,10 +18,12 @@
 mod collector;
 pub(crate) mod restore;
 
+use std::cell::Cell;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ticketrail_core::archive::ArchiveMode;
 use ticketrail_storage::Log;
 use ticketrail_storage::checkpoint::{Changes, CheckpointStore};
 use ticketrail_storage::disk::is_shortage;
@@ -30,11 +33,12 @@ use self::collector::ChangeCollector;
 use self::restore::CheckpointOpener;
 use crate::compaction::{CheckpointStatus, CompactionCounts, Compactor};
 use crate::config::ReplicaConfig;
-use crate::snapshot::export::{Export, ExportError, Exported, Exports};
+use crate::snapshot::export::{Export, ExportError, Exported, ExportedBodies, Exports};
 use crate::snapshot::files::SnapshotFiles;
 use crate::snapshot::hold::{Hold, Holds};
 use crate::state::applied::{AppliedState, ReplicaState};
 use crate::state::disk_space::{self, WriteError};
+use crate::state::offloaded::Offload;
 use crate::types::SnapshotMeta;
 use crate::wire::codec;
 
@@ -127,11 +131,13 @@ struct DeadSegments {
     segments: Vec<(u64, u64)>,
     /// Body segments.
     bodies: Vec<u64>,
+    /// Set if some of them still have bodies of streams, which the archive has, too.
+    offload: Option<Offload>,
 }
 
 /// An export that waits for its checkpoint and snapshot file to be written.
 struct Exporting {
-    bodies: Vec<(u64, u64)>,
+    bodies: Arc<ExportedBodies>,
     waiting: Vec<(oneshot::Sender<Exported>, Hold)>,
 }
 
@@ -294,7 +300,8 @@ impl Checkpointer {
         counts.note_checkpoint(drained.mark.index, start, (self.shared.now)());
         self.checkpoint = drained.mark;
         if let Some(dead) = &drained.dead {
-            self.recycle(dead)?;
+            let own_holds = drained.export.as_ref().map_or(0, |it| it.waiting.len());
+            self.recycle(dead, own_holds)?;
         }
         let export = drained.export.take().filter(|_| !last);
         if export.is_some() || (self.snapshot_is_due() && !last) {
@@ -422,13 +429,14 @@ impl Checkpointer {
             applied = self.shared.lock();
         }
         let mark = mark_of(&applied);
+        // Before the export takes its holds, or frequent restore points would keep the disk from ever being freed.
+        let dead = self.recycle_is_due().then(|| self.dead(&applied));
         let export = wanted.then(|| self.export(&applied, mark)).flatten();
         let meta = SnapshotMeta {
             last_log_id: applied.last,
             last_membership: applied.membership.clone(),
         };
         let version = applied.state.version();
-        let dead = self.recycle_is_due().then(|| self.dead(&applied));
         drop(applied);
         Some(Drained {
             replaces_all: collector.is_whole,
@@ -452,7 +460,7 @@ impl Checkpointer {
         }
         let hold = |waiting| (waiting, self.readers.holds.take(mark.index, mark.bytes));
         Some(Exporting {
-            bodies: applied.state.live_bodies(),
+            bodies: Arc::new(ExportedBodies::of(&applied.state)),
             waiting: waiting.into_iter().map(hold).collect(),
         })
     }
@@ -468,7 +476,7 @@ impl Checkpointer {
         }
         let dead = self.dead(&applied);
         drop(applied);
-        self.recycle(&dead)
+        self.recycle(&dead, 0)
     }
 
     fn recycle_is_due(&self) -> bool {
@@ -476,12 +484,28 @@ impl Checkpointer {
         elapsed >= self.config.recycle_every && !self.readers.holds.any()
     }
 
-    fn recycle(&mut self, dead: &DeadSegments) -> Result<(), WriteError> {
+    /// `own_holds` are those of an export of the very state in which the segments are dead.
+    fn recycle(&mut self, dead: &DeadSegments, own_holds: usize) -> Result<(), WriteError> {
         // A reader may have taken a hold since `dead` was computed. If so, leave the recycling for a later round.
-        if self.readers.holds.any() {
+        if self.readers.holds.count() != own_holds {
             return Ok(());
         }
         self.recycled_at = (self.shared.now)();
+        // The guard keeps a search for missing bodies from finding those that are about to go.
+        let files = self.shared.offloaded.files.try_lock();
+        if let Some(offload) = dead.offload {
+            let applied = self.shared.lock();
+            let is_on = applied
+                .state
+                .archive()
+                .is_some_and(|it| (it.id, it.mode) == (offload.archive, ArchiveMode::On));
+            drop(applied);
+            // A compaction job has the guard, too, but keeps such a search from starting.
+            if !is_on || (files.is_err() && self.compactor.is_idle()) {
+                return Ok(());
+            }
+            self.shared.offloaded.mark(offload.archive)?;
+        }
         if !dead.segments.is_empty() {
             let is_live = |first, last| !dead.segments.contains(&(first, last));
             // Any failure here has stopped the log, so it is fatal.
@@ -497,11 +521,21 @@ impl Checkpointer {
 
     /// The segments that Raft no longer needs, and that neither the state nor a pin refers to.
     fn dead(&self, applied: &AppliedState) -> DeadSegments {
+        let (state, offload) = (
+            &applied.state,
+            self.shared.offload(&applied.state, &self.log),
+        );
         let (Some(purged), Some(last)) = (self.log.state().purged, applied.last) else {
             return DeadSegments::default();
         };
+        let is_offloading = Cell::new(false);
         let is_dead = |first, last| {
-            !applied.state.body_is_live(first, last) && !self.shared.pins.any_in(first, last)
+            let is_dead = !state.body_is_local(first, last, Offload::end_of(offload))
+                && !self.shared.pins.any_in(first, last);
+            if is_dead && offload.is_some() && state.body_is_live(first, last) {
+                is_offloading.set(true);
+            }
+            is_dead
         };
         let segments = self.log.segments().into_iter();
         let segments = segments.filter_map(|segment| segment.indexes);
@@ -514,6 +548,7 @@ impl Checkpointer {
                 .filter(|(first, last)| *last <= purged.index && is_dead(*first, *last))
                 .collect(),
             bodies: bodies.map(|bodies| bodies.id).collect(),
+            offload: offload.filter(|_| is_offloading.get()),
         }
     }
 

@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ticketrail_core::{BodyRef, LiveRun, SurveyCursor};
-use ticketrail_proto::stored::{Items, keep_bodies};
+use ticketrail_core::{BodyRef, LiveRun, SurveyCursor, Surveyor};
+use ticketrail_proto::stored::{Items, Thinning, keep_bodies, keep_present};
 use ticketrail_storage::{BodyWriter, Holder, Holders, Log, StorageError};
 
 use super::{CheckpointStatus, SURVEY_RUNS, SURVEYS_PER_ROUND};
 use crate::state::applied::ReplicaState;
+use crate::state::offloaded::Offload;
 
 /// Bytes that are read or written in one round of the worker; with one every 50 ms, 40 MiB each second.
 const BYTES_PER_ROUND: u64 = 2 << 20;
@@ -53,6 +54,9 @@ pub(super) struct Job {
     moved: u64,
     /// The state's version at the end of the survey.
     version: u32,
+    /// That state's `packed_end`. Entries before it may lack live messages.
+    packed_end: u64,
+    offload: Option<Offload>,
 }
 
 enum Stage {
@@ -68,7 +72,12 @@ enum Stage {
 }
 
 impl Job {
-    pub(super) fn new(cursor: SurveyCursor, chosen: BTreeSet<Holder>, log: &Log) -> Self {
+    pub(super) fn new(
+        cursor: SurveyCursor,
+        offload: Option<Offload>,
+        chosen: BTreeSet<Holder>,
+        log: &Log,
+    ) -> Self {
         Self {
             chosen,
             holders: log.holders(),
@@ -76,6 +85,8 @@ impl Job {
             stage: Stage::Collecting(cursor),
             moved: 0,
             version: 0,
+            packed_end: 0,
+            offload,
         }
     }
 
@@ -92,6 +103,15 @@ impl Job {
             }
             Stage::Waiting(index) => {
                 if status.checkpoint_index >= Some(*index) {
+                    if let Some(offload) = self.offload {
+                        shared
+                            .offloaded
+                            .mark(offload.archive)
+                            .map_err(|error| JobError {
+                                reason: error.to_string(),
+                                holder: None,
+                            })?;
+                    }
                     self.stage = Stage::Moving(Box::new(log.body_writer()?));
                 }
                 Ok(Progress::Continues)
@@ -124,9 +144,10 @@ impl Job {
                 at = next;
                 continue;
             }
-            let moved = applied.state.end_survey();
+            let moved = applied.state.end_survey(Surveyor::Compaction);
             let index = applied.state.applied_index();
             self.version = applied.state.version();
+            self.packed_end = applied.state.packed_end();
             drop(applied);
             let Some(moved) = moved else {
                 return Progress::Overtaken;
@@ -164,10 +185,17 @@ impl Job {
                 Err(error) => return Err(blame(error.to_string())),
             };
             bytes += payload.len() as u64;
-            let kept = keep_bodies(payload, &items, self.version);
-            let kept = kept.map_err(|error| blame(error.to_string()))?;
-            bytes += kept.len() as u64;
-            writer.push(index, &kept)?;
+            let kept = match index {
+                _ if index < Offload::end_of(self.offload) => {
+                    keep_present(payload, &items, Thinning::Forbidden)
+                }
+                _ if index < self.packed_end => keep_present(payload, &items, Thinning::Allowed),
+                _ => keep_bodies(payload, &items, self.version).map(Some),
+            };
+            if let Some(kept) = kept.map_err(|error| blame(error.to_string()))? {
+                bytes += kept.len() as u64;
+                writer.push(index, &kept)?;
+            }
         }
         Ok(Progress::Continues)
     }

@@ -24,21 +24,23 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ticketrail_core::SurveyCursor;
+use ticketrail_core::{SurveyCursor, Surveyor};
 use ticketrail_storage::{Holder, Log};
+use tokio::sync::OwnedMutexGuard;
 
 use self::choose::{Files, choose};
 use self::estimates::Estimates;
 pub(crate) use self::job::normalise;
 use self::job::{Job, Progress};
 use crate::state::applied::ReplicaState;
+use crate::state::offloaded::Offload;
 
 /// How many runs of live messages are scanned each time the state is locked, which blocks apply.
-const SURVEY_RUNS: usize = 256;
+pub(crate) const SURVEY_RUNS: usize = 256;
 /// How many survey calls one round of the worker makes.
 const SURVEYS_PER_ROUND: usize = 32;
 /// How many buckets of live bodies are counted each time the state is locked. This blocks apply for tens of microseconds.
-const BUCKETS_PER_HOLD: usize = 1_024;
+pub(crate) const BUCKETS_PER_HOLD: usize = 1_024;
 /// The storage overhead of a small message, used in the estimate that decides whether to start a compaction job.
 const MESSAGE_OVERHEAD_BYTES: u64 = 16;
 
@@ -71,6 +73,10 @@ pub(crate) struct Compactor {
     stuck: BTreeSet<Holder>,
     estimates: Estimates,
     counts: Arc<CompactionCounts>,
+    /// Held unless the phase is idle.
+    files: Option<OwnedMutexGuard<()>>,
+    /// What this job may drop.
+    offload: Option<Offload>,
 }
 
 enum Phase {
@@ -108,7 +114,13 @@ impl Compactor {
             stuck: BTreeSet::new(),
             estimates: Estimates::default(),
             counts,
+            files: None,
+            offload: None,
         }
+    }
+
+    pub(crate) fn is_idle(&self) -> bool {
+        self.files.is_none()
     }
 
     /// Does one small step of compaction, if any is needed.
@@ -120,21 +132,30 @@ impl Compactor {
         let installs = self.shared.lock().installs;
         if std::mem::replace(&mut self.installs, installs) != installs {
             self.phase = Phase::Idle;
-            return Ok(());
         }
         match std::mem::replace(&mut self.phase, Phase::Idle) {
-            Phase::Idle => {
-                if self.is_due() {
-                    self.phase = Phase::Weighing {
-                        at: SurveyCursor::default(),
-                        files: Files::of(&self.log),
-                    };
-                }
-            }
+            Phase::Idle if self.is_idle() && self.is_due() => self.begin(),
+            Phase::Idle => {}
             Phase::Weighing { at, files } => self.weigh(at, files),
             Phase::Working(job) => self.work(job, status)?,
         }
+        self.files.take_if(|_| matches!(self.phase, Phase::Idle));
         Ok(())
+    }
+
+    fn begin(&mut self) {
+        self.files = self.shared.offloaded.files.clone().try_lock_owned().ok();
+        if self.files.is_some() {
+            self.offload = self.shared.offload(&self.shared.lock().state, &self.log);
+            self.phase = Phase::Weighing {
+                at: self.cursor(),
+                files: Files::of(&self.log),
+            };
+        }
+    }
+
+    fn cursor(&self) -> SurveyCursor {
+        SurveyCursor::default().with_streams_from(Offload::end_of(self.offload))
     }
 
     /// Whether there are more dead bytes than the budget allows, as far as can be told without a survey.
@@ -178,8 +199,9 @@ impl Compactor {
         self.unproductive_upto = 0;
         self.estimates
             .job_begins(&self.log, files.live_bytes_of(&chosen));
-        let cursor = self.shared.lock().state.begin_survey();
-        self.phase = Phase::Working(Box::new(Job::new(cursor, chosen, &self.log)));
+        self.shared.lock().state.begin_survey(Surveyor::Compaction);
+        let job = Job::new(self.cursor(), self.offload, chosen, &self.log);
+        self.phase = Phase::Working(Box::new(job));
     }
 
     fn work(&mut self, mut job: Box<Job>, status: CheckpointStatus) -> Result<(), String> {
@@ -256,7 +278,8 @@ impl DiskUse {
         found.body_bytes = log.body_segments().iter().map(|bodies| bodies.bytes).sum();
         let stored = found.purged_log_bytes + found.body_bytes;
         if let Some(purged) = purged.filter(|_| stored > 0) {
-            found.live_bytes = live_bytes_upto(purged, shared).min(stored);
+            let streams_from = Offload::end_of(shared.offload(&shared.lock().state, log));
+            found.live_bytes = live_bytes_upto(purged, streams_from, shared).min(stored);
         }
         found.dead_bytes = stored - found.live_bytes;
         // Compaction keeps the files within twice the live bytes plus the budget; see `choose`.
@@ -268,11 +291,14 @@ impl DiskUse {
     }
 }
 
-fn live_bytes_upto(last_index: u64, shared: &ReplicaState) -> u64 {
+fn live_bytes_upto(last_index: u64, streams_from: u64, shared: &ReplicaState) -> u64 {
     let (mut sum, mut next) = (0_u64, Some(0));
     while let Some(first) = next {
         let applied = shared.lock();
-        let (live, left) = applied.state.live_in(first, last_index, BUCKETS_PER_HOLD);
+        let (live, left) =
+            applied
+                .state
+                .local_in(first, last_index, BUCKETS_PER_HOLD, streams_from);
         drop(applied);
         let overhead = live.messages.saturating_mul(MESSAGE_OVERHEAD_BYTES);
         sum = sum.saturating_add(live.bytes).saturating_add(overhead);

@@ -2,8 +2,10 @@
 //! places of the bodies that are live in it, and a hold on them. Made by the checkpoint's worker on
 //! request, for a peer that lags and for a backup.
 
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard};
 
+use ticketrail_core::State;
+use ticketrail_core::archive::{ArchiveRow, PackRow};
 use tokio::sync::oneshot;
 
 use super::files::StoredSnapshot;
@@ -15,10 +17,35 @@ const WAITING_MAX: usize = 16;
 /// A consistent copy of the replica: a snapshot file, the places of its live bodies, and a hold on them.
 pub(crate) struct Export {
     pub(crate) file: StoredSnapshot,
-    /// The ranges of log entries that contain live bodies, as (first index, last index), ascending. All other bodies are dead.
-    pub(crate) bodies: Vec<(u64, u64)>,
+    pub(crate) bodies: Arc<ExportedBodies>,
     /// Keeps the live bodies, and the log entries after the snapshot, on disk.
     pub(crate) hold: Hold,
+}
+
+/// Where the live bodies of an export are.
+pub(crate) struct ExportedBodies {
+    /// The ranges of log entries that contain live bodies, as (first index, last index), ascending. All other bodies are dead.
+    pub(crate) live: Vec<(u64, u64)>,
+    /// The same, without what the archive has of streams.
+    pub(crate) local: Vec<(u64, u64)>,
+    pub(crate) archive: Option<ArchiveRow>,
+    /// Each with its first index.
+    pub(crate) packs: Vec<(u64, PackRow)>,
+}
+
+impl ExportedBodies {
+    pub(crate) fn of(state: &State) -> Self {
+        let live = state.live_bodies();
+        Self {
+            local: match state.packed_end() {
+                0 => live.clone(),
+                end => state.local_bodies(end),
+            },
+            live,
+            archive: state.archive().cloned(),
+            packs: state.packs_from(0).collect(),
+        }
+    }
 }
 
 /// Why an export was not made.

@@ -9,6 +9,7 @@ use ticketrail_storage::snapshot::{self, Manifest, Snapshot, SnapshotName, Snaps
 use ticketrail_storage::{Disk, DiskFile, Identity, Log};
 
 use crate::config::GROUP;
+use crate::state::offloaded::Offloaded;
 use crate::state::rows::{Reading, StateAndRows};
 use crate::types::{LogId, SnapshotMeta, term_of};
 use crate::wire::codec;
@@ -80,6 +81,7 @@ pub(crate) struct SnapshotFiles {
     files: Mutex<Vec<StoredSnapshot>>,
     /// Held while a snapshot file is written, since all unfinished files use the same temporary name.
     writing: Mutex<()>,
+    pub(crate) offloaded: Arc<Offloaded>,
 }
 
 impl SnapshotFiles {
@@ -110,6 +112,7 @@ impl SnapshotFiles {
             }
         }
         Ok(Self {
+            offloaded: Arc::new(Offloaded::open(disk.clone())?),
             disk,
             owner,
             files: Mutex::new(files),

@@ -62,6 +62,10 @@ impl Holds {
         !self.lock().held.is_empty()
     }
 
+    pub(crate) fn count(&self) -> usize {
+        self.lock().held.len()
+    }
+
     /// The index up to which the holds allow purging the log. `None` means no limit, and `Some(None)` that nothing may be purged.
     pub(crate) fn purge_upto(&self) -> Option<Option<u64>> {
         self.lock().held.values().map(|held| held.index).min()

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
@@ -11,21 +12,24 @@ use ticketrail_core::{
     Command, Entry as CoreEntry, Event, NodeId, Outcome, STATE_VERSION, State, Traced,
 };
 use ticketrail_proto::stored::{self, Origin};
-use ticketrail_storage::StorageError;
 use ticketrail_storage::checkpoint::Changes;
 use ticketrail_storage::disk::is_shortage;
+use ticketrail_storage::{Log, StorageError};
 use tokio::sync::{oneshot, watch};
 
 use super::commit_notices::Commits;
 use super::disk_space::DiskSpace;
 use super::divergence::{Digests, Diverged};
 use super::figures::Counts;
+use super::offloaded::{Offload, Offloaded};
 use super::pins::Pins;
 use super::read_confirmation::Answered;
 use super::rows;
 use crate::runtime::watched::Watched;
 use crate::status::Leadership;
 use crate::types::{Answer, Entry, LogId, StoredMembership, term_of};
+
+const CUT_OFF: &str = "the archive was turned off while this node lacked messages that only the archive had; replace it by a new node";
 
 /// Is notified of every applied entry, in log order, on every node. Its methods are called with the state locked: they must
 /// be short, must not block, and must not call back into the replica, except for [`crate::Replica::pin`].
@@ -103,6 +107,7 @@ pub(crate) struct ReplicaState {
     pub(crate) commits: Commits,
     pub(crate) answered: Answered,
     pub(crate) pins: Arc<Pins>,
+    pub(crate) offloaded: Arc<Offloaded>,
     applied: Mutex<AppliedState>,
     pub(crate) digests: Digests,
     pub(crate) on_divergence: OnceLock<OnDivergence>,
@@ -186,6 +191,7 @@ impl ReplicaState {
             commits: Commits::default(),
             answered: Answered::default(),
             pins: Arc::default(),
+            offloaded: Arc::default(),
             applied: Mutex::new(applied),
             digests: Digests::default(),
             on_divergence: OnceLock::new(),
@@ -243,6 +249,9 @@ impl ReplicaState {
             None => state.apply(id.index, entry, headers),
         };
         let result = result.map_err(|halt| halt.to_string())?;
+        if self.offloaded.is_cut_off(&applied.state, id.index) {
+            return Err(CUT_OFF.to_owned());
+        }
         let outcomes: Arc<[Outcome]> = result.outcomes.into();
         applied.bytes += payload.len() as u64;
         self.advance(&mut applied, id);
@@ -338,6 +347,12 @@ impl ReplicaState {
             "DIVERGED: after entry {index} this node's state has digest {own:016x}, a majority's {agreed:016x}. The others continue; at \
              its next start this node takes its state from one of them"
         ));
+    }
+
+    /// Which archived bodies may leave the disk, according to `state`.
+    pub(crate) fn offload(&self, state: &State, log: &Log) -> Option<Offload> {
+        Offload::of(state, log, &self.disk_space)
+            .filter(|it| it.archive.0 == self.offloaded.readable.load(Ordering::Relaxed))
     }
 
     /// Voters of the last applied membership.

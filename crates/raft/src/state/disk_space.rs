@@ -35,6 +35,8 @@ pub(crate) fn checkpoint_space(row_bytes: u64) -> u64 {
 pub(crate) struct DiskSpace {
     free_bytes: AtomicU64,
     is_short: AtomicBool,
+    /// With an archive: how much of the disk the log and the bodies are to use.
+    pub(crate) keep_local_bytes: AtomicU64,
 }
 
 impl Default for DiskSpace {
@@ -42,6 +44,7 @@ impl Default for DiskSpace {
         Self {
             free_bytes: AtomicU64::new(u64::MAX),
             is_short: AtomicBool::new(false),
+            keep_local_bytes: AtomicU64::new(u64::MAX),
         }
     }
 }
@@ -56,19 +59,29 @@ impl DiskSpace {
         self.free_bytes.store(bytes, Ordering::Relaxed);
     }
 
+    pub(crate) fn free_bytes(&self) -> u64 {
+        self.free_bytes.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_short(&self) -> bool {
+        self.is_short.load(Ordering::Relaxed)
+    }
+
     /// Whether rows of this size surely fit on the disk. If not, no write is attempted.
     pub(crate) fn is_enough_for(&self, row_bytes: u64) -> bool {
-        self.free_bytes.load(Ordering::Relaxed) >= checkpoint_space(row_bytes)
+        self.free_bytes() >= checkpoint_space(row_bytes)
     }
 
     /// Returns the limits that apply now.
     pub(crate) fn schedule(&self, config: &ReplicaConfig) -> SnapshotSchedule {
+        // Nothing leaves the disk before the log is purged, which is up to three of these behind.
+        let part = (self.keep_local_bytes.load(Ordering::Relaxed) / 4).max(SHORT_SNAPSHOT_BYTES);
         let usual = SnapshotSchedule {
             snapshot_every: config.snapshot_every,
-            snapshot_bytes: config.snapshot_bytes,
-            log_bytes_kept: config.log_bytes_kept,
+            snapshot_bytes: config.snapshot_bytes.min(part),
+            log_bytes_kept: config.log_bytes_kept.min(part),
         };
-        if !self.is_short.load(Ordering::Relaxed) {
+        if !self.is_short() {
             return usual;
         }
         SnapshotSchedule {

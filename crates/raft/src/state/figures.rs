@@ -44,6 +44,11 @@ impl Counts {
         self.checkpoint_at_ms.store(now_ms, Ordering::Relaxed);
     }
 
+    /// The last entry of the newest checkpoint that this process has written.
+    pub(crate) fn checkpoint_index(&self) -> u64 {
+        self.checkpoint_index.load(Ordering::Relaxed)
+    }
+
     pub(crate) fn note_snapshot(&self, took: Duration) {
         self.snapshots.record_duration(took);
     }

@@ -168,12 +168,16 @@ impl Fetcher {
             let log = self.log.clone();
             move || {
                 let (checked, state) = incoming.check(&snapshot_files, from.0)?;
-                let own = own_bodies::check(&state, &log, last_kept);
-                Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log)))
+                let (offloaded, archive) = (&snapshot_files.offloaded, state.archive());
+                // What this node has dropped for an earlier archive is nowhere but on its peers.
+                let has_lost = offloaded.has_other_than(archive.map(|it| it.id));
+                let own = own_bodies::check(&state, &log, last_kept.filter(|_| !has_lost));
+                let packed = archive.map(|it| (it.id, it.packed_end));
+                Ok::<_, io::Error>((checked, own, space::freed_by(&state, &log), packed))
             }
         });
         let checked = self.keeping_open::<R, _>(opened, checked).await??;
-        let (checked, own, freed_bytes) =
+        let (checked, own, freed_bytes, packed) =
             checked.map_err(|error| opened.broken(error.to_string()))?;
         let last = checked.meta().last_log_id.map(codec::id_to_peer);
         let last_index = match last {
@@ -191,6 +195,12 @@ impl Fetcher {
         let (log, snapshot_files) = (self.log.clone(), self.snapshot_files.clone());
         let log_and_file = move || {
             log.raise_format(checked.version())?;
+            // The peer has left out what the archive has of streams.
+            if let Some((archive, _)) =
+                packed.filter(|(_, end)| last_kept.map_or(0, |kept| kept + 1) < *end)
+            {
+                snapshot_files.offloaded.mark(archive)?;
+            }
             bodies.finish_for_snapshot(last_index)?;
             let stored = checked.keep(&snapshot_files, last_kept)?;
             Ok::<_, FetchError>(stored)

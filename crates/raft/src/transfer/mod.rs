@@ -39,7 +39,7 @@ pub(crate) use offer::Offering;
 pub(crate) use receive::{FetchState, Receiving};
 pub(crate) use rejoin::rejoin;
 pub(crate) use serving::{Serving, too_new};
-pub use source::{Source, SourceError};
+pub use source::{Bodies, Source, SourceError};
 pub(crate) use space::{Need, shortage_text};
 
 /// Counters of snapshot transfers, for metrics.

@@ -109,7 +109,8 @@ fn find_all(state: &State, log: &Log, last_kept: u64) -> Result<Option<Newest>, 
             Some(_) => {}
         }
     };
-    let mut at = Some(SurveyCursor::default());
+    // The archive has the earlier ones.
+    let mut at = Some(SurveyCursor::within(state.packed_end()..u64::MAX));
     while let Some(from) = at {
         at = state.survey(from, usize::MAX, &mut look_up);
     }

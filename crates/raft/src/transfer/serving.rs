@@ -241,7 +241,7 @@ impl Serving {
             let message = format!("this node is at entry {index}, not at {last_index_min} yet");
             return Err(refused(BEHIND, message));
         }
-        Source::open(export, self.log.clone()).map_err(|error| refused(BROKEN, error))
+        Source::open(export, true, self.log.clone()).map_err(|error| refused(BROKEN, error))
     }
 
     /// Whether a read has just met damage. Peers fetch from the leader, so none gets a snapshot until another node leads.
@@ -374,7 +374,9 @@ mod tests {
         let file = snapshot_files.write(meta, 1, push_all(&[])).unwrap();
         let export = || Export {
             file: file.clone(),
-            bodies: Vec::new(),
+            bodies: Arc::new(crate::snapshot::export::ExportedBodies::of(
+                &ticketrail_core::State::new(),
+            )),
             hold: Arc::<Holds>::default().take(Some(10), 0),
         };
         let waiting = exports.take().into_iter();

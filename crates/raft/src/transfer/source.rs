@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use ticketrail_storage::{DiskFile, Log, StorageError};
 
-use crate::snapshot::export::Export;
+use crate::snapshot::export::{Export, ExportedBodies};
 use crate::types::{LogId, term_of};
 
 /// A consistent copy of a replica, to be read in pieces. The data that it refers to stays on disk until the `Source` is dropped,
@@ -17,6 +17,8 @@ pub struct Source {
     body_bytes: u64,
     last: LogId,
     export: Export,
+    /// Whether the bodies that the archive has of streams are left out.
+    is_local: bool,
     log: Log,
 }
 
@@ -65,13 +67,14 @@ impl Bodies {
 }
 
 impl Source {
-    pub(crate) fn open(export: Export, log: Log) -> io::Result<Self> {
+    pub(crate) fn open(export: Export, is_local: bool, log: Log) -> io::Result<Self> {
         let last = export.file.meta().last_log_id;
         let last = last.ok_or_else(|| io::Error::other("a snapshot of nothing"))?;
         let file = export.file.raw()?;
         Ok(Self {
             file_bytes: file.len()?,
-            body_bytes: live_bytes(&log, &export.bodies),
+            body_bytes: live_bytes(&log, ranges(&export, is_local)),
+            is_local,
             file,
             last,
             export,
@@ -81,6 +84,10 @@ impl Source {
 
     pub(crate) fn last_log_id(&self) -> LogId {
         self.last
+    }
+
+    pub(crate) fn bodies(&self) -> &ExportedBodies {
+        &self.export.bodies
     }
 
     /// The index of the snapshot's last entry.
@@ -109,7 +116,9 @@ impl Source {
 
     /// About how many bytes of bodies follow entry `index`.
     pub(crate) fn body_bytes_after(&self, index: u64) -> u64 {
-        let later = self.export.bodies.iter().filter(|(_, last)| *last > index);
+        let later = ranges(&self.export, self.is_local)
+            .iter()
+            .filter(|(_, last)| *last > index);
         let later = later.map(|(first, last)| ((*first).max(index + 1), *last));
         live_bytes(&self.log, &later.collect::<Vec<_>>())
     }
@@ -138,7 +147,7 @@ impl Source {
     /// # Errors
     /// See [`SourceError`].
     pub fn read_bodies(&self, from_index: u64, bytes_max: usize) -> Result<Bodies, SourceError> {
-        let runs = &self.export.bodies;
+        let runs = ranges(&self.export, self.is_local);
         let behind = runs.partition_point(|(_, last)| *last < from_index);
         let mut found = Bodies::default();
         let mut bytes_left = bytes_max;
@@ -165,6 +174,13 @@ impl Source {
             return Err(SourceError::Gone);
         }
         Ok(found)
+    }
+}
+
+fn ranges(export: &Export, is_local: bool) -> &[(u64, u64)] {
+    match is_local {
+        true => &export.bodies.local,
+        false => &export.bodies.live,
     }
 }
 

@@ -85,7 +85,7 @@ async fn backup_of(cluster: &Cluster, folder: &Path) -> (u64, u64) {
         queue.ready + queue.in_flight
     });
     assert!(messages >= 420, "{messages}");
-    let source = replica.export().await.unwrap();
+    let source = replica.archiver().export().await.unwrap().source;
     // What comes later is not in it.
     cluster.insist(&[publish(40)]).await;
     write(&source, follower, folder, |_| true);
@@ -173,7 +173,7 @@ async fn a_backup_without_a_body_that_is_wanted_is_found_out_before_anything_is_
     let home = TempDir::new().unwrap();
     let leader = cluster.leader().await;
     let replica = cluster.replica(leader);
-    let source = replica.export().await.unwrap();
+    let source = replica.archiver().export().await.unwrap().source;
     let wanted = replica.with_state(|state| {
         let queue = state.queue("default", "q").unwrap().id;
         let all = state.peek(queue, None, ticketrail_core::Offset(0), 1_000);

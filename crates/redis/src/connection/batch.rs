@@ -2,7 +2,7 @@
 
 use std::mem;
 
-use ticketrail_broker::{Action, Holding, Load, MessageLimits, Operation, Share};
+use ticketrail_broker::{Action, GroupAction, Holding, Load, MessageLimits, Operation, Share};
 use ticketrail_gateway::metrics::OpenCall;
 
 use super::Connection;
@@ -50,6 +50,7 @@ pub(super) struct Batch {
     load: Load,
     bytes: usize,
     pushes: bool,
+    reads_group: bool,
 }
 
 impl Batch {
@@ -169,11 +170,25 @@ impl Connection {
         let (limits, pushes) = (self.link.gateway.limits, operations.iter().any(pushes));
         // While the node refuses pushes, pops must not be refused with them.
         let is_apart = pushes != self.batch.pushes && self.link.is_blocked();
+        // A read may wait for the archive, and fail with it. Writes and acks must not.
+        let is_read = |it: &Operation| {
+            matches!(
+                it.action,
+                Action::Group {
+                    action: GroupAction::As { .. },
+                    ..
+                }
+            )
+        };
+        let reads_group = operations.iter().any(is_read);
+        let is_apart =
+            is_apart || (reads_group != self.batch.reads_group && self.link.gateway.is_offloaded());
         if is_apart || add_load(&mut self.batch.load, operations, &limits).is_err() {
             Box::pin(self.flush()).await?;
             add_load(&mut self.batch.load, operations, &limits)?;
         }
         self.batch.pushes |= pushes;
+        self.batch.reads_group |= reads_group;
         Ok(())
     }
 }

@@ -3,6 +3,7 @@
 
 mod activemq;
 mod amqp;
+mod archive;
 mod flags;
 mod join_mode;
 mod kafka;
@@ -23,6 +24,7 @@ mod validated;
 
 pub use activemq::{ActiveMqConfig, RawActiveMq};
 pub use amqp::{AmqpConfig, RawAmqp};
+pub use archive::RawArchive;
 pub use flags::Flags;
 pub use join_mode::{Bootstrap, JoinMode};
 pub(crate) use join_mode::{member_text, members};

@@ -3,7 +3,7 @@
 use super::RawConfig;
 
 /// The sections of the file; settings at its top have none.
-pub(super) const SECTIONS: [&str; 16] = [
+pub(super) const SECTIONS: [&str; 17] = [
     "",
     "tls",
     "users",
@@ -15,6 +15,7 @@ pub(super) const SECTIONS: [&str; 16] = [
     "limits",
     "storage",
     "snapshots",
+    "archive",
     "stop",
     "metrics",
     "console",

@@ -3,8 +3,8 @@ use std::path::{Path, PathBuf};
 use serde::Deserialize;
 
 use super::{
-    ConfigError, RawActiveMq, RawAmqp, RawKafka, RawRedis, RawSnapshots, RawSqs, RawTls,
-    RawTracing, RawUsers,
+    ConfigError, RawActiveMq, RawAmqp, RawArchive, RawKafka, RawRedis, RawSnapshots, RawSqs,
+    RawTls, RawTracing, RawUsers,
 };
 
 /// The configuration as someone wrote it: nothing is checked, everything may be missing. [`Flags::over_file`](super::Flags::over_file)
@@ -80,6 +80,9 @@ pub struct RawConfig {
     /// Raft snapshots and log retention.
     #[serde(default)]
     pub snapshots: RawSnapshots,
+    /// The store of the archive.
+    #[serde(default)]
+    pub archive: RawArchive,
     /// Graceful shutdown.
     #[serde(default)]
     pub stop: RawStop,

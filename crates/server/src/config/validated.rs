@@ -87,6 +87,8 @@ pub struct ServerConfig {
     pub dead_bytes_max: u64,
     /// What is kept for nodes that lag, and how they catch up.
     pub snapshots: Snapshots,
+    /// How this node reaches the store of the archive.
+    pub archive: ticketrail_archive::StoreSettings,
     /// How long calls and streams have to end when the node stops.
     pub stop_timeout: Duration,
     /// The limits that protect the node from overload.
@@ -264,6 +266,7 @@ impl RawConfig {
                 .at_least(limits::DEAD_BYTES_LEAST)?
                 .unwrap_or(limits::DEAD_BYTES_DEFAULT),
             snapshots: Snapshots::validate(&self.snapshots)?,
+            archive: self.archive.validate()?,
             stop_timeout: milliseconds(
                 "stop.timeout_ms",
                 self.stop.timeout_ms,

@@ -7,6 +7,7 @@
 //! Start reading at [`http`], then [`scrape`].
 
 mod access;
+mod archive;
 mod caps;
 mod deduplication;
 mod exchanges;

@@ -316,6 +316,22 @@ metrics! {
     PUBLISHES_BLOCKED = Gauge "ticketrail_publishes_blocked" ["bound"]
         "1 while publishes are refused because this node, or one it replicates to, is at this limit.";
 
+    // The archive.
+    ARCHIVE_FAILING = Gauge "ticketrail_archive_failing" ["work"]
+        "1 while this node's last attempt at this work on the archive has failed. These metrics exist only with an archive.";
+    ARCHIVE_POINT = Gauge "ticketrail_archive_restore_point_timestamp_seconds" []
+        "The time of the newest restore point; before the first one, when the archive was enabled. Absent while it is being disabled.";
+    ARCHIVE_POINT_INTERVAL = Gauge "ticketrail_archive_restore_point_interval_seconds" []
+        "The time from that to the next one.";
+    ARCHIVE_BYTES = Gauge "ticketrail_archive_bytes" ["kind"]
+        "Bytes in the bucket: `packs`, `restore_points`, and `retired` packs that wait for their deletion.";
+    ARCHIVE_WAITING = Gauge "ticketrail_archive_waiting_bytes" []
+        "Bytes of messages that are in no pack yet.";
+    ARCHIVE_REQUESTS = Counter "ticketrail_archive_requests_total" []
+        "This node's requests to the bucket.";
+    ARCHIVE_TRANSFERRED = Counter "ticketrail_archive_transferred_bytes_total" ["direction"]
+        "Bytes that this node has sent to the bucket (`up`), and read from it (`down`).";
+
     // Raft.
     LAST_BACKUP = Gauge "ticketrail_last_backup_timestamp_seconds" []
         "When this node last sent a complete backup, if ever.";

@@ -21,7 +21,7 @@ use super::schedules::Schedules;
 use super::streams::{OF_GROUPS, OF_STREAMS};
 use super::targets::Targets;
 use super::text::Text;
-use super::{caps, names as n, workers};
+use super::{archive, caps, names as n, workers};
 use crate::host::data_folder::DataFolder;
 use crate::limits;
 use crate::node::SharedNode;
@@ -94,6 +94,7 @@ impl MetricSources {
         sums(&queues, &mut text);
         queues.jobs.write(&mut text);
         queues.deduplication_ids.write(&mut text);
+        archive::write(self.node.broker.archive_status().as_ref(), &mut text);
         caps::write(&replica.with_state(State::caps), &mut text);
         replica.with_state(Quotas::of).write(&mut text);
         replica.with_state(Schedules::of).write(now_ms, &mut text);

@@ -88,6 +88,10 @@ impl ClusterControl for Node {
         Box::pin(self.peers.connection_reports(query, until))
     }
 
+    fn check_archive(&self, url: String, id: u64) -> BoxFuture<'_, Vec<(NodeId, String)>> {
+        Box::pin(async move { self.peers.check_archive(&url, id).await })
+    }
+
     fn port_report(
         &self,
         node: NodeId,

@@ -46,6 +46,7 @@ impl Node {
             next_node_id: view.next_node.0,
             why_not_well: words(health.unhealthy),
             tls: self.tls_report(),
+            archive: self.broker.archive_status(),
             openness: Some(self.openness()),
             restart_check: self.restart_check.report(),
             shared_settings: self.shared_settings.clone(),

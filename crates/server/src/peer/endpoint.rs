@@ -294,6 +294,15 @@ impl PeerService for PeerEndpoint {
         ))
     }
 
+    async fn check_archive(
+        &self,
+        request: Request<peer::CheckArchiveRequest>,
+    ) -> Answer<peer::CheckArchiveResponse> {
+        Ok(Response::new(
+            self.archive_readiness(request.get_ref()).await?,
+        ))
+    }
+
     async fn check_tls(
         &self,
         request: Request<peer::CheckTlsRequest>,

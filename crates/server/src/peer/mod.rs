@@ -6,6 +6,7 @@
 //! `ports` and `tls`. `dial` opens every connection. The [`JoinBarrier`] keeps a node with an empty disk out of Raft until it is admitted.
 
 mod answer;
+mod archive;
 mod ask;
 mod channel;
 mod connections;

@@ -156,7 +156,9 @@ impl Running {
             planted_divergence: machine.planted_divergence,
             ..ReplicaConfig::new(cluster_id, me.node, me.boot)
         };
+        let store = config.archive.clone();
         let broker_config = BrokerConfig {
+            open_bucket: Arc::new(move |url| ticketrail_archive::open(url, &store)),
             node: me.node,
             boot: me.boot,
             disk: folders.disk_id(),

@@ -98,6 +98,7 @@ fn kind_of(reason: Reason) -> Kind {
         | TransferFailed
         | TooManyNodes
         | TlsNotReady
+        | ArchiveNotReady
         | UserNotFound
         | UserExists
         | SecretNotFound

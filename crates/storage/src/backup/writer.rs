@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::disk::{Disk, DiskFile, OsDisk, something_in};
 use crate::header::{self, Identity};
 use crate::log::LogPosition;
+use crate::snapshot::{self, Snapshot};
 
 use super::manifest::Seal;
 use super::unfinished::Unfinished;
@@ -104,6 +105,15 @@ impl BackupWriter {
     /// `Io`.
     pub fn push_state(&mut self, bytes: &[u8]) -> Result<(), BackupError> {
         self.state.push(bytes)
+    }
+
+    /// Reads back the snapshot file, once all of it has been pushed.
+    ///
+    /// # Errors
+    /// `Io`; `Damaged` or a similar error if it is no snapshot file of the owner.
+    pub fn state(&mut self) -> Result<Snapshot, BackupError> {
+        self.state.write()?;
+        snapshot::open_foreign(&*self.files.disk, self.owner, STATE).map_err(BackupError::of(STATE))
     }
 
     /// Appends the payload of an entry. Indexes must increase.

@@ -48,12 +48,14 @@ pub(crate) struct Audit {
 
 /// A moment that has passed.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Past {
+pub enum Past {
+    /// So long ago.
     Ago(Duration),
+    /// At this time.
     At(TimeInput),
 }
 
-fn parse_past(text: &str) -> Result<Past, String> {
+pub(super) fn parse_past(text: &str) -> Result<Past, String> {
     let ago = parse_duration(text).map(Past::Ago);
     ago.or_else(|_| parse_time(text).map(Past::At))
         .map_err(|_| {

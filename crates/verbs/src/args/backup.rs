@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 
 use super::Serve;
+use super::audit::{Past, parse_past};
 
 /// Back up a running cluster to a directory, or verify a backup
 ///
@@ -33,7 +34,7 @@ pub enum BackupVerb {
     },
 }
 
-/// Restore a backup into the data directory of a new cluster's first node
+/// Restore a backup, or a restore point of an archive, into the data directory of a new cluster's first node
 ///
 /// This command accepts the configuration of `serve`, from flags, the environment or --config. It refuses `join`, and a `bootstrap` that
 /// names any other node. The whole backup is verified before anything is written.
@@ -42,9 +43,18 @@ pub enum BackupVerb {
 /// and empty data directories.
 #[derive(Debug, Clone, Args)]
 pub struct Restore {
-    /// The directory of the backup
-    #[arg(long, value_name = "DIR")]
+    /// The directory of a backup, or the URL of an archive: s3://BUCKET/PREFIX or file:///PATH
+    #[arg(long, value_name = "DIR|URL")]
     pub from: PathBuf,
+    /// With an archive: use the newest restore point that is not after this time, such as 30m (ago), 18:30 or 2026-01-31T18:30 [default: the newest]
+    #[arg(long, value_name = "TIME", value_parser = parse_past)]
+    pub at: Option<Past>,
+    /// With an archive: the folder of the cluster to restore, if the URL has several
+    #[arg(long, value_name = "FOLDER")]
+    pub folder: Option<String>,
+    /// With an archive: download all messages, and give the new cluster no archive. Nothing is written to the bucket
+    #[arg(long)]
+    pub detach: bool,
     /// Keep messages whose time to live has expired since the backup. They lose their time to live and stay until they are consumed. By
     /// default they expire when the node starts. A stream with messages past its --keep-age loses that limit
     #[arg(long)]

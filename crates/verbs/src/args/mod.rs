@@ -1,6 +1,7 @@
 //! The command line, as `--help` shows it.
 #![allow(missing_docs, reason = "clap would print doc comments as help")]
 
+mod archive;
 mod audit;
 mod backup;
 mod bench;
@@ -48,7 +49,9 @@ use clap_complete::Shell;
 
 use crate::failure::{EXIT_CODES, Failure};
 
-pub(crate) use audit::{Audit, Past};
+pub(crate) use archive::{Archive, EnableArchive};
+pub(crate) use audit::Audit;
+pub use audit::Past;
 pub use backup::{Backup, BackupVerb, Restore};
 pub(crate) use bench::{Bench, Load, Timed};
 pub(crate) use binding::{Binding, BindingOptions};
@@ -198,6 +201,9 @@ pub(crate) enum Verb {
     Console(Console),
     Backup(Backup),
     Restore(Restore),
+    /// Keep a continuous backup and the old messages of streams in object storage
+    #[command(subcommand)]
+    Archive(Archive),
     /// Measure a cluster: messages per second, latency, CPU
     #[command(subcommand)]
     Bench(Bench),

@@ -31,6 +31,9 @@ pub(crate) struct Dev {
     /// Apply this file at the start, as `topology apply` does: a topology, or the Config.json of the Service Bus emulator
     #[arg(long, value_name = "FILE")]
     pub(crate) topology: Option<PathBuf>,
+    /// Keep an archive in the folder `archive` of the data directory
+    #[arg(long)]
+    pub(crate) archive: bool,
     /// Require TLS and authentication, as a cluster from `init --secure` does. The data directory gets ca.pem and admin.token
     #[arg(long)]
     pub(crate) secure: bool,

@@ -1,6 +1,7 @@
 //! How things look: tables for people, JSON for programs.
 
 pub(crate) mod access;
+pub(crate) mod archive;
 pub(crate) mod binding;
 pub(crate) mod change;
 pub(crate) mod consumer;

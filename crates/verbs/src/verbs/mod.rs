@@ -2,6 +2,7 @@
 
 #[cfg(test)]
 mod advice;
+mod archive;
 mod audit;
 mod bench;
 mod binding;
@@ -166,7 +167,7 @@ fn removes(verb: &Verb) -> bool {
 fn is_repeatable(verb: &Verb) -> bool {
     match verb {
         Verb::Cancel(_) | Verb::Settle(_) | Verb::Message(_) => true,
-        Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
+        Verb::Archive(_) | Verb::Cluster(_) | Verb::Route(_) | Verb::Topology(_) => true,
         Verb::Queue(verb) => !matches!(verb, Queue::Delete { .. } | Queue::Purge { .. }),
         Verb::Group(verb) => !matches!(verb, Group::Seek(_) | Group::Delete { .. }),
         // These are not idempotent: a retry would also redrive or delete newer messages, or take them from their consumer.
@@ -231,6 +232,7 @@ async fn dispatch(arguments: Arguments, server: Server, namespace: &mut String) 
         Verb::Context(verb) => self::context::run(&arguments.global, verb),
         Verb::Health(args) => health::run(&context()?, args).await,
         Verb::Backup(args) => (server.backup)(&context()?, args).await,
+        Verb::Archive(verb) => archive::run(&context()?, verb).await,
         Verb::Bench(verb) => bench::run(&context()?, verb).await,
         Verb::Top(args) => top::run(&in_namespace().await?, args).await,
         Verb::Console(args) => console::run(&context()?, &args).await,

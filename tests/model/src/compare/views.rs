@@ -26,6 +26,11 @@ impl Pair {
             .map(|(id, node)| (id, (!node.retired).then_some(node.disk)));
         equal("nodes", &model.nodes, &nodes.collect())?;
         equal("TLS rule", &model.tls_rule(), &core.tls_rule())?;
+        equal(
+            "archive",
+            &model.archive,
+            &crate::archive::Archive::of(core),
+        )?;
         equal("producers", &model.producers.len(), &core.producers())?;
         for queue in model.queues.values() {
             if !queue.has_positions() && !queue.conserves() {

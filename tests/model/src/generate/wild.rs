@@ -323,7 +323,7 @@ pub(super) fn settle(dice: &mut Dice) -> Settle {
 }
 
 fn command(dice: &mut Dice) -> Command {
-    match dice.below(39) {
+    match dice.below(40) {
         0 => Command::Bootstrap(Bootstrap {
             cluster_id: u128::from(dice.below(2)),
             hash_seed: dice.below(2),
@@ -452,6 +452,7 @@ fn command(dice: &mut Dice) -> Command {
             cluster_id: number(dice).into(),
             policy: *dice.pick(&tls::POLICIES),
         }),
+        38 => Command::ChangeArchive(super::archive::change(dice, &Default::default()).into()),
         _ => Command::Settle(settle(dice)),
     }
 }

@@ -261,6 +261,9 @@ fn cluster() -> Vec<Line> {
         call!(Cluster.remove_node, RemoveNodeRequest { node_id: 9_u64 }).needs(&[Admin]),
         call!(Cluster.transfer_leadership, TransferLeadershipRequest { node_id: 1_u64 }).needs(&[Admin]),
         call!(Cluster.set_tls_policy, SetTlsPolicyRequest { policy: TlsPolicy::AllowPlain }).needs(&[Admin]),
+        call!(Cluster.enable_archive, EnableArchiveRequest { url: "nowhere" }).needs(&[Admin]),
+        call!(Cluster.disable_archive, DisableArchiveRequest {}).needs(&[Admin]),
+        call!(Cluster.verify_archive, VerifyArchiveRequest {}).needs(&[Admin]),
         first_of!(Cluster.backup, BackupRequest {}).needs(&[Backup]),
     ]
 }

@@ -34,6 +34,7 @@ pub(crate) async fn ask_for_each(cluster: &Cluster, node: NodeId, version: u32) 
     asking.transactions().await;
     asking.open_transactions().await;
     asking.tls_policy().await;
+    asking.archive().await;
     asking.users().await;
     asking.quotas().await;
     asking.statuses().await;
@@ -454,6 +455,27 @@ impl Asking {
             answer => answer.map(drop),
         };
         self.expect(5, "aborting a transaction", answer);
+    }
+
+    /// The nodes have no bucket, so an upgraded cluster refuses it for another reason.
+    async fn archive(&mut self) {
+        let mut cluster = self.clients.cluster.clone();
+        let for_no_bucket = |answer: Result<(), Status>| match answer {
+            Err(status) if Refused::from(&status).reason == "ARCHIVE_NOT_READY" => Ok(()),
+            answer => answer,
+        };
+        let enabled = cluster
+            .enable_archive(with!(EnableArchiveRequest {
+                url: "file:///no/such/folder"
+            }))
+            .await;
+        self.expect(5, "an archive", for_no_bucket(enabled.map(drop)));
+        let verified = cluster
+            .verify_archive(VerifyArchiveRequest::default())
+            .await;
+        self.expect(1, "verifying no archive", for_no_bucket(verified.map(drop)));
+        let disabled = cluster.disable_archive(DisableArchiveRequest {}).await;
+        self.expect(1, "disabling no archive", disabled);
     }
 
     /// The one policy that nodes without certificates can take.

@@ -157,6 +157,7 @@ class GetClusterResponse(google.protobuf.message.Message):
     WENT_ON_WITHOUT_NODE_IDS_FIELD_NUMBER: builtins.int
     RESTART_CHECK_FIELD_NUMBER: builtins.int
     SHARED_SETTINGS_FIELD_NUMBER: builtins.int
+    ARCHIVE_FIELD_NUMBER: builtins.int
     cluster_id: builtins.bytes
     """16 bytes, chosen at bootstrap. A restore chooses a new id. Every file and every peer message carries it."""
     answering_node_id: builtins.int
@@ -243,6 +244,10 @@ class GetClusterResponse(google.protobuf.message.Message):
         Since release 0.5.0.
         """
 
+    @property
+    def archive(self) -> global___ArchiveStatus:
+        """The archive; unset if there is none."""
+
     def __init__(
         self,
         *,
@@ -269,9 +274,10 @@ class GetClusterResponse(google.protobuf.message.Message):
         went_on_without_node_ids: collections.abc.Iterable[builtins.int] | None = ...,
         restart_check: global___RestartCheck | None = ...,
         shared_settings: collections.abc.Iterable[global___SharedSetting] | None = ...,
+        archive: global___ArchiveStatus | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "shared_settings", b"shared_settings", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["archive", b"archive", "digest", b"digest", "disk", b"disk", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["answering_node_id", b"answering_node_id", "applied_index", b"applied_index", "archive", b"archive", "changing_voters", b"changing_voters", "cluster_id", b"cluster_id", "commit_index", b"commit_index", "digest", b"digest", "disk", b"disk", "leader_node_id", b"leader_node_id", "lease_now_ms", b"lease_now_ms", "next_node_id", b"next_node_id", "nodes", b"nodes", "openness", b"openness", "publishes_refused", b"publishes_refused", "restart_check", b"restart_check", "server_version", b"server_version", "shared_settings", b"shared_settings", "state_machine_version", b"state_machine_version", "term", b"term", "time_now", b"time_now", "tls", b"tls", "wall_now", b"wall_now", "went_on_without_node_ids", b"went_on_without_node_ids", "why_not_well", b"why_not_well"]) -> None: ...
 
 global___GetClusterResponse = GetClusterResponse
 
@@ -1560,3 +1566,358 @@ class SnapshotProgress(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["bytes_done", b"bytes_done", "bytes_total", b"bytes_total"]) -> None: ...
 
 global___SnapshotProgress = SnapshotProgress
+
+@typing.final
+class ArchiveSettings(google.protobuf.message.Message):
+    """The settings of an archive."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    KEEP_LOCAL_BYTES_FIELD_NUMBER: builtins.int
+    RESTORE_POINT_EVERY_FIELD_NUMBER: builtins.int
+    KEEP_RESTORE_POINTS_FIELD_NUMBER: builtins.int
+    DELETE_AFTER_FIELD_NUMBER: builtins.int
+    keep_local_bytes: builtins.int
+    """How much of each node's disk is used before the oldest messages of streams leave it. Unset means half of the disk."""
+    @property
+    def restore_point_every(self) -> google.protobuf.duration_pb2.Duration:
+        """The time between two restore points: 1 s to 7 days, by default 5 minutes."""
+
+    @property
+    def keep_restore_points(self) -> google.protobuf.duration_pb2.Duration:
+        """How long a restore point is kept: 1 s to 10 years and at most 20,000 intervals, by default a day. The newest one is always kept."""
+
+    @property
+    def delete_after(self) -> google.protobuf.duration_pb2.Duration:
+        """How long an object stays after the cluster has stopped using it: 1 s to a year, by default an hour."""
+
+    def __init__(
+        self,
+        *,
+        keep_local_bytes: builtins.int | None = ...,
+        restore_point_every: google.protobuf.duration_pb2.Duration | None = ...,
+        keep_restore_points: google.protobuf.duration_pb2.Duration | None = ...,
+        delete_after: google.protobuf.duration_pb2.Duration | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_keep_local_bytes", b"_keep_local_bytes", "delete_after", b"delete_after", "keep_local_bytes", b"keep_local_bytes", "keep_restore_points", b"keep_restore_points", "restore_point_every", b"restore_point_every"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_keep_local_bytes", b"_keep_local_bytes", "delete_after", b"delete_after", "keep_local_bytes", b"keep_local_bytes", "keep_restore_points", b"keep_restore_points", "restore_point_every", b"restore_point_every"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_keep_local_bytes", b"_keep_local_bytes"]) -> typing.Literal["keep_local_bytes"] | None: ...
+
+global___ArchiveSettings = ArchiveSettings
+
+@typing.final
+class ArchiveStatus(google.protobuf.message.Message):
+    """The archive as the answering node sees it."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    URL_FIELD_NUMBER: builtins.int
+    FOLDER_FIELD_NUMBER: builtins.int
+    SETTINGS_FIELD_NUMBER: builtins.int
+    IS_DISABLING_FIELD_NUMBER: builtins.int
+    SINCE_FIELD_NUMBER: builtins.int
+    COMPLETE_NODE_IDS_FIELD_NUMBER: builtins.int
+    PACKS_FIELD_NUMBER: builtins.int
+    PACK_BYTES_FIELD_NUMBER: builtins.int
+    WAITING_BYTES_FIELD_NUMBER: builtins.int
+    RESTORE_POINTS_FIELD_NUMBER: builtins.int
+    RESTORE_POINT_BYTES_FIELD_NUMBER: builtins.int
+    OLDEST_RESTORE_POINT_FIELD_NUMBER: builtins.int
+    NEWEST_RESTORE_POINT_FIELD_NUMBER: builtins.int
+    RESTORE_POINT_INTERVAL_FIELD_NUMBER: builtins.int
+    RETIRED_BYTES_FIELD_NUMBER: builtins.int
+    NEEDED_FOLDERS_FIELD_NUMBER: builtins.int
+    BYTES_TO_COPY_FIELD_NUMBER: builtins.int
+    FAILURES_FIELD_NUMBER: builtins.int
+    IS_OFFLOADED_FIELD_NUMBER: builtins.int
+    BYTES_TO_FETCH_FIELD_NUMBER: builtins.int
+    REQUESTS_FIELD_NUMBER: builtins.int
+    FAILED_REQUESTS_FIELD_NUMBER: builtins.int
+    BYTES_WRITTEN_FIELD_NUMBER: builtins.int
+    BYTES_READ_FIELD_NUMBER: builtins.int
+    url: builtins.str
+    """The bucket and the prefix. Only an administrator sees it."""
+    folder: builtins.str
+    """The folder of this cluster below the URL."""
+    is_disabling: builtins.bool
+    """Whether it is being turned off."""
+    packs: builtins.int
+    """The objects with messages that are in use."""
+    pack_bytes: builtins.int
+    """Their size."""
+    waiting_bytes: builtins.int
+    """About how many bytes of messages are in no pack yet."""
+    restore_points: builtins.int
+    """How many restore points there are."""
+    restore_point_bytes: builtins.int
+    """Their size, without packs."""
+    retired_bytes: builtins.int
+    """The size of the packs that are no longer in use, and not deleted yet."""
+    bytes_to_copy: builtins.int
+    """The size of the packs that are still to be copied from there."""
+    is_offloaded: builtins.bool
+    """Whether it may lack messages that the archive has."""
+    bytes_to_fetch: builtins.int
+    """While the archive is being turned off: the size of the packs that it has still to go through."""
+    requests: builtins.int
+    """Its requests to the bucket since its start."""
+    failed_requests: builtins.int
+    """Those that have failed."""
+    bytes_written: builtins.int
+    """The bytes that it has uploaded."""
+    bytes_read: builtins.int
+    """The bytes that it has downloaded, also to check its uploads."""
+    @property
+    def settings(self) -> global___ArchiveSettings:
+        """Its settings."""
+
+    @property
+    def since(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """When it was enabled, or began to be turned off."""
+
+    @property
+    def complete_node_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """While it is being turned off: the members that have all messages again."""
+
+    @property
+    def oldest_restore_point(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """The time of the oldest one."""
+
+    @property
+    def newest_restore_point(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """The time of the newest one. It has all that was confirmed before."""
+
+    @property
+    def restore_point_interval(self) -> google.protobuf.duration_pb2.Duration:
+        """The time from that to the next one. It exceeds the setting if the state is large."""
+
+    @property
+    def needed_folders(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """After a restore: the folders of other clusters that this one, or its restore points, still need."""
+
+    @property
+    def failures(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ArchiveFailure]:
+        """The answering node's work whose last attempt has failed. All further fields are about that node, too."""
+
+    def __init__(
+        self,
+        *,
+        url: builtins.str = ...,
+        folder: builtins.str = ...,
+        settings: global___ArchiveSettings | None = ...,
+        is_disabling: builtins.bool = ...,
+        since: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        complete_node_ids: collections.abc.Iterable[builtins.int] | None = ...,
+        packs: builtins.int = ...,
+        pack_bytes: builtins.int = ...,
+        waiting_bytes: builtins.int = ...,
+        restore_points: builtins.int = ...,
+        restore_point_bytes: builtins.int = ...,
+        oldest_restore_point: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        newest_restore_point: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        restore_point_interval: google.protobuf.duration_pb2.Duration | None = ...,
+        retired_bytes: builtins.int = ...,
+        needed_folders: collections.abc.Iterable[builtins.str] | None = ...,
+        bytes_to_copy: builtins.int = ...,
+        failures: collections.abc.Iterable[global___ArchiveFailure] | None = ...,
+        is_offloaded: builtins.bool = ...,
+        bytes_to_fetch: builtins.int = ...,
+        requests: builtins.int = ...,
+        failed_requests: builtins.int = ...,
+        bytes_written: builtins.int = ...,
+        bytes_read: builtins.int = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["newest_restore_point", b"newest_restore_point", "oldest_restore_point", b"oldest_restore_point", "restore_point_interval", b"restore_point_interval", "settings", b"settings", "since", b"since"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["bytes_read", b"bytes_read", "bytes_to_copy", b"bytes_to_copy", "bytes_to_fetch", b"bytes_to_fetch", "bytes_written", b"bytes_written", "complete_node_ids", b"complete_node_ids", "failed_requests", b"failed_requests", "failures", b"failures", "folder", b"folder", "is_disabling", b"is_disabling", "is_offloaded", b"is_offloaded", "needed_folders", b"needed_folders", "newest_restore_point", b"newest_restore_point", "oldest_restore_point", b"oldest_restore_point", "pack_bytes", b"pack_bytes", "packs", b"packs", "requests", b"requests", "restore_point_bytes", b"restore_point_bytes", "restore_point_interval", b"restore_point_interval", "restore_points", b"restore_points", "retired_bytes", b"retired_bytes", "settings", b"settings", "since", b"since", "url", b"url", "waiting_bytes", b"waiting_bytes"]) -> None: ...
+
+global___ArchiveStatus = ArchiveStatus
+
+@typing.final
+class ArchiveFailure(google.protobuf.message.Message):
+    """Work on the archive that keeps failing."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    WORK_FIELD_NUMBER: builtins.int
+    SINCE_FIELD_NUMBER: builtins.int
+    MESSAGE_FIELD_NUMBER: builtins.int
+    work: builtins.str
+    """`check`, `read`, `upload`, `rewrite`, `delete` or `fetch_back`."""
+    message: builtins.str
+    """The last cause. Only an administrator sees it."""
+    @property
+    def since(self) -> google.protobuf.timestamp_pb2.Timestamp:
+        """When it began to fail."""
+
+    def __init__(
+        self,
+        *,
+        work: builtins.str = ...,
+        since: google.protobuf.timestamp_pb2.Timestamp | None = ...,
+        message: builtins.str = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["since", b"since"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["message", b"message", "since", b"since", "work", b"work"]) -> None: ...
+
+global___ArchiveFailure = ArchiveFailure
+
+@typing.final
+class EnableArchiveRequest(google.protobuf.message.Message):
+    """Begins an archive, or changes its settings."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    URL_FIELD_NUMBER: builtins.int
+    SETTINGS_FIELD_NUMBER: builtins.int
+    KEEP_HALF_OF_DISK_FIELD_NUMBER: builtins.int
+    url: builtins.str
+    """`s3://BUCKET/PREFIX` or `file:///PATH`. It may be empty if there is an archive."""
+    keep_half_of_disk: builtins.bool
+    """Resets `keep_local_bytes` to its default, unless that is given."""
+    @property
+    def settings(self) -> global___ArchiveSettings:
+        """What is unset stays as it is, or gets its default."""
+
+    def __init__(
+        self,
+        *,
+        url: builtins.str = ...,
+        settings: global___ArchiveSettings | None = ...,
+        keep_half_of_disk: builtins.bool = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["settings", b"settings"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["keep_half_of_disk", b"keep_half_of_disk", "settings", b"settings", "url", b"url"]) -> None: ...
+
+global___EnableArchiveRequest = EnableArchiveRequest
+
+@typing.final
+class EnableArchiveResponse(google.protobuf.message.Message):
+    """The archive is enabled."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    ARCHIVE_FIELD_NUMBER: builtins.int
+    @property
+    def archive(self) -> global___ArchiveStatus:
+        """Its status."""
+
+    def __init__(
+        self,
+        *,
+        archive: global___ArchiveStatus | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["archive", b"archive"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["archive", b"archive"]) -> None: ...
+
+global___EnableArchiveResponse = EnableArchiveResponse
+
+@typing.final
+class DisableArchiveRequest(google.protobuf.message.Message):
+    """Begins to turn the archive off."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+global___DisableArchiveRequest = DisableArchiveRequest
+
+@typing.final
+class DisableArchiveResponse(google.protobuf.message.Message):
+    """The archive is being turned off, or is off."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    UNCHANGED_FIELD_NUMBER: builtins.int
+    unchanged: builtins.bool
+    """Whether that was so before."""
+    def __init__(
+        self,
+        *,
+        unchanged: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["unchanged", b"unchanged"]) -> None: ...
+
+global___DisableArchiveResponse = DisableArchiveResponse
+
+@typing.final
+class VerifyArchiveRequest(google.protobuf.message.Message):
+    """Checks the next object of the archive."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    PAGE_TOKEN_FIELD_NUMBER: builtins.int
+    REPAIR_FIELD_NUMBER: builtins.int
+    page_token: builtins.str
+    """Empty at first, then the last answer's `next_page_token`."""
+    repair: builtins.bool
+    """Replaces a missing or damaged pack, if the answering node has its messages on its disk."""
+    def __init__(
+        self,
+        *,
+        page_token: builtins.str = ...,
+        repair: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["page_token", b"page_token", "repair", b"repair"]) -> None: ...
+
+global___VerifyArchiveRequest = VerifyArchiveRequest
+
+@typing.final
+class VerifyArchiveResponse(google.protobuf.message.Message):
+    """What was checked."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: builtins.int
+    BYTES_FIELD_NUMBER: builtins.int
+    FAULT_FIELD_NUMBER: builtins.int
+    next_page_token: builtins.str
+    """Empty after the last object."""
+    bytes: builtins.int
+    """The size of the object; 0 if there was none in this step."""
+    @property
+    def fault(self) -> global___ArchiveFault:
+        """Unset if it is intact."""
+
+    def __init__(
+        self,
+        *,
+        next_page_token: builtins.str = ...,
+        bytes: builtins.int = ...,
+        fault: global___ArchiveFault | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["fault", b"fault"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["bytes", b"bytes", "fault", b"fault", "next_page_token", b"next_page_token"]) -> None: ...
+
+global___VerifyArchiveResponse = VerifyArchiveResponse
+
+@typing.final
+class ArchiveFault(google.protobuf.message.Message):
+    """An object that is missing or damaged."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    OBJECT_FIELD_NUMBER: builtins.int
+    IS_MISSING_FIELD_NUMBER: builtins.int
+    EFFECT_FIELD_NUMBER: builtins.int
+    IS_REPAIRED_FIELD_NUMBER: builtins.int
+    object: builtins.str
+    """Its name below the archive's URL."""
+    is_missing: builtins.bool
+    """Whether it is missing rather than damaged."""
+    effect: builtins.str
+    """What that means, in words."""
+    is_repaired: builtins.bool
+    """Whether it has been replaced."""
+    def __init__(
+        self,
+        *,
+        object: builtins.str = ...,
+        is_missing: builtins.bool = ...,
+        effect: builtins.str = ...,
+        is_repaired: builtins.bool = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["effect", b"effect", "is_missing", b"is_missing", "is_repaired", b"is_repaired", "object", b"object"]) -> None: ...
+
+global___ArchiveFault = ArchiveFault

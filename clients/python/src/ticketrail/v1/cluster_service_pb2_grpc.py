@@ -75,6 +75,21 @@ class ClusterServiceStub(object):
                 request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.BackupRequest.SerializeToString,
                 response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.BackupResponse.FromString,
                 )
+        self.EnableArchive = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/EnableArchive',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.EnableArchiveRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.EnableArchiveResponse.FromString,
+                )
+        self.DisableArchive = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/DisableArchive',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.DisableArchiveRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.DisableArchiveResponse.FromString,
+                )
+        self.VerifyArchive = channel.unary_unary(
+                '/ticketrail.v1.ClusterService/VerifyArchive',
+                request_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveRequest.SerializeToString,
+                response_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveResponse.FromString,
+                )
 
 
 class ClusterServiceServicer(object):
@@ -197,6 +212,33 @@ class ClusterServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def EnableArchive(self, request, context):
+        """Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+        Before an archive begins, every member must read an object that the answering node has written.
+
+        Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+        archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def DisableArchive(self, request, context):
+        """Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def VerifyArchive(self, request, context):
+        """Reads the next object of the archive, and checks every byte of it.
+
+        Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ClusterServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -259,6 +301,21 @@ def add_ClusterServiceServicer_to_server(servicer, server):
                     servicer.Backup,
                     request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.BackupRequest.FromString,
                     response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.BackupResponse.SerializeToString,
+            ),
+            'EnableArchive': grpc.unary_unary_rpc_method_handler(
+                    servicer.EnableArchive,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.EnableArchiveRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.EnableArchiveResponse.SerializeToString,
+            ),
+            'DisableArchive': grpc.unary_unary_rpc_method_handler(
+                    servicer.DisableArchive,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.DisableArchiveRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.DisableArchiveResponse.SerializeToString,
+            ),
+            'VerifyArchive': grpc.unary_unary_rpc_method_handler(
+                    servicer.VerifyArchive,
+                    request_deserializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveRequest.FromString,
+                    response_serializer=ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -472,5 +529,56 @@ class ClusterService(object):
         return grpc.experimental.unary_stream(request, target, '/ticketrail.v1.ClusterService/Backup',
             ticketrail_dot_v1_dot_cluster__service__pb2.BackupRequest.SerializeToString,
             ticketrail_dot_v1_dot_cluster__service__pb2.BackupResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def EnableArchive(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/EnableArchive',
+            ticketrail_dot_v1_dot_cluster__service__pb2.EnableArchiveRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.EnableArchiveResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def DisableArchive(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/DisableArchive',
+            ticketrail_dot_v1_dot_cluster__service__pb2.DisableArchiveRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.DisableArchiveResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def VerifyArchive(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/ticketrail.v1.ClusterService/VerifyArchive',
+            ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveRequest.SerializeToString,
+            ticketrail_dot_v1_dot_cluster__service__pb2.VerifyArchiveResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -141,6 +141,32 @@ class ClusterServiceStub:
     It also ends the stream if the client reads nothing for a minute.
     """
 
+    EnableArchive: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.EnableArchiveRequest,
+        ticketrail.v1.cluster_service_pb2.EnableArchiveResponse,
+    ]
+    """Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+    Before an archive begins, every member must read an object that the answering node has written.
+
+    Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+    archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+    """
+
+    DisableArchive: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.DisableArchiveRequest,
+        ticketrail.v1.cluster_service_pb2.DisableArchiveResponse,
+    ]
+    """Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted."""
+
+    VerifyArchive: grpc.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.VerifyArchiveRequest,
+        ticketrail.v1.cluster_service_pb2.VerifyArchiveResponse,
+    ]
+    """Reads the next object of the archive, and checks every byte of it.
+
+    Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
+    """
+
 class ClusterServiceAsyncStub:
     """Reports the cluster's state, changes its membership, and creates backups."""
 
@@ -257,6 +283,32 @@ class ClusterServiceAsyncStub:
     A node creates one backup at a time (OVERLOADED). It ends the stream if more than
     `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
     It also ends the stream if the client reads nothing for a minute.
+    """
+
+    EnableArchive: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.EnableArchiveRequest,
+        ticketrail.v1.cluster_service_pb2.EnableArchiveResponse,
+    ]
+    """Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+    Before an archive begins, every member must read an object that the answering node has written.
+
+    Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+    archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+    """
+
+    DisableArchive: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.DisableArchiveRequest,
+        ticketrail.v1.cluster_service_pb2.DisableArchiveResponse,
+    ]
+    """Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted."""
+
+    VerifyArchive: grpc.aio.UnaryUnaryMultiCallable[
+        ticketrail.v1.cluster_service_pb2.VerifyArchiveRequest,
+        ticketrail.v1.cluster_service_pb2.VerifyArchiveResponse,
+    ]
+    """Reads the next object of the archive, and checks every byte of it.
+
+    Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
     """
 
 class ClusterServiceServicer(metaclass=abc.ABCMeta):
@@ -399,6 +451,38 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         A node creates one backup at a time (OVERLOADED). It ends the stream if more than
         `snapshots.hold_bytes_max` are written to the cluster while the client reads (BACKUP_TOO_SLOW).
         It also ends the stream if the client reads nothing for a minute.
+        """
+
+    @abc.abstractmethod
+    def EnableArchive(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.EnableArchiveRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.EnableArchiveResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.EnableArchiveResponse]]:
+        """Begins an archive in object storage, or changes its settings. It also ends the disabling of an archive. GetCluster has the status.
+        Before an archive begins, every member must read an object that the answering node has written.
+
+        Errors: ARCHIVE_NOT_READY if a member cannot use the bucket, if another cluster has its archive at that URL, or if this one has an
+        archive elsewhere; INVALID_FIELD; NOT_YET until all nodes run release 0.5.0.
+        """
+
+    @abc.abstractmethod
+    def DisableArchive(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.DisableArchiveRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.DisableArchiveResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.DisableArchiveResponse]]:
+        """Stops the uploads. Each member then fetches the messages that it lacks, and the archive is off when all have. No object is deleted."""
+
+    @abc.abstractmethod
+    def VerifyArchive(
+        self,
+        request: ticketrail.v1.cluster_service_pb2.VerifyArchiveRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[ticketrail.v1.cluster_service_pb2.VerifyArchiveResponse, collections.abc.Awaitable[ticketrail.v1.cluster_service_pb2.VerifyArchiveResponse]]:
+        """Reads the next object of the archive, and checks every byte of it.
+
+        Errors: ARCHIVE_NOT_READY without an archive, or if the bucket fails; NOT_LEADER for a repair on another node than the leader.
         """
 
 def add_ClusterServiceServicer_to_server(servicer: ClusterServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -25,8 +25,8 @@ pub(super) enum Waited {
     Paused,
     Read(Grant, Result<Option<Entry>, NotRead>),
     /// A disk read timed out, and further grants have been stopped.
-    Stopped,
-    GivenBack,
+    Stopped(NotRead),
+    GivenBack(NotRead),
 }
 
 pub(super) fn read(deliverer: &Arc<Deliverer>, grant: Grant, seen: Seen) -> Wait {
@@ -45,15 +45,15 @@ pub(super) fn pause(until: Instant) -> Wait {
 }
 
 impl Attachment {
-    /// Finishes all pending waits, and returns the entry that was read, with its index. Cancel safe.
-    pub(super) async fn waited(&mut self) -> Result<Option<(u64, Entry)>, Problem> {
+    /// Finishes all pending waits, and returns the entry that was read, with the grant that it was read for. Cancel safe.
+    pub(super) async fn waited(&mut self) -> Result<Option<(Grant, Entry)>, Problem> {
         while let Some(wait) = &mut self.wait {
             let waited = wait.await;
             self.wait = None;
             match waited {
                 Waited::Paused => {}
                 Waited::Read(grant, Ok(Some(entry))) => {
-                    return Ok(Some((grant.body.position.index, entry)));
+                    return Ok(Some((grant, entry)));
                 }
                 Waited::Read(gone, Ok(None)) => {
                     if self
@@ -64,28 +64,30 @@ impl Attachment {
                         self.grants.pop_front();
                     }
                 }
-                Waited::Read(_, Err(NotRead::Late)) => self.wait = Some(self.stop()),
+                Waited::Read(_, Err(why @ (NotRead::Late | NotRead::Unavailable(_)))) => {
+                    self.wait = Some(self.stop(why));
+                }
                 Waited::Read(_, Err(not_read)) => return Err(not_read.into_problem()),
-                Waited::Stopped => self.wait = Some(self.give_back()),
-                Waited::GivenBack => return Err(NotRead::Late.into_problem()),
+                Waited::Stopped(why) => self.wait = Some(self.give_back(why)),
+                Waited::GivenBack(why) => return Err(why.into_problem()),
             }
         }
         Ok(None)
     }
 
-    fn stop(&self) -> Wait {
+    fn stop(&self, why: NotRead) -> Wait {
         let (handle, deadline) = (self.handle.clone(), Instant::now() + GIVE_BACK_MAX);
         Box::pin(async move {
             match handle.set_prefetch(0, None, deadline).await {
-                Ok(()) => Waited::Stopped,
+                Ok(()) => Waited::Stopped(why),
                 // Skip releasing the leases: another connection may have taken over the session, and its leases with it.
-                Err(_) => Waited::GivenBack,
+                Err(_) => Waited::GivenBack(why),
             }
         })
     }
 
-    fn give_back(&mut self) -> Wait {
+    fn give_back(&mut self, why: NotRead) -> Wait {
         let released = self.release_unstarted(GIVE_BACK_MAX);
-        released.map(|()| Waited::GivenBack).boxed()
+        released.map(|()| Waited::GivenBack(why)).boxed()
     }
 }

@@ -303,7 +303,7 @@ impl Attachment {
 
     /// Builds a batch from the messages that are in memory. `read` is an entry that was just read from the disk, which the cache may
     /// already have evicted.
-    fn batch(&mut self, read: Option<(u64, Entry)>) -> Result<Vec<Delivery>, Problem> {
+    fn batch(&mut self, read: Option<(Grant, Entry)>) -> Result<Vec<Delivery>, Problem> {
         let (mut batch, mut bytes) = (Vec::new(), 0);
         let deliverer = Arc::clone(&self.handle.deliverer);
         let lease_now = deliverer.log.hub.lease_now();
@@ -323,12 +323,17 @@ impl Attachment {
             let used_up = if seen.is_over(grant) && !self.prefetches_keys {
                 true // Its lease is over: whoever gets it next shall not share it.
             } else {
-                let at = grant.body.position;
+                let (body, count) = (grant.body, grant.count);
                 let entry = match &read {
-                    Some((index, entry)) if *index == at.index && entry.covers(at.place) => {
+                    // Its own entry may lack messages that have died, but no source has more.
+                    Some((of, entry))
+                        if of == grant
+                            || (of.body.position.index == body.position.index
+                                && entry.covers(body, count)) =>
+                    {
                         Some(entry.clone())
                     }
-                    _ => deliverer.bodies.at_hand(at),
+                    _ => deliverer.bodies.at_hand(body, count),
                 };
                 let Some(entry) = entry else {
                     if batch.is_empty() {

@@ -17,7 +17,7 @@ use tokio::time::Instant;
 pub use self::cursor::SearchCursor;
 use self::cursor::{Rest, Unlisted};
 use self::throttle::Throttle;
-use crate::bodies::{NotRead, Scanner};
+use crate::bodies::{Entry, NotRead, Scanner};
 use crate::broker::Broker;
 use crate::broker::authorized::AuthorizedBroker;
 use crate::input::check;
@@ -245,9 +245,17 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
         let are_all = runs.len() < LOOK_RUNS;
         for run in runs {
             rest.from = run.first_offset;
-            let is_known = self.scanner.knows(run.body.position.index);
-            if is_known || self.scan(run, rest).await? {
-                while let Some(offset) = self.next_match(run, rest.from) {
+            let index = run.body.position.index;
+            // The archive has a queue's part of an entry, so what a scan finds holds only for this run.
+            let is_archived = self.broker.browsed().may_be_archived(index);
+            let is_known = !is_archived && self.scanner.knows(index);
+            let mut part = None;
+            if is_known
+                || self
+                    .scan(run, rest, is_archived.then_some(&mut part))
+                    .await?
+            {
+                while let Some(offset) = self.next_match(run, rest.from, part.as_ref()) {
                     self.pass(rest, offset);
                     self.offer(rest).await?;
                     if self.is_over() {
@@ -272,11 +280,26 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
     }
 
     /// Scans the log entry that contains a run of messages. If the entry is unreadable, skips the run and returns `false`.
-    async fn scan(&mut self, run: MessageRun, rest: &mut Rest) -> Result<bool, End> {
-        let index = run.body.position.index;
-        let unreadable = match self.scanner.scan(index, half_way(self.deadline)).await {
+    /// If it may be in the archive, the run's messages are put into `part` instead.
+    async fn scan(
+        &mut self,
+        run: MessageRun,
+        rest: &mut Rest,
+        part: Option<&mut Option<Entry>>,
+    ) -> Result<bool, End> {
+        let (bodies, until) = (self.broker.browsed(), half_way(self.deadline));
+        let read = match part {
+            Some(part) => bodies
+                .read(run.body, run.count, until)
+                .await
+                .map(|entry| *part = Some(entry)),
+            None => self.scanner.scan(run.body.position.index, until).await,
+        };
+        let unreadable = match read {
             Ok(()) => return Ok(true),
-            Err(NotRead::Late) => return Err(End::Failed(NotRead::Late.into_problem())),
+            Err(why @ (NotRead::Late | NotRead::Unavailable(_))) => {
+                return Err(End::Failed(why.into_problem()));
+            }
             Err(NotRead::Unreadable(unreadable)) => unreadable,
         };
         let end = run.first_offset.plus(run.count.into());
@@ -294,11 +317,11 @@ impl<F: FnMut(v1::MessageMatch) -> Offered> Search<'_, F> {
     }
 
     /// The first message of a scanned run, at or after `from`, that contains the search text or whose id equals it.
-    fn next_match(&self, run: MessageRun, from: Offset) -> Option<Offset> {
+    fn next_match(&self, run: MessageRun, from: Offset, part: Option<&Entry>) -> Option<Offset> {
         let done = u32::try_from(from.0 - run.first_offset.0).ok()?;
         let mut body = run.body;
         body.item += done;
-        let by_text = self.scanner.first_match(body, run.count - done);
+        let by_text = self.scanner.first_match(part, body, run.count - done);
         let by_text = by_text.map(|nth| u64::from(done + nth));
         let id = self.text.id();
         let by_id = id.and_then(|id| id.0.checked_sub(run.first_message_id.0));

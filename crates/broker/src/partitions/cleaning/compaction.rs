@@ -185,7 +185,7 @@ impl<'a> Compaction<'a> {
         let (at, index, hasher) = (body.position, body.position.index, self.hasher);
         let missing = || NotRead::unreadable(index, "no such record in the entry");
         if self.last_batch.as_ref().is_none_or(|(last, _)| *last != at) {
-            let entry = self.entry(index).await?;
+            let entry = self.entry(body, count).await?;
             let (_, batch) = entry.messages.batch(at.place).ok_or_else(missing)?;
             let read = move |records: &Records| {
                 let mut all = Vec::new();
@@ -206,11 +206,11 @@ impl<'a> Compaction<'a> {
 
     async fn read_messages(&mut self, body: BodyRef, count: u32) -> Result<Vec<Keyed>, NotRead> {
         let index = body.position.index;
-        let mut entry = self.entry(index).await?;
+        let mut entry = self.entry(body, count).await?;
         // A dead letter can be a record of another stream's batch.
-        if !entry.covers(body.position.place) {
+        if !entry.covers(body, count) {
             let until = Instant::now() + STEP_TIME_MAX;
-            entry = self.bodies.read(body.position, until).await?;
+            entry = self.bodies.read(body, count, until).await?;
         }
         let read = |item| {
             let stored = entry.messages.get(body.position.place, item);
@@ -227,13 +227,17 @@ impl<'a> Compaction<'a> {
         (body.item..body.item + count).map(read).collect()
     }
 
-    async fn entry(&mut self, index: u64) -> Result<Entry, NotRead> {
-        if let Some((_, entry)) = self.last_entry.as_ref().filter(|(last, _)| *last == index) {
+    async fn entry(&mut self, body: BodyRef, count: u32) -> Result<Entry, NotRead> {
+        let index = body.position.index;
+        if let Some((last, entry)) = &self.last_entry
+            && *last == index
+            && entry.has(body, count)
+        {
             return Ok(entry.clone());
         }
         let entry = (self
             .bodies
-            .read_stored(index, Instant::now() + STEP_TIME_MAX))
+            .read_stored(body, count, Instant::now() + STEP_TIME_MAX))
         .await?;
         Ok(self.last_entry.insert((index, entry)).1.clone())
     }

@@ -1,8 +1,9 @@
 //! The alerts of the "Needs attention" list: problems of nodes, queues, groups, exchanges and schedules, the worst first.
 //!
-//! `queue`, `stream`, `stream_delays`, `group`, `exchange`, `schedule`, `quota`, `nodes` and `tls` detect the problems. They are given the time and do no IO.
+//! `queue`, `stream`, `stream_delays`, `group`, `exchange`, `schedule`, `quota`, `nodes`, `archive` and `tls` detect the problems. They are given the time and do no IO.
 //! `snooze` reads and writes the label with which an operator snoozes an alert.
 
+mod archive;
 mod drops;
 mod exchange;
 mod group;
@@ -27,6 +28,7 @@ use ticketrail_views::overview::QueueRow;
 
 use sentence::Sentence;
 
+pub(super) use archive::of_archive;
 pub(super) use exchange::Losses;
 pub(super) use group::GroupMemory;
 pub(super) use nodes::of_nodes;

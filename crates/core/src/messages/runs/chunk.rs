@@ -180,6 +180,8 @@ pub(crate) struct RunChunk {
     pub(super) messages: u64,
     /// Messages that are still in the queue.
     pub(super) live: u64,
+    /// The lowest and the highest log index of its bodies, so that a survey of other entries can skip it.
+    pub(super) indexes: (u64, u64),
     tail: Option<Box<Tail>>,
     /// Ascending. They take ten times the memory of `bytes`, so only chunks in use have them.
     bookmarks: OnDemand<Vec<Bookmark>>,
@@ -196,6 +198,7 @@ impl RunChunk {
             bytes: Vec::new(),
             messages: u64::from(run.count),
             live: u64::from(run.count),
+            indexes: (run.body.position.index, run.body.position.index),
             tail: Some(Box::new(tail)),
             bookmarks: OnDemand::default(),
         }
@@ -249,6 +252,8 @@ impl RunChunk {
 
     /// Appends a run. The chunk must not be closed.
     pub(super) fn push(&mut self, run: Run) {
+        let (index, (lowest, highest)) = (run.body.position.index, self.indexes);
+        self.indexes = (lowest.min(index), highest.max(index));
         self.pack_tail();
         if let Some(tail) = &mut self.tail {
             tail.run = run;

@@ -9,6 +9,7 @@ mod reader;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use crate::collections::on_demand::OnDemand;
 use crate::collections::tracked::Tracked;
@@ -150,6 +151,30 @@ impl Runs {
             }
             at = stop;
         }
+    }
+
+    /// Skips the chunks of `first..end` that have no body in the log entries `indexes`, at most `skips_max` of them. Returns the messages
+    /// that remain of the next chunk, which are none if it stopped early, and how many chunks it has skipped.
+    pub(crate) fn seek_bodies(
+        &self,
+        Range { start: first, end }: Range<Offset>,
+        indexes: &Range<u64>,
+        skips_max: usize,
+    ) -> (Range<Offset>, usize) {
+        let start = self.chunks.last_in(..=first).map_or(first, |(at, _)| *at);
+        let mut skipped = 0;
+        for (at, chunk) in self.chunks.range(start..end) {
+            let (from, (lowest, highest)) = (first.max(*at), chunk.indexes);
+            let to = end.min(at.plus(chunk.messages));
+            if from < to && lowest < indexes.end && highest >= indexes.start {
+                return (from..to, skipped);
+            }
+            if skipped == skips_max {
+                return (from..from, skipped);
+            }
+            skipped += 1;
+        }
+        (end..end, skipped)
     }
 
     /// Forgets the messages `first..end`, and reports them as [`Runs::each_in`] does.

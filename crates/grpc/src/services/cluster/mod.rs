@@ -125,6 +125,35 @@ impl ClusterService for Cluster {
         }))
     }
 
+    async fn enable_archive(
+        &self,
+        request: Request<v1::EnableArchiveRequest>,
+    ) -> Answer<v1::EnableArchiveResponse> {
+        let (asked, deadline, broker) = admitted(&self.0, request)?;
+        Ok(Response::new(
+            self.0.enable_archive(&broker, &asked, deadline).await?,
+        ))
+    }
+
+    async fn disable_archive(
+        &self,
+        request: Request<v1::DisableArchiveRequest>,
+    ) -> Answer<v1::DisableArchiveResponse> {
+        let (_, deadline, broker) = admitted(&self.0, request)?;
+        let unchanged = !broker.disable_archive(deadline).await?;
+        Ok(Response::new(v1::DisableArchiveResponse { unchanged }))
+    }
+
+    async fn verify_archive(
+        &self,
+        request: Request<v1::VerifyArchiveRequest>,
+    ) -> Answer<v1::VerifyArchiveResponse> {
+        let (asked, deadline, broker) = admitted(&self.0, request)?;
+        Ok(Response::new(
+            broker.verify_archive(&asked, deadline).await?,
+        ))
+    }
+
     async fn set_tls_policy(
         &self,
         request: Request<v1::SetTlsPolicyRequest>,

@@ -72,7 +72,8 @@ pub(crate) fn row_key() -> BoxedStrategy<RowKey> {
             .prop_map(|(id, n)| RowKey::Labels(LabelsOf::Binding(ExchangeId(id), n))),
     ];
     let of_id = transactional::id().prop_map(|id| RowKey::Transactional(id.into()));
-    prop_oneof![6 => others, 2 => kafka::row_key(), 1 => of_id].boxed()
+    prop_oneof![6 => others, 2 => kafka::row_key(), 1 => of_id, 1 => super::archive::row_key()]
+        .boxed()
 }
 
 pub(super) fn reason() -> impl Strategy<Value = DeathReason> {
@@ -96,7 +97,7 @@ pub(crate) fn row() -> BoxedStrategy<Row> {
         repeats::row(),
         labels::labels().prop_map(Row::Labels).boxed(),
         name().prop_map(Row::Reason).boxed(),
-        tls::row().boxed(),
+        prop_oneof![tls::row(), super::archive::row()].boxed(),
         policies::row(),
         users::row().boxed(),
         statuses::row(),

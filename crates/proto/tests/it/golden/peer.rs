@@ -596,3 +596,18 @@ fn reporting_connections() {
     };
     golden("peer/report_connections_response", &response);
 }
+
+#[test]
+fn checking_an_archive() {
+    let request = CheckArchiveRequest {
+        header: header(),
+        url: "s3://orders/archive".to_owned(),
+        id: 0xa5c1,
+    };
+    golden("peer/check_archive_request", &request);
+    let response = CheckArchiveResponse {
+        header: header(),
+        failure: "access denied".to_owned(),
+    };
+    golden("peer/check_archive_response", &response);
+}

@@ -290,6 +290,7 @@ pub(crate) fn rows() -> Vec<(&'static str, RowKey, Row)> {
     all.extend(super::keys::rows());
     all.extend(super::transactions::rows());
     all.extend(super::tls::rows());
+    all.extend(super::archive::rows());
     all.extend(super::users::rows());
     all
 }

@@ -8,7 +8,7 @@ mod members;
 mod openness;
 mod restart_check;
 pub(super) mod settings;
-mod status;
+pub(super) mod status;
 mod tls;
 mod upgrade;
 

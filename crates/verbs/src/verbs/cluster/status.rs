@@ -69,7 +69,7 @@ pub async fn by_role(context: &Context) -> Result<Vec<String>> {
 }
 
 /// The response of the most up-to-date node, or an error that explains why no node answered.
-pub(super) fn newest(answers: &Answers) -> Result<&GetClusterResponse> {
+pub(in crate::verbs) fn newest(answers: &Answers) -> Result<&GetClusterResponse> {
     answers.newest().ok_or_else(|| {
         // Prefer a TLS or login error, which is more informative than an unreachable node.
         let mut errors = answers.iter().filter_map(|one| one.answer.as_ref().err());
@@ -89,7 +89,7 @@ pub(in crate::verbs) fn no_answer(answers: &Answers) -> Failure {
 }
 
 /// The time by the cluster's clock.
-pub(super) fn now(seen: &GetClusterResponse) -> SystemTime {
+pub(in crate::verbs) fn now(seen: &GetClusterResponse) -> SystemTime {
     let told = seen.time_now.and_then(|time| time.try_into().ok());
     told.unwrap_or_else(SystemTime::now)
 }

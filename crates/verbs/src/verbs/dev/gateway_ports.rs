@@ -171,6 +171,7 @@ mod tests {
             gateway_ports: ChosenPorts(Vec::from_iter(amqp.map(|port| (&PROTOCOLS[0], port)))),
             data_dir: "d".into(),
             demo: false,
+            archive: false,
             topology: None,
             secure: false,
         }

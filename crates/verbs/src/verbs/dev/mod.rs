@@ -1,6 +1,7 @@
 //! `ticketrail dev`: a whole cluster of real node processes on this machine, to try things out and to
 //! break them.
 
+mod archive;
 mod banner;
 mod console;
 mod demo;
@@ -52,6 +53,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
     let mut cluster = Cluster {
         plan,
         probe,
+        has_archive: args.archive,
         exits,
         exited,
         running: BTreeMap::new(),
@@ -68,6 +70,7 @@ pub(super) async fn run(args: Dev, server: Server) -> Result {
 struct Cluster {
     plan: Plan,
     probe: StatusProbe,
+    has_archive: bool,
     exits: mpsc::Sender<Exit>,
     exited: mpsc::Receiver<Exit>,
     running: BTreeMap<u64, Process>,
@@ -177,6 +180,9 @@ impl Cluster {
                 // Scripts wait for the banner, so their queues exist by then.
                 if let Some(topology) = topology {
                     say(&topology.apply(&self.plan).await?)?;
+                }
+                if self.has_archive {
+                    say(&archive::enable(&self.plan).await?)?;
                 }
                 let console = console::start(&self.plan, self.orders.0.clone()).await;
                 let banner = banner::text(&self.plan, &seen, &self.running, &console);

@@ -286,6 +286,7 @@ mod tests {
             gateway_ports: ChosenPorts::default(),
             data_dir: data_dir.to_owned(),
             demo: false,
+            archive: false,
             topology: None,
             secure: false,
         }

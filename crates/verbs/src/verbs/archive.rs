@@ -1,0 +1,182 @@
+//! `ticketrail archive ...`.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use ticketrail_client::proto::{
+    ArchiveFault, ArchiveSettings, ArchiveStatus, EnableArchiveRequest, VerifyArchiveRequest,
+};
+use ticketrail_views::overview::{Answers, KnownNode};
+use ticketrail_views::text::units::{count_of, show_bytes};
+
+use super::cluster::status;
+use crate::args::{Archive, EnableArchive};
+use crate::failure::{Failure, Result};
+use crate::invocation::Context;
+use crate::show::{self, archive};
+
+const PROGRESS: &str = "{spinner} {bar:30} {bytes} of about {total_bytes}   {bytes_per_sec}";
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+const NONE: &str = "this cluster has no archive";
+
+pub(super) async fn run(context: &Context, verb: Archive) -> Result {
+    match verb {
+        Archive::Enable(args) => enable(context, args).await,
+        Archive::Status => show_status(context).await,
+        Archive::Verify { repair } => verify(context, repair).await,
+        Archive::Disable { wait } => disable(context, wait).await,
+    }
+}
+
+pub(super) fn request(args: EnableArchive) -> EnableArchiveRequest {
+    // A duration that is too long for the message is refused by the node as any other.
+    let duration = |given: Option<Duration>| given.map(|it| it.try_into().unwrap_or_default());
+    EnableArchiveRequest {
+        url: args.url.unwrap_or_default(),
+        keep_half_of_disk: args.keep_local.is_some_and(|it| it.0.is_none()),
+        settings: Some(ArchiveSettings {
+            keep_local_bytes: args.keep_local.and_then(|it| it.0),
+            restore_point_every: duration(args.restore_point_every),
+            keep_restore_points: duration(args.keep_restore_points),
+            delete_after: duration(args.delete_after),
+        }),
+    }
+}
+
+async fn enable(context: &Context, args: EnableArchive) -> Result {
+    let status = context.client.enable_archive(request(args)).await?;
+    let sentence = format!(
+        "the archive is at {}\n{}",
+        show::name(&status.url),
+        archive::settings(&status).join("\n")
+    );
+    context.done(&sentence, &archive::json(&status))
+}
+
+/// The archive as the most up-to-date node sees it.
+fn newest(answers: &Answers) -> Result<Option<&ArchiveStatus>> {
+    Ok(status::newest(answers)?.archive.as_ref())
+}
+
+async fn show_status(context: &Context) -> Result {
+    let answers = status::ask_members(context).await;
+    let Some(status) = newest(&answers)? else {
+        let sentence = format!("{NONE}; begin one with: ticketrail archive enable URL");
+        return context.done(&sentence, &json!({ "state": "off" }));
+    };
+    let (nodes, now) = (answers.nodes(), status::now(status::newest(&answers)?));
+    let mut object = archive::json(status);
+    object["nodes"] = nodes.iter().map(archive::node_json).collect();
+    context.done(&archive::text(status, &nodes, now), &object)?;
+    let own = answers.seen().filter_map(|it| it.archive.as_ref());
+    match own.flat_map(|it| &it.failures).count() {
+        0 => Ok(()),
+        _ => Err(Failure::Unwell("some work on the archive fails".to_owned())),
+    }
+}
+
+async fn verify(context: &Context, repair: bool) -> Result {
+    let answers = status::ask_members(context).await;
+    let status = newest(&answers)?.ok_or_else(|| Failure::Unwell(NONE.to_owned()))?;
+    // A repair needs the leader. A follower has more time for the rest.
+    let leads = |node: &&KnownNode<'_>| {
+        node.own
+            .is_some_and(|it| (it.leader_node_id == it.answering_node_id) == repair)
+    };
+    let nodes = answers.nodes();
+    let node = nodes
+        .iter()
+        .find(leads)
+        .or_else(|| nodes.iter().find(|it| it.own.is_some()));
+    let endpoint = node.and_then(|it| it.endpoint).unwrap_or_default();
+    let client = context.client_of(endpoint, context.global.timeout)?;
+    let bar = show::progress(
+        Some(status.pack_bytes + status.restore_point_bytes + status.retired_bytes),
+        PROGRESS,
+    );
+    let (mut page_token, mut bytes, mut faults) = (String::new(), 0, Vec::<ArchiveFault>::new());
+    loop {
+        let step = client
+            .verify_archive(VerifyArchiveRequest { page_token, repair })
+            .await?;
+        (page_token, bytes) = (step.next_page_token, bytes + step.bytes);
+        faults.extend(step.fault);
+        bar.iter().for_each(|bar| bar.set_position(bytes));
+        if page_token.is_empty() {
+            break;
+        }
+    }
+    bar.iter().for_each(|bar| bar.finish_and_clear());
+    let sentence = match faults.is_empty() {
+        true => format!("the archive is intact: {} were checked", show_bytes(bytes)),
+        false => archive::faults(&faults),
+    };
+    let object = json!({ "bytes": bytes, "faults": faults.iter().map(archive::fault_json).collect::<Value>() });
+    context.done(&sentence, &object)?;
+    let remedy = match repair {
+        true => "put them back from a copy of the bucket; for a pack, also try with another leader",
+        false => {
+            "put them back from a copy of the bucket, or replace packs with: ticketrail archive verify --repair"
+        }
+    };
+    match faults.iter().filter(|it| !it.is_repaired).count() as u64 {
+        0 => Ok(()),
+        count => Err(Failure::Unwell(format!(
+            "{} missing or damaged: {remedy}",
+            count_of(count, "object")
+        ))),
+    }
+}
+
+async fn disable(context: &Context, wait: bool) -> Result {
+    let unchanged = context.client.disable_archive().await?.unchanged;
+    let mut bar = None;
+    let is_off = loop {
+        let answers = status::ask_members(context).await;
+        let Some(status) = newest(&answers)? else {
+            break true;
+        };
+        if !wait {
+            break false;
+        }
+        let own = || {
+            answers
+                .seen()
+                .filter_map(|it| Some((it.answering_node_id, it.archive.as_ref()?)))
+        };
+        let mut failures =
+            own().flat_map(|(node, it)| it.failures.iter().map(move |failure| (node, failure)));
+        if let Some((node, failure)) = failures.find(|(_, it)| it.work == "fetch_back") {
+            return Err(Failure::Unwell(format!(
+                "node {node} keeps trying to fetch its messages: {}",
+                failure.message
+            )));
+        }
+        if let Some(bar) =
+            bar.get_or_insert_with(|| show::progress(Some(status.pack_bytes), PROGRESS))
+        {
+            bar.set_position(
+                status
+                    .pack_bytes
+                    .saturating_sub(own().map(|(_, it)| it.bytes_to_fetch).max().unwrap_or(0)),
+            );
+        }
+        tokio::time::sleep(LOOK_EVERY).await;
+    };
+    bar.into_iter()
+        .flatten()
+        .for_each(|bar| bar.finish_and_clear());
+    let sentence = match (is_off, unchanged) {
+        (true, true) => NONE,
+        (true, false) => {
+            "the archive is off; its objects and restore points stay until you delete them"
+        }
+        (false, _) => {
+            "the archive is off once all members have fetched their messages; keep the bucket until then: see `ticketrail archive status`"
+        }
+    };
+    context.done(
+        sentence,
+        &json!({ "state": if is_off { "off" } else { "disabling" }, "unchanged": unchanged }),
+    )
+}
