@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Arguments;
 
 /// Pairs of (source path prefix, verbs whose options the files under that prefix may mention).
-const SPEAK_FOR: [(&str, &[&str]); 39] = [
+const SPEAK_FOR: [(&str, &[&str]); 40] = [
     ("verbs/dev/", &["dev", "serve"]),
     ("show/user", &["user"]),
     (
@@ -25,6 +25,7 @@ const SPEAK_FOR: [(&str, &[&str]); 39] = [
     ("invocation/secret", &["login", "user"]),
     ("verbs/user", &["user"]),
     ("backup.rs", &["backup", "restore"]),
+    ("restore_point.rs", &["restore"]),
     ("verbs/bench", &["bench"]),
     ("verbs/binding", &["binding"]),
     ("verbs/cancel", &["cancel"]),
