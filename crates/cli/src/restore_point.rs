@@ -32,6 +32,8 @@ pub(crate) async fn choose(
         all.iter()
             .map(|(point, cluster_id)| (folder_of(point), (point, cluster_id))),
     );
+    // A cluster that began empty after a loss has the newest points, and only its age shows that.
+    let oldest = BTreeMap::from_iter(all.iter().rev().map(|(point, _)| (folder_of(point), point)));
     let folder = match folder {
         _ if all.is_empty() => {
             let why = "has no restore point: give the URL of `archive enable`, without a cluster's folder";
@@ -42,7 +44,8 @@ pub(crate) async fn choose(
         _ => {
             let line = |(folder, (point, cluster_id))| {
                 format!(
-                    "\n  --folder {folder}   cluster {cluster_id:032x}, newest restore point {}",
+                    "\n  --folder {folder}   cluster {cluster_id:032x}, restore points from {} to {}",
+                    time(oldest[&folder]),
                     time(point)
                 )
             };
@@ -116,7 +119,7 @@ pub(crate) fn describe(point: PointName, is_detached: bool) -> String {
     let rest = match is_detached {
         true => "the new cluster has all messages on its disk, and no archive",
         false => {
-            "the new cluster reads its streams from the archive, and copies them to a folder of its own"
+            "the new cluster reads its streams from the archive, and copies them to a folder of its own; check them with `ticketrail archive verify` once it runs"
         }
     };
     format!(

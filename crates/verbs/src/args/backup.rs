@@ -37,7 +37,7 @@ pub enum BackupVerb {
 /// Restore a backup, or a restore point of an archive, into the data directory of a new cluster's first node
 ///
 /// This command accepts the configuration of `serve`, from flags, the environment or --config. It refuses `join`, and a `bootstrap` that
-/// names any other node. The whole backup is verified before anything is written.
+/// names any other node. A backup is verified before anything is written. An archive is given as s3://BUCKET/PREFIX or file:///PATH.
 ///
 /// Then start the node with `serve` and the same configuration. It is the only member of a new cluster. Add other nodes with `serve --join`
 /// and empty data directories.

@@ -70,7 +70,10 @@ pub(crate) fn text(status: &ArchiveStatus, nodes: &[KnownNode<'_>], now: SystemT
                 count_of(status.packs, "pack")
             ),
         ),
-        ("not uploaded yet", show_bytes(status.waiting_bytes)),
+        (
+            "not uploaded yet",
+            format!("at most {}", show_bytes(status.waiting_bytes)),
+        ),
         ("to be deleted", show_bytes(status.retired_bytes)),
     ];
     if !status.needed_folders.is_empty() {
