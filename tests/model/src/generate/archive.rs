@@ -37,7 +37,9 @@ pub(super) fn change(dice: &mut Dice, archive: &Archive) -> ChangeArchive {
         ArchiveStep::Enable(ArchiveSettings {
             url,
             grace_ms: dice.below(3),
-            ..ArchiveSettings::default()
+            keep_local_bytes: Some(4),
+            point_every_ms: 5,
+            keep_points_ms: 6,
         })
     };
     let step = match (row.mode, row.upload, dice.below(16)) {
@@ -96,7 +98,9 @@ pub(super) fn change(dice: &mut Dice, archive: &Archive) -> ChangeArchive {
             let pack = upload.map(|_| PackObject {
                 key,
                 bytes: dice.below(99),
-                ..PackObject::default()
+                directory_bytes: 7,
+                directory_crc32c: 8,
+                live_bytes: 9,
             });
             ArchiveStep::SetPack(SetPack { first, end, pack })
         }
