@@ -1,4 +1,4 @@
-//! What each node does for the archive: it checks that it can read the bucket, and fetches back what it lacks when the archive is disabled.
+//! Each node's work for the archive: it checks that it can read the bucket, and fetches back what it lacks when the archive is disabled.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -13,7 +13,7 @@ use crate::bucket::ArchiveWork;
 
 /// How many packs one step judges.
 const PACKS_PER_STEP: usize = 256;
-/// So many small neighbours are merged at once.
+/// How many small neighbouring packs are merged at once.
 const MERGED_PACKS: usize = 8;
 
 /// Where the pass over all packs is.

@@ -37,7 +37,7 @@ pub(crate) enum KeptBy {
     Queue,
 }
 
-/// Who makes a survey. Each may have one under way.
+/// The task that a survey is for. Each may have one under way.
 #[derive(Clone, Copy, Debug)]
 pub enum Surveyor {
     /// The compaction of a node's files.

@@ -49,7 +49,7 @@ pub(crate) struct Audit {
 /// A moment that has passed.
 #[derive(Debug, Clone, Copy)]
 pub enum Past {
-    /// So long ago.
+    /// A duration before now.
     Ago(Duration),
     /// At this time.
     At(TimeInput),
